@@ -1,8 +1,14 @@
-"""cdk8s constructs and charts: composition, scope and order over `resources`."""
+"""The cdk8s constructs and charts that wrap the plain manifests of `charts_py.resources`.
+
+Start with `region.py`, which composes the app of a region from one chart for each layer. The constructs of
+the built-in components are in `workloads.py`, `cluster.py` and `add_ons.py`, and their base classes in
+`component.py` and `connectable.py`. `manifests.py` and `values.py` pass data to and from Node.js, which
+`node.py` locates and `startup.py` starts. `recording.py` traces constructs back to lines of the user's code.
+"""
 
 from __future__ import annotations
 
 from charts_py.charts import node
 
-# jsii reads its environment when it is imported, and every module that imports it is in this package.
+# jsii reads its environment variables at import time, and only modules in this package import it.
 node.configure()

@@ -12,7 +12,7 @@ INJECT = "sidecar.istio.io/inject"
 
 @pytest.fixture(scope="module")
 def full_region() -> Region:
-    """A region with the mesh, both databases and tracing."""
+    """Return a region with the mesh, both databases and tracing."""
     return load_region("production/us-east-1", Path(__file__).parents[2])
 
 

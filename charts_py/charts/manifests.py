@@ -1,4 +1,4 @@
-"""Sends many manifests to cdk8s in one call to Node, and receives a synthesized app in one call."""
+"""Send many manifests to cdk8s in one call to Node.js, and receive a synthesized app in one call."""
 
 from __future__ import annotations
 
@@ -114,7 +114,7 @@ def initial_objects(construct: Manifests) -> dict[str, ObjectId]:
 
 
 class _Entry(NamedTuple):
-    """A manifest that Node knows by its number."""
+    """A manifest and the number by which Python and Node.js refer to it."""
 
     number: int
     identity: ObjectId
@@ -171,7 +171,11 @@ class Synthesized(NamedTuple):
 
 
 def synthesize(scope: cdk8s.App | cdk8s.Chart) -> list[Synthesized]:
-    """Validate and synthesize a chart, or all charts of an app. Raises RenderError."""
+    """Validate and synthesize a chart, or all charts of an app.
+
+    Raises:
+        RenderError: A validation or a `JsonPatch` failed.
+    """
     return _fetch_objects("synthesize", scope)
 
 

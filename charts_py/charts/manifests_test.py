@@ -28,7 +28,7 @@ def rendered(*manifests: Manifest, chart: cdk8s.Chart | None = None) -> list[Man
 
 
 def keys(value: Any) -> Any:
-    """The keys of a value in their order, all the way down."""
+    """Return the keys of a value in order, recursively."""
     if isinstance(value, dict):
         return [(key, keys(item)) for key, item in value.items()]
     return [keys(item) for item in value] if isinstance(value, list) else None
@@ -95,7 +95,7 @@ json_values = st.recursive(
 )
 
 
-# Several objects each time: making a chart takes longer than a dozen of them.
+# Each example has several objects, because creating a chart takes longer than creating a dozen objects.
 @pytest.mark.slow
 @settings(max_examples=10, deadline=None)
 @given(st.lists(st.dictionaries(st.text(max_size=6), json_values, max_size=5), min_size=6, max_size=12))

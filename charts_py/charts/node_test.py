@@ -44,7 +44,7 @@ def test_cdk8s_runs_silently_without_node_in_path_or_a_usable_home(tmp_path: Pat
         home.touch()
     else:
         home.mkdir()
-        home.chmod(0o775)  # jsii itself refuses one that its group may write to
+        home.chmod(0o775)  # jsii rejects a group-writable home directory
     result = run({"PATH": str(tmp_path), "HOME": str(home)}, prefetch=prefetch)
     assert (result.returncode, result.stderr) == (0, "")
     assert result.stdout == "[('x', {'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': 'a'}})]\n"

@@ -1,6 +1,6 @@
-"""Records which line of the user's code creates, patches or removes which construct.
+"""Record which line of the user's code creates, patches or removes each construct.
 
-cdk8s keeps no Python stack traces. Every construct library reaches Node through `jsii.create` and
+cdk8s keeps no Python stack traces. Every construct library reaches Node.js through `jsii.create` and
 `jsii.invoke`, so those two functions are wrapped while the user's app runs.
 """
 

@@ -34,7 +34,7 @@ def apps() -> list[RegionApp]:
 
 
 def properties(construct: BuiltIn) -> dict[str, str]:
-    """The return type of each property that the construct's own class defines."""
+    """Return the return type of each property that the construct's own class defines."""
     members = vars(type(construct)).items()
     return {name: each.fget.__annotations__["return"] for name, each in members if isinstance(each, property)}
 

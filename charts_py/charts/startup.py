@@ -1,4 +1,4 @@
-"""Starts Node and loads cdk8s in the background, while the caller reads the fleet."""
+"""Start Node.js and load cdk8s in the background while the caller reads the fleet files."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ def starting_cdk8s() -> Iterator[Callable[[], None]]:
     node.check()
     # Leaving the block waits for the import. An earlier exit would leave jsii's files and a traceback behind.
     with ThreadPoolExecutor(max_workers=1, thread_name_prefix="cdk8s") as worker:
-        # Only cdk8s itself. If both threads imported one package, such as msgspec, Python could resolve their
-        # deadlock on its import locks by raising KeyError.
+        # Import only cdk8s itself. If both threads imported the same package, such as msgspec, Python could
+        # resolve the deadlock on its import locks by raising KeyError.
         started = worker.submit(importlib.import_module, "charts_py.charts._jsii")
 
         def wait() -> None:

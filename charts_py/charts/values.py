@@ -1,7 +1,7 @@
-"""Keeps the values of a `JsonPatch` intact on their way to Node, and makes `Helm` independent of the shell.
+"""Keep the values of a `JsonPatch` intact when they are passed to Node.js, and make `Helm` ignore kubeconfig.
 
-jsii rounds large integers and drops `None` before any JavaScript of ours sees them, so they are escaped here.
-`_jsii/src/values.ts` restores them.
+jsii rounds large integers and drops `None` before NovaCron's JavaScript code sees them, so they are escaped
+here. `_jsii/src/values.ts` restores them.
 """
 
 from __future__ import annotations
@@ -71,7 +71,10 @@ def _escaping(create: Callable[..., cdk8s.JsonPatch]) -> Callable[..., cdk8s.Jso
 
 
 def _in_chart_namespace(initialize: Callable[..., None]) -> Callable[..., None]:
-    """Without `--namespace`, Helm uses the current kubeconfig context, which differs between computers."""
+    """Wrap `Helm.__init__` so that the namespace defaults to the chart's.
+
+    Without `--namespace`, Helm uses the current kubeconfig context, which differs between computers.
+    """
 
     @functools.wraps(initialize)
     def initialized(

@@ -1,4 +1,4 @@
-"""What the fleet adds to the objects of a region: labels, pods' places and variables, patches."""
+"""Apply the fleet file's labels, annotations, pod settings and patches to the manifests of a region."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from charts_py.resources.patch import DIRECTIVE, patched
 from charts_py.resources.precedence import gaps
 
 USER_COMPONENT: Final = "own"
-"""The component of the objects that the fleet brings along."""
+"""The name of the component that holds the user's objects from `fleet/manifests/`."""
 
 _PODS_KEYS: Final = {
     names.API: "api",
@@ -29,14 +29,14 @@ _PODS_KEYS: Final = {
     names.OPERATOR: "operator",
     names.DRILL: "operator",
 }
-"""Under which key of `pods` the fleet speaks of a workload."""
+"""The key under `pods` in the fleet file that applies to each workload."""
 
 _POD_TEMPLATE_PATHS: Final = (
     ("template",),
     ("spec", "template"),
     ("spec", "jobTemplate", "spec", "template"),
 )
-"""Where objects have the template of their pods."""
+"""The paths at which an object can have a pod template."""
 
 _CLOUDNATIVEPG: Final = "postgresql.cnpg.io"
 _OPENTELEMETRY: Final = "opentelemetry.io"
@@ -45,19 +45,19 @@ _CLOUDNATIVEPG_AFFINITY_KEYS: Final = {
     "podAffinity": "additionalPodAffinity",
     "podAntiAffinity": "additionalPodAntiAffinity",
 }
-"""How it calls what Kubernetes calls otherwise."""
+"""CloudNativePG's names for the Kubernetes affinity fields."""
 _RESERVED_BY_CLOUDNATIVEPG: Final = re.compile(r"(PG|CNPG_).*|POD_NAME|NAMESPACE|CLUSTER_NAME", re.IGNORECASE)
-"""Variables with which it refuses a Cluster."""
+"""Environment variables that CloudNativePG reserves. It rejects a Cluster that sets one of them."""
 _PROXY_VARIABLES: Final = frozenset(["HTTPS_PROXY", "https_proxy"])
 
 _NO_ADDITIONS: Final = Additions()
 
 
 def with_additions(region: Region, manifests: list[Manifest], *, user: bool = False) -> list[Manifest]:
-    """The manifests with the region's labels, pod settings and patches.
+    """Return the manifests with the region's labels, pod settings and patches applied.
 
-    In one of the user's objects, a value that the manifest sets wins over everything except a patch. An
-    object is the user's if `user` is true or if it is among `region.manifests`.
+    In a user's object, a value that the manifest sets overrides everything except a patch. An object belongs
+    to the user if `user` is true or if it is in `region.manifests`.
     """
     if all(getattr(region, name) == default for name, default in vars(_NO_ADDITIONS).items()):
         return manifests
@@ -76,12 +76,12 @@ def with_additions(region: Region, manifests: list[Manifest], *, user: bool = Fa
 
 
 def user_objects(region: Region) -> frozenset[ObjectId]:
-    """The objects that the user wrote, as opposed to those that NovaCron generates."""
+    """Return the IDs of the objects that the user wrote, as opposed to those that NovaCron generates."""
     return frozenset(map(ObjectId.of, region.manifests))
 
 
 def environment(region: Region, app: str) -> dict[str, str]:
-    """The variables that the fleet gives to the containers of `app`."""
+    """Return the environment variables that the fleet file sets for the containers of `app`."""
     key = _PODS_KEYS.get(app)
     return {**region.pods.env, **(getattr(region.pods, key).env if key else {})}
 
@@ -91,8 +91,11 @@ def user_manifests(region: Region) -> list[Manifest]:
 
 
 def is_omitted(region: Region, component: str, manifest: Manifest) -> bool:
-    """Whether the region does without an object: a patch deletes it, or somebody else brings it. component:
-    what holds the object; what the fleet itself brings along is nobody else's."""
+    """Return whether the region omits an object, because a patch deletes it or `existing` lists it.
+
+    `component` is the component that contains the object. `existing` does not apply to the user's own
+    objects.
+    """
     identity = ObjectId.of(manifest)
     return _deletes(_patches(region, identity)) or (
         component != USER_COMPONENT and str(identity) in region.existing
@@ -118,7 +121,7 @@ def _with_gaps_filled(region: Region, manifest: Manifest, others: Sequence[Mappi
 
 
 def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dict[str, Any]]:
-    """The region's labels and pod settings, as patches of `manifest`."""
+    """Yield the region's labels and pod settings as patches for `manifest`."""
     yield _without_empty(
         {"metadata": {"labels": dict(region.labels), "annotations": dict(region.annotations)}}
     )
@@ -134,7 +137,7 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
             change = patched(
                 {"metadata": {"labels": dict(region.labels)}}, _pod_template_patch(spec, *layers)
             )
-            # Each may be needed, so they add up.
+            # Tolerations accumulate instead of overriding each other, because the pod may need all of them.
             if tolerations := [dict(each) for layer in layers for each in layer.tolerations]:
                 present = () if user else spec.get("tolerations", ())
                 change["spec"]["tolerations"] = lost_node.merge_tolerations(present, tolerations)
@@ -143,7 +146,9 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
 
 
 def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
-    """The change to the spec of an object that an operator makes pods of; {} for all others."""
+    """Return the spec patch for a custom resource from which an operator creates pods, or {} for other
+    kinds.
+    """
     secrets, variables = _pull_secrets(pods), _variables(pods)
     placement = {
         "nodeSelector": dict(pods.node_selector),
@@ -167,8 +172,10 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
 
 
 def _cloudnativepg_env(env: Mapping[str, str]) -> dict[str, str]:
-    """The variables as its pods can have them: its program in there asks the API server, and would do so
-    through the proxy."""
+    """Return `env` without the variables that CloudNativePG reserves, and with the API server in `NO_PROXY`.
+
+    CloudNativePG's process in each pod calls the API server, and would otherwise do so through the proxy.
+    """
     allowed = {name: value for name, value in env.items() if not _RESERVED_BY_CLOUDNATIVEPG.fullmatch(name)}
     if allowed.keys() & _PROXY_VARIABLES:
         no_proxy = allowed.get("NO_PROXY") or allowed.get("no_proxy")
@@ -181,7 +188,7 @@ def _variables(pods: PodAdditions) -> list[dict[str, str]]:
 
 
 def _pod_template_patch(spec: Mapping[str, Any], *layers: PodAdditions) -> dict[str, Any]:
-    """The change to a pod template whose spec is `spec`; the last layer wins."""
+    """Return the patch for a pod template whose pod spec is `spec`. Later layers override earlier ones."""
     change: dict[str, Any] = {}
     for pods in layers:
         variables = _variables(pods)
@@ -210,7 +217,7 @@ def _pull_secrets(pods: PodAdditions) -> list[dict[str, str]]:
 
 
 def _nest_under(path: Sequence[str], change: dict[str, Any]) -> dict[str, Any]:
-    """The change of what lies at `path`, as one of the whole object."""
+    """Convert a patch for the value at `path` into a patch for the whole object."""
     for step in reversed(path):
         change = {step: change}
     return change

@@ -1,4 +1,4 @@
-"""Admission policies of ours: each with the binding that makes it hold in some namespaces."""
+"""Build ValidatingAdmissionPolicies and MutatingAdmissionPolicies, each with a binding to namespaces."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def match_writes(
     operations: Sequence[str] = ("CREATE", "UPDATE"),
     resource_names: Sequence[str] = (),
 ) -> dict[str, Any]:
-    """The requests that a policy looks at. only: names of the objects; all without any."""
+    """Return the `matchConstraints` of a policy. Without `resource_names`, they match objects of any name."""
     group, _, version = api_version.rpartition("/")
     rule: dict[str, Any] = {
         "apiGroups": [group],
@@ -39,8 +39,11 @@ def validating_policy(
     annotations: Mapping[str, str] | None = None,
     namespaces: Sequence[str] = (names.NAMESPACE,),
 ) -> list[Manifest]:
-    """What denies such `requests` in `namespaces` unless all `validations` hold. conditions, variables:
-    expressions by name."""
+    """Return a policy and binding that deny the matching `requests` in `namespaces` unless all `validations`
+    pass.
+
+    `conditions` and `variables` map names to CEL expressions.
+    """
     policy = {
         "matchConstraints": requests,
         **_expressions(matchConditions=conditions, variables=variables),
@@ -61,8 +64,11 @@ def mutating_policy(
     param_kind: Mapping[str, str] | None = None,
     param_ref: Mapping[str, str] | None = None,
 ) -> list[Manifest]:
-    """What changes such `requests` in the namespace `novacron` by a JSON patch in CEL. param_kind,
-    param_ref: the object that `params` is there."""
+    """Return a policy and binding that patch the matching `requests` in the `novacron` namespace.
+
+    `patch` is the body of a JSON patch in CEL. `param_kind` and `param_ref` identify the object that it can
+    read as `params`.
+    """
     policy = {
         "reinvocationPolicy": "Never",
         **({"paramKind": param_kind} if param_kind else {}),
@@ -100,7 +106,7 @@ def _with_binding(
 
 
 def _expressions(**fields: Mapping[str, str] | None) -> dict[str, list[dict[str, str]]]:
-    """Fields of a policy that have expressions by name; without those that are empty."""
+    """Convert mappings of named CEL expressions into policy fields, omitting empty ones."""
     return {
         field: [{"name": name, "expression": expression} for name, expression in named.items()]
         for field, named in fields.items()

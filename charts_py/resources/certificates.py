@@ -1,4 +1,4 @@
-"""cert-manager Certificates for the workloads that bring their own mutual TLS."""
+"""Build cert-manager Certificates for workloads that use their own mutual TLS, and for the public gateway."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ _PRIVATE_KEY: Final = {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Alw
 
 
 def for_requests(region: Region, *requests: CertificateRequest, component: str) -> list[Manifest]:
-    """The Certificates for these requests; none where the operator issues.
+    """Return the Certificates for these requests, or none if the operator issues the certificates.
 
-    Every renewal has a new key. One certificate serves both sides of a connection, hence both usages.
+    Every renewal rotates the key. Each certificate is valid for both server and client authentication.
     """
     issuer = region.security.issuer
     if region.security.certificates != "cert-manager" or issuer is None:
@@ -32,14 +32,16 @@ def for_requests(region: Region, *requests: CertificateRequest, component: str) 
 
 
 def for_app(region: Region, app: str, *, component: str) -> list[Manifest]:
-    """The same for that of `app`."""
+    """Return the Certificate of `app`, or none if the operator issues the certificates."""
     return for_requests(region, certificates.workload_certificate(region, app), component=component)
 
 
 def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component: str) -> Manifest:
-    """The Certificate of public hosts, which the mesh's gateway serves. How long it holds is the issuer's
-    choice: public ones have their own. It comes with the gateway's own objects, because nothing else waits
-    for it."""
+    """Return the Certificate for the public hosts that the mesh gateway serves.
+
+    It sets no duration, because public issuers choose their own. It is synced together with the gateway's
+    objects, because nothing else waits for it.
+    """
     spec = {
         "secretName": secret,
         "privateKey": _PRIVATE_KEY,
@@ -61,7 +63,7 @@ def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component:
 def _certificate(request: CertificateRequest, issuer: Issuer, component: str) -> Manifest:
     spec = {
         "secretName": request.secret,
-        # cert-manager makes it anew, and a backup would show the key to whoever reads its bucket.
+        # cert-manager can reissue the Secret, and a backup would expose the key to readers of the bucket.
         "secretTemplate": {"labels": {NO_BACKUP: "true"}},
         "duration": _hours(certificates.LIFETIME),
         "renewBefore": _hours(certificates.RENEW_BEFORE),
@@ -86,5 +88,5 @@ def _reference(issuer: Issuer) -> dict[str, str]:
 
 
 def _hours(duration: timedelta) -> str:
-    """In the spelling that cert-manager stores."""
+    """Format a duration the way cert-manager stores it."""
     return f"{duration // timedelta(hours=1)}h0m0s"

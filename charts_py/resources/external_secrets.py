@@ -1,8 +1,8 @@
-"""The Secrets that people fill, fetched from where a company keeps its passwords.
+"""Generate ExternalSecrets that fetch user-provided Secrets from the organization's secret store.
 
-The External Secrets Operator reads an entry for each of them, with the rights of its own identity in the
-cloud, and writes the Secret. An entry is a JSON object with the keys of its Secret; that of a registry is
-Docker's own `config.json`.
+The External Secrets Operator reads one entry for each Secret, using its own cloud identity, and writes the
+Secret. An entry is a JSON object with the keys of its Secret. The entry for an image registry is a Docker
+`config.json`.
 """
 
 from __future__ import annotations
@@ -19,11 +19,12 @@ from charts_py.resources.prerequisites.externals import user_provided_secrets
 
 API_VERSION: Final = "external-secrets.io/v1"
 REFRESH_INTERVAL: Final = "1h"
-"""After this time a changed entry has arrived."""
+"""The longest time until a changed entry reaches its Secret."""
 
 REGISTRY_SECRET_TYPE: Final = "kubernetes.io/dockerconfigjson"
-"""The type of Secrets that open a registry. Clouds' providers don't find their key in a JSON object, because
-it begins with a dot."""
+"""The type of image pull Secrets. The cloud providers cannot look up their key in a JSON object, because it
+begins with a dot.
+"""
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -36,13 +37,15 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def remote_key(region: Region, name: str) -> str:
-    """What the entry of a Secret is called. A Secret's name may have dots, and Google's entries may not."""
+    """Return the name of a Secret's entry in the secret store. Google does not allow dots, so they are
+    replaced.
+    """
     prefix = region.secrets.prefix if region.secrets is not None else None
     return f"{prefix or f'{names.PRODUCT}_{region.environment}_{region.name}_'}{name.replace('.', '_')}"
 
 
 def describe_store(region: Region, settings: Secrets) -> str:
-    """Where the entries are, for people."""
+    """Return a human-readable description of the secret store."""
     if settings.aws is not None:
         return f"AWS Secrets Manager in {settings.aws.region or region.name}"
     if settings.gcp is not None:
@@ -53,7 +56,7 @@ def describe_store(region: Region, settings: Secrets) -> str:
 
 
 def _store(region: Region, settings: Secrets, secrets: tuple[ExternalObject, ...]) -> Manifest:
-    """It serves the namespaces that need it, and no others."""
+    """Return the ClusterSecretStore, restricted to the namespaces that need it."""
     spec = {
         "conditions": [{"namespaces": sorted({each.namespace for each in secrets})}],
         "provider": _provider(region, settings),
@@ -62,7 +65,9 @@ def _store(region: Region, settings: Secrets, secrets: tuple[ExternalObject, ...
 
 
 def _provider(region: Region, settings: Secrets) -> dict[str, Any]:
-    """Without credentials: the operator's own identity has the rights."""
+    """Return the provider configuration. It has no credentials, because the operator uses its own
+    identity.
+    """
     if settings.aws is not None:
         return {"aws": {"service": "SecretsManager", "region": settings.aws.region or region.name}}
     if settings.gcp is not None:
@@ -88,7 +93,7 @@ def _external_secret(region: Region, settings: Secrets, secret: ExternalObject) 
         "refreshInterval": REFRESH_INTERVAL,
         "secretStoreRef": {"kind": "ClusterSecretStore", "name": settings.store or names.SECRET_STORE},
     }
-    # The store has them, and a backup would show them to whoever reads its bucket.
+    # The secret store has the values, and a backup would expose them to readers of the bucket.
     template: dict[str, Any] = {"metadata": {"labels": {labels.NO_BACKUP: "true"}}}
     if content.type != SecretContent.type:
         template["type"] = content.type

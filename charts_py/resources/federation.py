@@ -1,9 +1,9 @@
-"""The API's pods of all regions as one workload of Karmada, which spreads them.
+"""Generate the Karmada objects that run the API as one Deployment, divided among several regions.
 
-Karmada has an API server of its own, which gets these objects. The first region of the federation brings the
-Deployment and says how it is spread; each other one says in an OverridePolicy how its own pods differ. The
-first region is synced first, so it also carries an initial OverridePolicy for each other region.
-`docs/guides/federation.md` has the rest.
+These objects go to Karmada's own API server. The first region of the federation provides the Deployment and
+its PropagationPolicy. Each other region has an OverridePolicy for its own pod template. The first region is
+synced first, so it also contains an initial OverridePolicy for each other region. See
+`docs/guides/federation.md`.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def member_cluster_objects(region: Region, layers: Mapping[str, Sequence[Manifest]]) -> list[Manifest]:
-    """What the region's own cluster gets: all parts but this one, and what Karmada makes of that."""
+    """Return the objects in the region's own cluster: all other layers, plus the Deployment from Karmada."""
     direct = [
         manifest for layer, objects in layers.items() if layer != names.FEDERATION for manifest in objects
     ]
@@ -60,11 +60,11 @@ def _propagated_deployment(region: Region) -> Manifest:
 
 
 def _template(region: Region) -> Manifest:
-    """The Deployment that Karmada divides among the regions.
+    """Return the Deployment that Karmada divides among the regions.
 
-    Created without `replicas`, it would get the default of 1 and scale serving regions down to that. Argo CD
-    is told to keep the live number on later syncs. Other tools would reset the autoscaler's number on every
-    apply, so they get none.
+    If it were created without `replicas`, it would default to 1 and scale down regions that are serving. Argo
+    CD is configured to keep the live count on later syncs. Other tools would reset the autoscaler's count on
+    every apply, so the field is omitted for them.
     """
     deployment = api.workload(region)
     if not region.synced_by_argocd:
@@ -77,7 +77,9 @@ def _min_replicas(regions: Sequence[FederatedRegion]) -> int:
 
 
 def _namespace() -> Manifest:
-    """Karmada makes namespaces in all clusters unless it is told not to: there the region's own tree does."""
+    """Return the Namespace. Karmada must not propagate it, because each region's manifests already contain
+    it.
+    """
     return manifest(
         "v1",
         "Namespace",
@@ -88,14 +90,14 @@ def _namespace() -> Manifest:
 
 
 def _propagation_policy(regions: Sequence[FederatedRegion]) -> Manifest:
-    """Each region gets pods in proportion to its `minReplicas`."""
+    """Return the PropagationPolicy, which gives each region pods in proportion to its `minReplicas`."""
     weights = [
         {"targetCluster": {"clusterNames": [region.cluster]}, "weight": region.min_replicas}
         for region in regions
     ]
     spec = {
         "resourceSelectors": [_resource_selector()],
-        # The pods of a region that joins, and of one that leaves, go on running.
+        # Keep the pods of a region running when it joins or leaves the federation.
         "conflictResolution": "Overwrite",
         "preserveResourcesOnDeletion": True,
         "placement": {
@@ -112,7 +114,9 @@ def _propagation_policy(regions: Sequence[FederatedRegion]) -> Manifest:
 
 
 def _override_policy(region: Region, name: str) -> Manifest:
-    """The region's Deployment in place of the first one's, all but the selector, which can't change."""
+    """Return an OverridePolicy that substitutes the region's own Deployment, except for the immutable
+    selector.
+    """
     deployment = _propagated_deployment(region)
     overriders = {
         "labelsOverrider": [{"operator": "add", "value": deployment["metadata"]["labels"]}],
@@ -130,22 +134,22 @@ def _override_policy(region: Region, name: str) -> Manifest:
 
 
 def _autoscaler(region: Region) -> Manifest:
-    """As in a region, over the pods of all of them."""
+    """Return a FederatedHPA that behaves like a region's autoscaler, but counts the pods of all regions."""
     spec = {
         **api.autoscaler(region)["spec"],
         "minReplicas": _min_replicas(region.federated),
         "maxReplicas": max_replicas(region.federated),
     }
-    # Early, so that the total is raised before a region that joins is given its share of it.
+    # Sync this early, so that the total is raised before a joining region gets its share.
     return _object(
         "autoscaling.karmada.io/v1alpha1", "FederatedHPA", names.API_HPA, wave=Wave.POLICIES, spec=spec
     )
 
 
 def max_replicas(regions: Sequence[FederatedRegion]) -> int:
-    """The most pods of which no region gets more than its `maxReplicas`.
+    """Return the largest total number of pods at which no region exceeds its `maxReplicas`.
 
-    Karmada gives each its part, rounded down, and then one more to some until all are given.
+    Karmada gives each region its share, rounded down, and then distributes the remainder one pod per region.
     """
     total_min = _min_replicas(regions)
     total_max = min((region.max_replicas * total_min - 1) // region.min_replicas for region in regions)

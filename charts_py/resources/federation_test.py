@@ -1,4 +1,4 @@
-"""The API's pods as Karmada gets them."""
+"""Tests for the Karmada objects of a federated API."""
 
 import random
 from copy import deepcopy
@@ -40,7 +40,7 @@ def set_at(manifest, path, value):
 
 
 def divided(total, regions):
-    """As Karmada divides: parts rounded down, then one more for each of the first until all are given."""
+    """Divide as Karmada does: round each share down, then give one more pod to each of the first regions."""
     weights = sum(region.min_replicas for region in regions)
     shares = [total * region.min_replicas // weights for region in regions]
     return [share + (position < total - sum(shares)) for position, share in enumerate(shares)]
@@ -105,7 +105,9 @@ def environment(text=FLEET):
 
 
 def propagated(objects, cluster):
-    """The Deployment's spec in a member cluster. Karmada applies policies in the order of their names."""
+    """Return the Deployment's spec in a member cluster. Karmada applies policies in the order of their
+    names.
+    """
     (deployment,) = (deepcopy(each) for each in objects if each["kind"] == "Deployment")
     policies = [each for each in objects if each["kind"] == "OverridePolicy"]
     for policy in sorted(policies, key=lambda each: each["metadata"]["name"]):

@@ -1,8 +1,8 @@
-"""Which images may run: those that are pinned by digest and come from registries that the fleet names.
+"""Generate the admission policy that allows only container images pinned by digest from listed registries.
 
-A digest is the hash of an image, so what was checked once can't change. The API server can't check a
-signature: that needs the registry and the signer's certificate. It is checked where a digest enters the fleet
-file, and `docs/concepts/security-model.md` says how.
+A digest is the hash of an image, so an image cannot change after it has been verified. The API server cannot
+verify signatures, because that needs the registry and the signer's certificate. They are verified when a
+digest is added to the fleet file, as `docs/concepts/security-model.md` describes.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _IMAGES: Final = (
     "{0}.spec.?ephemeralContainers.orValue([]).map(c, c.image) + "
     "{0}.spec.?volumes.orValue([]).filter(v, has(v.image)).map(v, v.image.?reference.orValue(''))"
 )
-"""All that a pod names: its three kinds of containers, and volumes that are made of an image."""
+"""A CEL template for all images of a pod: regular, init and ephemeral containers, and image volumes."""
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -36,7 +36,8 @@ def manifests(region: Region) -> list[Manifest]:
         variables={
             "registries": json.dumps(list(region.image_policy.registries)),
             "before": f"oldObject == null ? [] : {_IMAGES.format('oldObject')}",
-            # A pod from before the policy must stay able to lose a finalizer, and to end.
+            # Check only new images, so that a pod that predates the policy can still lose a finalizer and
+            # terminate.
             "images": f"({_IMAGES.format('object')}).filter(i, !(i in variables.before))",
             "loose": "variables.images.filter(i, !i.matches('@sha256:[0-9a-f]{64}$'))",
             "foreign": "variables.images.filter(i, !variables.registries.exists(r, i.startsWith(r + '/')))",

@@ -1,4 +1,4 @@
-"""Our namespaces: their Pod Security level, their quota, and the defaults for containers."""
+"""Generate NovaCron's namespaces, with their Pod Security levels, ResourceQuotas and LimitRanges."""
 
 from __future__ import annotations
 
@@ -29,34 +29,40 @@ QUOTA_NAME: Final = "novacron-quota"
 LIMIT_RANGE_NAME: Final = "novacron-defaults"
 
 HEADROOM: Final = Fraction(1, 10)
-"""Share of the quota beyond the sum of all workloads: for pods that are shutting down, and for debug pods."""
+"""The fraction of quota to add to the sum of all workloads, for terminating pods and debug pods."""
 
 SURGE: Final = 1
-"""How many API pods an update adds to the autoscaler's maximum, where they roll."""
+"""The number of API pods that a rolling update adds to the autoscaler's maximum."""
 
 SYSTEM_PODS: Final = 10
-"""Quota of `novacron-system`: the operator's two pods, their successors in an update, and debug pods."""
+"""The pod quota of `novacron-system`: two operator pods, their replacements during an update, and debug
+pods.
+"""
 
 _CONFIRM_DELETION: Final = {labels.SYNC_OPTIONS: "Prune=confirm,Delete=confirm"}
-"""Argo CD asks before it deletes a namespace, because all that is in it would go, too, even volume claims."""
+"""Argo CD asks for confirmation before it deletes a namespace, because that deletes all its contents,
+including PVCs.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class QuotaShare:
-    """What one kind of container may take of a quota."""
+    """The quota that one type of container needs."""
 
     name: str
     count: int
-    """How many there are at most."""
+    """The maximum number of such containers."""
     resources: Resources
-    """Of each."""
+    """The resources of each container."""
     is_pod: bool = True
-    """Whether each is a pod of its own; a sidecar is not."""
+    """Whether each container counts as a pod. A sidecar does not."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """`novacron` and `novacron-system`, `monitoring` where there is Prometheus or Jaeger, and that of the
-    drills. Argo CD, Velero and Istio bring namespaces of their own."""
+    """Return `novacron` and `novacron-system`, plus the drill and monitoring namespaces if they are used.
+
+    Argo CD, Velero and Istio provide their own namespaces.
+    """
     objects = [
         _namespace(
             names.NAMESPACE,
@@ -75,14 +81,15 @@ def manifests(region: Region) -> list[Manifest]:
             _namespace(names.DRILL_NAMESPACE, _pod_security_labels(region, enforce="restricted"), {})
         )
     if region.monitoring.prometheus or traces.runs_jaeger(region):
-        # Node exporters mount their host: a stricter level would keep the monitoring stack from starting.
+        # Node exporters mount host paths, so a stricter level would prevent the monitoring stack from
+        # starting.
         levels = _pod_security_labels(region, enforce="privileged", warn="baseline")
         objects.append(_namespace(region.monitoring.namespace, levels, {}))
     return objects
 
 
 def shares(region: Region) -> list[QuotaShare]:
-    """Everything that may run in `novacron`, each workload at its upper bound."""
+    """Return the quota share of every workload in `novacron`, each at its maximum size."""
     result = [
         QuotaShare(name=names.API, count=_api_pods(region), resources=region.api.resources),
         QuotaShare(name=names.CONSENSUS, count=max(CONSENSUS_SIZES), resources=region.consensus.resources),
@@ -113,13 +120,17 @@ def shares(region: Region) -> list[QuotaShare]:
 
 
 def _api_pods(region: Region) -> int:
-    """A new version that is judged has as many pods as the old one, which stays until the end."""
+    """Return the maximum number of API pods. A canary or blue-green release runs both versions at full
+    size.
+    """
     maximum = region.api.max_replicas
     return 2 * maximum if region.api.is_judged else maximum + SURGE
 
 
 def _database_shares(settings: Postgresql) -> list[QuotaShare]:
-    """PostgreSQL's servers and the job that makes a new one, each with its archiver, and the poolers."""
+    """Return the shares of the PostgreSQL servers, the Job that creates one, their archivers, and the
+    poolers.
+    """
     servers = 1 + settings.replicas + 1
     poolers = postgresql.POOLER_COUNT + 1
     return [
@@ -132,7 +143,7 @@ def _database_shares(settings: Postgresql) -> list[QuotaShare]:
 
 
 def quota(region: Region) -> dict[str, str]:
-    """The `hard` limits of `novacron`: the sum of all shares and the headroom."""
+    """Return the `hard` limits of `novacron`: the sum of all shares plus the headroom."""
     all_shares = shares(region)
     return {
         "pods": str(math.ceil(sum(share.count for share in all_shares if share.is_pod) * (1 + HEADROOM))),
@@ -153,8 +164,10 @@ def _quota_explanation(region: Region) -> str:
 
 
 def _pod_security_labels(region: Region, *, enforce: str, warn: str = "restricted") -> dict[str, str]:
-    """Pinned to the cluster's version, so that an upgrade of the cluster changes what is enforced only when
-    the fleet says so."""
+    """Return the Pod Security labels, pinned to the Kubernetes version in the fleet file.
+
+    A cluster upgrade therefore changes the enforced rules only when the fleet file is updated.
+    """
     result = {}
     for mode, level in (("enforce", enforce), ("audit", warn), ("warn", warn)):
         result[f"pod-security.kubernetes.io/{mode}"] = level
@@ -186,8 +199,11 @@ def _quota(namespace: str, hard: Mapping[str, str], annotations: Mapping[str, st
 
 
 def _limit_range(namespace: str) -> Manifest:
-    """For containers that say nothing, injected ones included: a quota refuses pods without requests. No CPU
-    limit, because it would throttle on an idle node."""
+    """Return default resources for containers that set none, including injected ones.
+
+    A quota rejects pods without requests. There is no default CPU limit, because it would throttle a
+    container even on an idle node.
+    """
     spec = {
         "limits": [
             {

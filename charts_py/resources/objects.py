@@ -1,4 +1,4 @@
-"""The head that every object shares: identity, labels, sync wave."""
+"""Build manifests with the metadata that all NovaCron objects share: name, standard labels and sync wave."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.waves import Wave
 
 MAY_BE_MISSING: Final = {"argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true"}
-"""Annotations of an add-on's object: where the cluster doesn't know its kind, Argo CD applies the others."""
+"""The annotation for an add-on's custom resource. If the cluster lacks its CRD, Argo CD still applies the
+other objects.
+"""
 
 _EARLY, _LATE = min(Wave), max(Wave)
 
@@ -24,8 +26,9 @@ _EARLY_KINDS: Final = frozenset(
         *("AppProject", "OverridePolicy"),
     }
 )
-"""Kinds that pods must find in place. They are well as soon as they are there, so that no sync waits long:
-Argo CD takes ten seconds for new definitions, and the operator starts meanwhile."""
+"""Kinds that must exist before pods start. They are healthy as soon as they exist, so their wave is short.
+CRDs are not included: Argo CD takes ten seconds for a new CRD, and the operator can start during that time.
+"""
 
 
 def manifest(
@@ -42,17 +45,18 @@ def manifest(
     annotations: Mapping[str, str] | None = None,
     **body: Any,
 ) -> Manifest:
-    """An object of ours. `body` is everything after metadata, in the order it should be read.
+    """Return a manifest with the standard labels and a sync wave.
 
-    namespace: None for cluster-scoped kinds. wave: None for that of the kind. labels and annotations: in
-    addition to the standard ones.
+    `namespace` is None for cluster-scoped kinds, and `wave` defaults to the wave for the kind. `labels` and
+    `annotations` are added to the standard ones. `body` contains the fields after `metadata`, in output
+    order.
     """
     metadata: dict[str, Any] = {"name": name}
     if namespace is not None:
         metadata["namespace"] = namespace
     metadata["labels"] = {**standard(app, component=component, version=version), **(labels or {})}
     if wave is None:
-        # Velero's namespace may be missing, and then nothing else may wait for it.
+        # Velero's namespace may not exist, and that must not block the other objects.
         is_early = kind in _EARLY_KINDS and namespace != names.VELERO_NAMESPACE
         wave = _EARLY if is_early else _LATE
     metadata["annotations"] = {SYNC_WAVE: str(int(wave)), **(annotations or {})}
@@ -62,7 +66,7 @@ def manifest(
 def add_on(
     api_version: str, kind: str, name: str, *, annotations: Mapping[str, str] | None = None, **rest: Any
 ) -> Manifest:
-    """The same of a kind that a cluster may lack, because an add-on brings it: nothing else waits for it."""
+    """Return a `manifest` of a kind that an add-on provides. A missing CRD does not block other objects."""
     return manifest(api_version, kind, name, annotations={**MAY_BE_MISSING, **(annotations or {})}, **rest)
 
 
@@ -74,8 +78,11 @@ def disruption_budget(
     unhealthy_eviction: str | None = "AlwaysAllow",
     **limit: int | str,
 ) -> Manifest:
-    """How many pods of `app` a drain may take: `limit` is `minAvailable` or `maxUnavailable`. broken: when it
-    may take those that aren't ready."""
+    """Return a PodDisruptionBudget for the pods of `app`.
+
+    `limit` is `minAvailable` or `maxUnavailable`. `unhealthy_eviction` is the `unhealthyPodEvictionPolicy`,
+    or None to omit it.
+    """
     spec: dict[str, Any] = {**limit}
     if unhealthy_eviction is not None:
         spec["unhealthyPodEvictionPolicy"] = unhealthy_eviction

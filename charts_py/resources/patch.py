@@ -1,7 +1,7 @@
-"""Changes to an object as `kubectl patch` makes them: named entries of lists are merged.
+"""Apply strategic merge patches as `kubectl patch` does, merging list entries by key.
 
-The API server refuses some of what that gives, since the merge knows of no alternatives. Here what a patch
-names takes the place of what excludes it.
+A plain strategic merge does not know which fields are mutually exclusive, so the API server can reject its
+result. Here, a field that the patch sets replaces the fields that conflict with it.
 """
 
 from __future__ import annotations
@@ -33,14 +33,15 @@ MERGE_KEYS: Final[Mapping[str, tuple[str, ...]]] = {
     "volumes": ("name",),
     "webhooks": ("name",),
 }
-"""By which key the entries of a list are told apart: `x-kubernetes-patch-merge-key` of Kubernetes' OpenAPI.
-Of several, it is the one that the entries have."""
+"""The key that identifies the entries of each list, from `x-kubernetes-patch-merge-key` in the Kubernetes
+OpenAPI schema. If several keys are listed, the one that the entries have applies.
+"""
 
 SECONDARY_KEYS: Final[Mapping[str, tuple[str, str | None]]] = {
     "ports": ("protocol", "TCP"),
     "topologySpreadConstraints": ("whenUnsatisfiable", None),
 }
-"""What else tells the entries of a list apart (`x-kubernetes-list-map-keys`), and its default."""
+"""The second key that identifies the entries of a list (`x-kubernetes-list-map-keys`), and its default."""
 
 ATOMIC_LISTS: Final = frozenset(
     [
@@ -49,21 +50,24 @@ ATOMIC_LISTS: Final = frozenset(
         ("ServiceAccount", "imagePullSecrets"),
     ]
 )
-"""Lists of such a name that a kind doesn't merge."""
+"""The (kind, field) pairs whose list is replaced, although other kinds merge a list of that name."""
 
 _SINGLE_SOURCE_LISTS: Final = frozenset(["resourceClaims", "volumes"])
-"""Lists whose entries have a name and one thing more (`retainKeys` in `x-kubernetes-patch-strategy`)."""
+"""Lists whose entries have a name and one other field (`retainKeys` in `x-kubernetes-patch-strategy`)."""
 
 _TYPED_UNIONS: Final = frozenset(["appArmorProfile", "seccompProfile", "strategy", "updateStrategy"])
-"""Mappings whose `type` says which other fields they may have."""
+"""Mappings whose `type` determines which other fields they may have."""
 
 DIRECTIVE: Final = "$patch"
 _RETAIN_KEYS: Final = "$retainKeys"
 
 
 def patched(value: Any, change: Any) -> Any:
-    """`value` with `change` on top. In a mapping null removes a key. `$patch: delete` removes an entry of a
-    list, `$patch: replace` puts the change in the place of a mapping, or of the list whose entry it is."""
+    """Return `value` with the patch `change` applied.
+
+    In a mapping, null removes a key. `$patch: delete` removes a list entry. `$patch: replace` replaces the
+    mapping that contains it, or the whole list if it is a list entry.
+    """
     return _patched(value, change, "", value.get("kind") if isinstance(value, Mapping) else None)
 
 
@@ -98,7 +102,9 @@ def _merge_mapping(
 def _conflicts(
     key: str, value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object
 ) -> bool:
-    """Whether `key` of `value` can't stay beside what the change of the mapping at `field` names."""
+    """Return whether `key` must be removed from the mapping at `field`, because the patch conflicts with
+    it.
+    """
     if key in change:
         return False
     if _RETAIN_KEYS in change:
@@ -129,8 +135,11 @@ def _merge_list(entries: list[Any], changes: list[Any], key: str, field: str, ki
 
 
 def _find_entry(entries: list[Any], change: Mapping[str, Any], key: str, field: str) -> int | None:
-    """Where the entry is that `change` means. With another protocol it is another port; a constraint stays
-    the same one."""
+    """Return the index of the entry that `change` refers to, or None.
+
+    A port with a different protocol is a different entry. A spread constraint with a different
+    `whenUnsatisfiable` is the same entry.
+    """
     matches = [index for index, entry in enumerate(entries) if entry[key] == change[key]]
     if field in SECONDARY_KEYS:
         secondary, default = SECONDARY_KEYS[field]

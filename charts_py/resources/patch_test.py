@@ -56,7 +56,7 @@ POD = "{containers: [{name: api, env: [{name: A, value: x}]}, {name: proxy}]}"
         ("{a: {b: 1}}", "{a: {$patch: replace, c: 2}}", "{a: {c: 2}}"),
         ("{a: {b: 1}}", "{a: {$patch: delete}}", "{a: {}}"),
         ("{a: {b: 1, c: 2}}", "{a: {$retainKeys: [b]}}", "{a: {b: 1}}"),
-        # What excludes what the patch names gives way.
+        # Fields that conflict with the patch are removed.
         ("{env: [{name: A, valueFrom: {}}]}", "{env: [{name: A, value: x}]}", "{env: [{name: A, value: x}]}"),
         (
             "{env: [{name: A, value: x}]}",
@@ -100,8 +100,10 @@ def test_patch_changes_only_the_fields_that_it_names(value, change, expected):
 
 
 def merged_lists(definitions) -> Iterator[tuple[str, str, str | None, list[str]]]:
-    """Kind, name, merge key and all keys of every list that a patch of an object can reach. A list without a
-    key ends the way, since it is replaced. What only a cluster writes is left out."""
+    """Yield the kind, name, merge key and map keys of every list that a patch can reach.
+
+    The walk stops at a list without a merge key, because a patch replaces it. Status fields are skipped.
+    """
     for root in definitions.values():
         kinds = {each["kind"] for each in root.get("x-kubernetes-group-version-kind", ())}
         for kind in kinds - {"ComponentStatus"}:

@@ -1,4 +1,6 @@
-"""What every pod of ours has in common: hardening, ports, probes, writable scratch space, TLS files."""
+"""Build the pod settings that all NovaCron workloads share: hardening, ports, probes, scratch space and
+TLS.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ TLS_VOLUME: Final = "tls"
 
 
 def pod_security() -> dict[str, Any]:
-    """The pod's securityContext as Pod Security `restricted` wants it. It covers injected sidecars too."""
+    """Return a pod securityContext that meets Pod Security `restricted`. It also covers injected sidecars."""
     return {
         "runAsNonRoot": True,
         "runAsUser": commands.USER_ID,
@@ -34,7 +36,7 @@ def pod_security() -> dict[str, Any]:
 
 
 def container_security() -> dict[str, Any]:
-    """A container's securityContext as Pod Security `restricted` wants it, with nothing to write to."""
+    """Return a container securityContext that meets Pod Security `restricted`, with a read-only root."""
     return {
         "allowPrivilegeEscalation": False,
         "readOnlyRootFilesystem": True,
@@ -53,9 +55,19 @@ def spec(
     volumes: Sequence[dict[str, Any]] = (),
     **extra: Any,
 ) -> dict[str, Any]:
-    """Of a pod. token: whether its processes speak to the API server as `account`. grace: seconds from the
-    order to end until the kubelet kills it. security: fields in the place of the usual securityContext.
-    more: further ones; None is left out."""
+    """Return a pod spec. Fields whose value is None are omitted.
+
+    Args:
+        containers: The containers.
+        account: The name of the ServiceAccount.
+        token: Whether to mount the ServiceAccount token, for pods that call the API server.
+        priority: The name of the PriorityClass.
+        restart: The restart policy.
+        grace_seconds: The time from the termination request until the kubelet kills the pod.
+        security: Fields to use instead of the default securityContext.
+        volumes: The volumes.
+        extra: Additional fields of the pod spec.
+    """
     fields = {
         "serviceAccountName": account,
         "automountServiceAccountToken": token,
@@ -74,7 +86,7 @@ def spec(
 def container(
     name: str, image: str, *, mounts: Sequence[dict[str, Any]] = (), **extra: Any
 ) -> dict[str, Any]:
-    """more: fields in the order in which people read them."""
+    """Return a hardened container. `extra` contains additional fields, in output order."""
     return {
         "name": name,
         "image": image,
@@ -86,7 +98,7 @@ def container(
 
 
 SURGE_STRATEGY: Final = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
-"""The strategy of a Deployment that takes no pod away before there is another one."""
+"""A Deployment strategy that starts a new pod before it removes an old one."""
 
 
 def deployment(
@@ -100,7 +112,7 @@ def deployment(
     namespace: str = names.NAMESPACE,
     version: str | None = None,
 ) -> Manifest:
-    """Of the pods that have these `metadata` and the spec `pod`."""
+    """Return a Deployment whose pod template has this `metadata` and the spec `pod`."""
     spec = {
         "replicas": replicas,
         "selector": labels.match_labels(app),
@@ -127,7 +139,7 @@ def container_ports(app: str) -> list[dict[str, Any]]:
 
 
 def service_port(port: Port, *, number: int | None = None) -> dict[str, Any]:
-    """The entry of a Service that leads to a container port by its name; `number` if it differs outside."""
+    """Return a Service port that targets a container port by name. `number` overrides the exposed number."""
     entry: dict[str, Any] = {"name": port.name, "protocol": port.protocol}
     if port.app_protocol is not None:
         entry["appProtocol"] = port.app_protocol
@@ -135,7 +147,9 @@ def service_port(port: Port, *, number: int | None = None) -> dict[str, Any]:
 
 
 def service_spec(app: str, *target_ports: Port, headless: bool = False) -> dict[str, Any]:
-    """Of a Service inside of the cluster. headless: with an address for each pod, ready or not."""
+    """Return the spec of a ClusterIP Service. A `headless` one publishes every pod's address, ready or
+    not.
+    """
     headless_fields = {"clusterIP": "None", "publishNotReadyAddresses": True} if headless else {}
     entries = [service_port(port) for port in target_ports]
     return {"type": "ClusterIP", **headless_fields, "selector": labels.selector(app), "ports": entries}
@@ -144,7 +158,7 @@ def service_spec(app: str, *target_ports: Port, headless: bool = False) -> dict[
 def metadata(
     region: Region, app: str, *, component: str, annotations: Mapping[str, str] | None = None
 ) -> dict[str, Any]:
-    """The metadata of the pod template of `app`, with what the mesh reads there. annotations: its own."""
+    """Return the pod template metadata of `app`, with `annotations` and the mesh's labels and annotations."""
     result: dict[str, Any] = {
         "labels": {**standard(app, component=component), **sidecar.pod_labels(region, app)}
     }
@@ -154,16 +168,20 @@ def metadata(
 
 
 def safe_to_evict() -> dict[str, str]:
-    """The annotation of pods that keep nothing. Their scratch space, and the sidecar's, would else make the
-    cluster autoscaler keep every node that runs one. Disruption budgets still hold."""
+    """Return the annotation that lets the Cluster Autoscaler evict a stateless pod.
+
+    Without it, the scratch volumes of the pod and its sidecar would prevent the removal of its node.
+    Disruption budgets still apply.
+    """
     return {SAFE_TO_EVICT: "true"}
 
 
 def probes(app: str, *, startup_seconds: int) -> dict[str, Any]:
-    """Startup, liveness and readiness probes of `app`.
+    """Return the startup, liveness and readiness probes of `app`.
 
-    startup_seconds: how long the process may take until it answers at all. Liveness is slow to act, because a
-    restart helps only a process that hangs; readiness is quick, because it only moves traffic.
+    `startup_seconds` is how long the process may take to respond at all. The liveness probe reacts slowly,
+    because a restart helps only a hung process. The readiness probe reacts quickly, because it only redirects
+    traffic.
     """
     port, live, ready = ports.HEALTH_PATHS[app]
     return {
@@ -189,21 +207,24 @@ def probes(app: str, *, startup_seconds: int) -> dict[str, Any]:
 
 
 def spread_over_zones(region: Region, app: str) -> dict[str, Any]:
-    """No zone holds more than one pod of `app` above another, so that losing a zone of three never loses the
-    most of them. Only clouds label every node with its zone: elsewhere it is a wish."""
+    """Return a constraint that keeps the pod counts of `app` in any two zones within one of each other.
+
+    With three zones, losing one then never loses a majority of the pods. Only cloud providers label every
+    node with its zone, so the constraint is best-effort on other clusters.
+    """
     return {
         "maxSkew": 1,
         "topologyKey": ZONE,
         "whenUnsatisfiable": "ScheduleAnyway" if not region.cloud.is_cloud else "DoNotSchedule",
-        # Zones count only where a pod could run. A zone that is down, drained or tainted would else be the
-        # emptiest one, and its lack of pods would keep those of the healthy zones from coming back.
+        # Count only zones in which a pod can run. Otherwise a zone that is down, drained or tainted would be
+        # the emptiest one, and would prevent pods from being rescheduled in the healthy zones.
         "nodeTaintsPolicy": "Honor",
         "labelSelector": labels.match_labels(app),
     }
 
 
 def spread_over_hosts(app: str) -> dict[str, Any]:
-    """Where that is possible."""
+    """Return a best-effort constraint that spreads the pods of `app` over nodes."""
     return {
         "maxSkew": 1,
         "topologyKey": HOSTNAME,
@@ -220,7 +241,7 @@ def environment(region: Region) -> list[dict[str, Any]]:
 
 
 def downward_api_env(*variables: str) -> list[dict[str, Any]]:
-    """What the process is told of its pod: `POD_NAME_VARIABLE` and the like of `commands`."""
+    """Return Downward API variables, such as `commands.POD_NAME_VARIABLE`, that describe the pod."""
     return [
         {"name": name, "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": _FIELD_PATHS[name]}}}
         for name in variables
@@ -234,44 +255,51 @@ _FIELD_PATHS: Final = {
 
 
 def with_ephemeral_storage(resources: Resources, size: str) -> dict[str, dict[str, str]]:
-    """As the container's `resources`, with `space` on the node's disk: the scheduler counts requests, and not
-    the limits of `emptyDir` volumes."""
+    """Return a container's `resources` with a request for `size` of ephemeral storage.
+
+    The scheduler counts requests, but not the size limits of `emptyDir` volumes.
+    """
     result = resources.manifest()
     result["requests"]["ephemeral-storage"] = canonical(size)
     return result
 
 
 def tmp_mount() -> dict[str, Any]:
-    """Where a process may write what it need not keep."""
+    """Return the mount of the writable scratch directory."""
     return {"name": TMP_VOLUME, "mountPath": "/tmp"}
 
 
 def tmp_volume(size: str = "64Mi") -> dict[str, Any]:
-    """The volume of `tmp_mount`, at most `size` on the node's disk."""
+    """Return the volume for `tmp_mount`, limited to `size` on the node's disk."""
     return {"name": TMP_VOLUME, "emptyDir": {"sizeLimit": size}}
 
 
 def tls_mount() -> dict[str, Any]:
-    """Where a process finds `tls.crt`, `tls.key` and `ca.crt`. A whole folder, so that renewals arrive."""
+    """Return the mount for `tls.crt`, `tls.key` and `ca.crt`. It is a directory, so the pod sees renewals."""
     return {"name": TLS_VOLUME, "mountPath": commands.TLS_MOUNT, "readOnly": True}
 
 
 def tls_volume(app: str, *, optional: bool = False) -> dict[str, Any]:
-    """The volume of `tls_mount`. A pod waits until the Secret exists, whoever issues it, unless that is
-    optional."""
+    """Return the volume for `tls_mount`. Unless it is `optional`, the pod waits until the Secret exists."""
     secret = {"secretName": names.tls_secret(app), "defaultMode": 0o440}
     return {"name": TLS_VOLUME, "secret": {**secret, "optional": True} if optional else secret}
 
 
 def pre_stop_sleep(seconds: int) -> dict[str, Any]:
-    """Keep serving for `seconds` after the pod has been taken out of its Services: load balancers and
-    proxies learn of it later than the kubelet. The kubelet itself sleeps, so no shell is needed."""
+    """Return a preStop hook that keeps the pod serving for `seconds` after it is removed from its Services.
+
+    Load balancers and proxies learn of the removal later than the kubelet. The kubelet performs the sleep, so
+    the image needs no shell.
+    """
     return {"preStop": {"sleep": {"seconds": seconds}}}
 
 
 def certificate_annotations(region: Region, app: str) -> dict[str, str]:
-    """Asks the operator for the Secret of `app`, on the workload itself: it can be issued before any custom
-    resource exists. Empty where cert-manager issues."""
+    """Return the annotation that asks the operator to issue the certificate of `app`, or {} with
+    cert-manager.
+
+    It is set on the workload, so that the certificate can be issued before any custom resource exists.
+    """
     if region.security.certificates == "cert-manager":
         return {}
     return {ISSUE_CERTIFICATE: names.tls_secret(app)}

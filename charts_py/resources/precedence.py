@@ -1,4 +1,4 @@
-"""Fleet defaults only fill gaps in a user's manifest: every value that the manifest sets wins."""
+"""Merge fleet defaults into a user's manifest without overriding any value that the manifest sets."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Neighbors = Iterable[Mapping[str, Any]]
 
 
 def gaps(defaults: Mapping[str, Any], existing: Mapping[str, Any], neighbors: Neighbors) -> dict[str, Any]:
-    """The part of the patch `defaults` that changes no value in `written`."""
+    """Return the subset of the patch `defaults` that changes no value in `existing`."""
     result: dict[str, Any] = {}
     for key, default in defaults.items():
         value = existing.get(key)

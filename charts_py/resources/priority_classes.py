@@ -1,4 +1,4 @@
-"""Who is scheduled first, and who gives way, when nodes are full."""
+"""Generate the PriorityClasses that decide which pods are scheduled or preempted when nodes are full."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from charts_py.contract.region import Region
 from charts_py.resources.objects import manifest
 
 CRITICAL = 1_000_000
-"""Users may give priorities up to one billion, so that there is room above and below ours."""
+"""User priorities can go up to one billion, so users can rank their pods above or below these."""
 
 SERVING = 500_000
-"""Below the critical pods, above all that has no class."""
+"""Lower than critical pods, but higher than pods without a PriorityClass."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """The two classes. Values can't be changed after creation, so they depend on nothing."""
+    """Return the two PriorityClasses. Their values are immutable, so they do not depend on any setting."""
     del region
     return [
         _priority_class(

@@ -1,4 +1,4 @@
-"""Rules of roles, and roles with those who have them."""
+"""Build RBAC rules, subjects, roles and bindings."""
 
 from __future__ import annotations
 
@@ -17,24 +17,26 @@ Rule = dict[str, Any]
 
 
 def rule(group: str, resources: Sequence[str], verbs: Sequence[str], *resource_names: str) -> Rule:
-    """`only`: the names of the objects that it is for; all without any. RBAC can't restrict `create` to a
-    name, since the name is not yet known."""
+    """Return a policy rule. Without `resource_names`, it applies to objects of any name.
+
+    RBAC cannot restrict `create` by name, because the name is not known when the request is authorized.
+    """
     result = {"apiGroups": [group], "resources": list(resources), "verbs": list(verbs)}
     return {**result, "resourceNames": list(resource_names)} if resource_names else result
 
 
 def account(name: str, namespace: str = names.NAMESPACE) -> dict[str, str]:
-    """A ServiceAccount, as a subject."""
+    """Return a ServiceAccount subject."""
     return {"kind": "ServiceAccount", "name": name, "namespace": namespace}
 
 
 def group(name: str) -> dict[str, str]:
-    """People, as a subject."""
+    """Return a Group subject."""
     return {"apiGroup": _GROUP, "kind": "Group", "name": name}
 
 
 def role(name: str, rules: Sequence[Rule], *, namespace: str | None = None, **metadata: Any) -> Manifest:
-    """A Role, or a ClusterRole without a namespace. head: as of `manifest`."""
+    """Return a Role, or a ClusterRole if `namespace` is None. `metadata` is passed to `manifest`."""
     kind = "Role" if namespace else "ClusterRole"
     return manifest(f"{_GROUP}/v1", kind, name, namespace=namespace, rules=list(rules), **metadata)
 
@@ -47,8 +49,10 @@ def binding(
     role_ref: tuple[str, str] | None = None,
     **metadata: Any,
 ) -> Manifest:
-    """Gives a role to `subjects`, in one namespace or everywhere. to: its kind and name, where it isn't the
-    `role` of the same name and namespace."""
+    """Return a RoleBinding, or a ClusterRoleBinding if `namespace` is None.
+
+    `role_ref` is the kind and name of the role. It defaults to the role with the same name and namespace.
+    """
     kind, role_name = role_ref or ("Role" if namespace else "ClusterRole", name)
     return manifest(
         f"{_GROUP}/v1",
@@ -77,8 +81,10 @@ def service_account_with_roles(
     component: str,
     account_namespace: str = names.NAMESPACE,
 ) -> list[Manifest]:
-    """The ServiceAccount that the pods of `name` have in the namespace `home`, and what it may do in each
-    namespace; with None in the whole cluster. Its token is only in pods that ask for it."""
+    """Return the ServiceAccount `name`, with a role and binding for each entry of `rules_by_namespace`.
+
+    The key None grants cluster-wide permissions. The token is mounted only in pods that request it.
+    """
     metadata: dict[str, Any] = {"app": name, "component": component}
     service_account = manifest(
         "v1",

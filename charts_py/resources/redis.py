@@ -1,7 +1,7 @@
-"""A region's Redis: masters that share the keys of a cache, each with a replica.
+"""Generate a region's Redis cache: a sharded cluster of masters, each with one replica.
 
-The redis-operator runs them. Clients connect to the Service `novacron-redis-leader`, with TLS and the
-password of the Secret `novacron-redis`, and follow the cluster from there.
+The Opstree redis-operator runs the servers. Clients connect to the Service `novacron-redis-leader` with TLS
+and the password in the Secret `novacron-redis`, and discover the shards from there.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from charts_py.resources.network import policies as network_policies
 from charts_py.resources.objects import MAY_BE_MISSING, disruption_budget, manifest
 
 CONFIGURATION_FILE: Final = "redis-additional.conf"
-"""What the operator's image includes at the end of its own configuration."""
+"""The file that the operator's image includes at the end of its own configuration."""
 
 PASSWORD_KEY: Final = "password"
 
 SIDECAR_RESOURCES: Final[Resources] = compute("20m", "64Mi")
-"""Of each of the small containers beside a server."""
+"""The resources of each sidecar container in a server pod."""
 
 _COMPONENT: Final = "cache"
 _object: Final = partial(
@@ -42,7 +42,7 @@ _TLS_FILES: Final = f"tls-cert-file {_TLS}/tls.crt tls-key-file {_TLS}/tls.key t
 _CONFIG_SET: Final = f"redis-cli -h localhost --tls --cacert {_TLS}/ca.crt config set"
 
 RELOAD: Final = f"{_CONFIG_SET} {_TLS_FILES}"
-"""Redis reads its certificate once. This makes it read a renewed one, though the names of the files stay."""
+"""Redis reads its certificate only once. Setting the same file names again makes it load a renewed one."""
 
 ANNOUNCE: Final = (
     f"{_CONFIG_SET} cluster-announce-hostname "
@@ -71,7 +71,7 @@ def manifests(region: Region) -> list[Manifest]:
         *certificates.for_app(region, names.REDIS, component=_COMPONENT),
         _object("v1", "ConfigMap", data={CONFIGURATION_FILE: configuration(settings)}),
         _cluster(region, settings),
-        # One server at a time, master or replica: so no keys ever lose both of theirs to a drain.
+        # Evict one server at a time, so that a drain never takes down both the master and replica of a shard.
         disruption_budget(names.REDIS, component=_COMPONENT, unhealthy_eviction=None, maxUnavailable=1),
     ]
 
@@ -92,8 +92,10 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def configuration(settings: Redis) -> str:
-    """Of `redis.conf`, what makes a cache of it: it forgets instead of refusing, and writes nothing to disk.
-    The fifth of the memory that is left is for the buffers of replicas and clients."""
+    """Return the `redis.conf` directives for a cache, which evicts keys when full and writes nothing to disk.
+
+    A fifth of the memory is reserved for replication and client buffers.
+    """
     memory = parse(settings.resources.requests.memory).nano // 10**9
     directives = {
         "maxmemory": f"{memory * 4 // 5 // 1024**2}mb",
@@ -111,12 +113,15 @@ def configuration(settings: Redis) -> str:
 
 
 def _cluster(region: Region, settings: Redis) -> Manifest:
-    """The operator gives the labels and annotations of this object to all that it makes. With `app` among
-    them, its own disruption budgets would select nothing; ours stands for them."""
+    """Return the RedisCluster.
+
+    The operator copies its labels and annotations to everything that it creates. Because they include `app`,
+    the operator's own disruption budgets would select no pods, so NovaCron generates one instead.
+    """
     role = {
-        # Only here, not above both roles, the operator looks for it.
+        # The operator reads this setting only per role, not at the top level.
         "redisConfig": {"additionalRedisConfig": names.REDIS},
-        # The image writes its configuration beside itself.
+        # The image writes its configuration to the root file system.
         "securityContext": {**pods.container_security(), "readOnlyRootFilesystem": False},
         "topologySpreadConstraints": [
             pods.spread_over_zones(region, names.REDIS),
@@ -128,7 +133,7 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
         "clusterSize": settings.masters,
         "clusterVersion": "v7",
         "persistenceEnabled": False,
-        # No data, but who a server is: one that forgets it on a restart stays outside of its cluster.
+        # This volume holds only the server's identity. A server that lost it on a restart could not rejoin.
         "storage": {
             "nodeConfVolume": True,
             "nodeConfVolumeClaimTemplate": {
@@ -153,7 +158,7 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
             "key": "tls.key",
             "secret": {"secretName": names.tls_secret(names.REDIS)},
         },
-        # The image wants it under this name, and the operator gives it another one.
+        # The image expects this variable name, but the operator sets a different one.
         "env": [{"name": "REDIS_TLS_CA_KEY", "value": f"{_TLS}/ca.crt"}],
         "redisLeader": role,
         "redisFollower": role,

@@ -1,4 +1,7 @@
-"""What a region consists of: parts, which are delivered one after the other, and their components."""
+"""List the layers of a region in deployment order, and the components in each layer.
+
+To add a component, see `docs/development/add-a-component.md`.
+"""
 
 from __future__ import annotations
 
@@ -36,20 +39,20 @@ from charts_py.resources.vms import vms
 
 
 class Component(NamedTuple):
-    """What makes one kind of thing, and its row in the table of `docs/guides/fleet-configuration.md`."""
+    """A component's manifest function, and its row in the table in `docs/guides/fleet-configuration.md`."""
 
     manifests: Callable[[Region], list[Manifest]]
-    """The objects of one region; none where its fleet file doesn't want them."""
+    """Returns the component's objects for a region, or none if the fleet file does not enable it."""
     description: str = ""
-    """In words, as Markdown. Without any it has no row."""
+    """The description in the table, in Markdown. A component without one has no row."""
     enabled_by: str = ""
-    """Those that turn it on in a fleet file."""
+    """The YAML that enables the component in a fleet file."""
     variants: Mapping[str, str] = MappingProxyType({})
-    """What further lines add to it, each in a row of its own."""
+    """The descriptions of optional features, by the YAML that enables them. Each gets its own row."""
 
 
 Components = Mapping[str, Component]
-"""By name, which is also the folder."""
+"""Components by name. The name is also the directory in the generated manifests."""
 
 _BACKUP: Final = "backup: {enabled: true, bucket: {name: backups, region: eu-west-1}}"
 _CERT_MANAGER: Final = "security: {certificates: cert-manager, issuer: {name: novacron-ca}}"
@@ -141,7 +144,7 @@ CORE: Final[Components] = {
     "image-policy": Component(image_policy.manifests),
     additions.USER_COMPONENT: Component(additions.user_manifests),
 }
-"""What the region's cluster needs to run NovaCron, and the control plane itself."""
+"""The control plane, and everything that the region's cluster needs to run it."""
 
 MONITORING: Final[Components] = {
     "monitoring": Component(
@@ -156,7 +159,7 @@ MONITORING: Final[Components] = {
     ),
     "traces": Component(traces.manifests, "[Tracing](../guides/tracing.md) with Jaeger", "traces: {}"),
 }
-"""What Prometheus scrapes, what it warns of, and what people see of it."""
+"""Prometheus monitors and alerts, dashboards and tracing."""
 
 LAYERS: Final[Mapping[str, Components]] = {
     "core": CORE,
@@ -176,11 +179,11 @@ LAYERS: Final[Mapping[str, Components]] = {
         )
     },
 }
-"""In the order of delivery. The agents are rolled out on their own; Karmada gets the last part."""
+"""The layers in deployment order. The agents roll out separately, and the last layer goes to Karmada."""
 
 
 def manifests(region: Region) -> dict[str, dict[str, list[Manifest]]]:
-    """The objects of a region by part and component; what has none is left out."""
+    """Return the objects of a region by layer and component, omitting empty layers and components."""
     return {
         layer: by_component
         for layer, components in LAYERS.items()

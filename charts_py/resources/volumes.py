@@ -1,8 +1,8 @@
-"""Volumes that outlive their pods: their claims, their classes, and how they are snapshotted.
+"""Generate StorageClasses and the VolumeSnapshotClass, and build StatefulSets with persistent volumes.
 
-No StatefulSet may change the claims that it makes: the API server would refuse all of it, and with it
-everything that is delivered after it. So a policy keeps the size that the StatefulSet was made with, and the
-operator lets each volume grow as the fleet asks. Every other change of the claims is refused as before.
+A StatefulSet's PVC templates are immutable: the API server would reject the whole update, which would block
+everything that syncs after it. A mutating policy therefore keeps the original size in the template, and the
+operator expands each PVC to the size in the fleet file. Any other change to the templates is still rejected.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ VELERO_SNAPSHOT_CLASS: Final = "velero.io/csi-volumesnapshot-class"
 """The label by which Velero finds the VolumeSnapshotClass of a driver."""
 
 _STORAGE_CLASSES: Final = {"ext4": names.CONSENSUS_STORAGE_CLASS, "xfs": names.STORE_STORAGE_CLASS}
-"""Our classes by the file system of their volumes. Of these, xfs lets files share blocks."""
+"""NovaCron's StorageClasses by file system. Only xfs lets files share blocks (reflinks)."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """A StorageClass if a volume uses ours, and a VolumeSnapshotClass if the region is backed up."""
+    """Return the StorageClasses that volumes use, and a VolumeSnapshotClass if backups are enabled."""
     if not region.cloud.csi_driver:
         return []
     used = {storage_class(region, volume, file_system) for volume, file_system in _volumes(region)}
@@ -38,7 +38,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
-    """The StorageClasses that the user named, which somebody else installs."""
+    """Return the StorageClasses that the fleet file names, which the user must install."""
     class_names = {volume.storage_class for volume, _ in _volumes(region)}
     if region.dwcp.enabled:
         class_names.add(region.agent.volume.storage_class)
@@ -51,20 +51,22 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def storage_class(region: Region, volume: Volume, file_system: str) -> str | None:
-    """None is the cluster's default."""
+    """Return the name of a volume's StorageClass, or None for the cluster's default."""
     if volume.storage_class is not None or not region.cloud.csi_driver:
         return volume.storage_class
     return _STORAGE_CLASSES[file_system]
 
 
 def _volumes(region: Region) -> list[tuple[Volume, str]]:
-    """Those of the region, each with its file system."""
+    """Return the persistent volumes of etcd and the replica store, each with its file system."""
     store = [(region.store.volume, region.store.file_system)] if region.dwcp.enabled else []
     return [(region.consensus.volume, "ext4"), *store]
 
 
 def _storage_class(region: Region, name: str, file_system: str) -> Manifest:
-    """Volumes are kept when their claim goes, grow while in use, and are made in the zone of their pod."""
+    """Return a StorageClass whose volumes outlive their PVC, can be expanded, and are created in the pod's
+    zone.
+    """
     return manifest(
         "storage.k8s.io/v1",
         "StorageClass",
@@ -80,8 +82,10 @@ def _storage_class(region: Region, name: str, file_system: str) -> Manifest:
 
 
 def _snapshot_class(driver: str) -> Manifest:
-    """Velero moves a snapshot's data into the object store and deletes the snapshot itself; until then it
-    must not vanish with the VolumeSnapshot."""
+    """Return a VolumeSnapshotClass that retains a snapshot when its VolumeSnapshot is deleted.
+
+    Velero first moves the data to object storage, and then deletes the snapshot itself.
+    """
     return add_on(
         "snapshot.storage.k8s.io/v1",
         "VolumeSnapshotClass",
@@ -94,7 +98,7 @@ def _snapshot_class(driver: str) -> Manifest:
 
 
 def pvc_spec(*, size: str, storage_class: str | None) -> dict[str, Any]:
-    """Of a volume for one pod."""
+    """Return the spec of a ReadWriteOnce PVC."""
     spec: dict[str, Any] = {"accessModes": ["ReadWriteOnce"]}
     if storage_class is not None:
         spec["storageClassName"] = storage_class
@@ -113,10 +117,13 @@ def stateful_set_spec(
     file_system: str = "ext4",
     min_ready_seconds: int | None = None,
 ) -> dict[str, Any]:
-    """The spec of one. It says nothing of replicas: Git doesn't decide how many there are. `Parallel`, since
-    Kubernetes else waits for a pod that can't get ready alone, or is broken, before it makes the next one or
-    brings the template that mends it. data: the name of the claims. steady_seconds: how long an updated pod
-    has to be ready before the next one's turn."""
+    """Return a StatefulSet spec with one PVC template. It omits `replicas`, which Git does not manage.
+
+    Pod management is `Parallel`. Otherwise Kubernetes would wait for a pod that is broken, or that cannot
+    become ready alone, before it creates the next pod or applies the template that fixes it.
+
+    `min_ready_seconds` is how long an updated pod must be ready before the next pod is updated.
+    """
     spec = {
         "serviceName": service,
         "podManagementPolicy": "Parallel",
@@ -126,7 +133,7 @@ def stateful_set_spec(
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
         "selector": labels.match_labels(app),
         "template": {"metadata": pods.metadata(region, app, component=component), "spec": pod},
-        # With their kind and mode spelled out, as they are stored.
+        # Include the kind and volume mode, to match the form that the API server stores.
         "volumeClaimTemplates": [
             {
                 "apiVersion": "v1",
@@ -140,7 +147,10 @@ def stateful_set_spec(
 
 
 def pvc_template_policy(region: Region) -> list[Manifest]:
-    """The policy and its binding to the `novacron` namespace. Kubernetes 1.35 has no such policies yet."""
+    """Return the mutating policy that keeps the size in a StatefulSet's PVC template unchanged.
+
+    Kubernetes 1.35 does not support mutating admission policies yet.
+    """
     if region.kubernetes == "1.35":
         return []
     size = "spec.volumeClaimTemplates[0].spec.resources.requests.storage"

@@ -1,4 +1,6 @@
-"""Loads cdk8s, and then our own assembly, into the jsii kernel: one class over cdk8s, see README.md."""
+"""Load cdk8s, and then NovaCron's own jsii assembly, into the jsii kernel. See README.md in this
+directory.
+"""
 
 from __future__ import annotations
 

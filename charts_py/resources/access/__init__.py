@@ -1,1 +1,3 @@
-"""Who may do what in a region's cluster, and what is written down of it."""
+"""Access control for a region's cluster: RBAC roles (`access.py`) and the audit policy
+(`audit_policy.py`).
+"""

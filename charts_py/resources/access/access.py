@@ -1,10 +1,11 @@
-"""Roles for people: viewers, operators, and whoever breaks the glass. The fleet names their groups.
+"""Generate RBAC roles for viewers, operators and break-glass access, bound to the groups in the fleet file.
 
-Git decides what runs, so no role changes workloads: whoever could, would see every Secret that a pod may
-mount. A right that a runbook needs is here, and `docs/concepts/security-model.md` lists them all.
+Git decides what runs, so the viewer and operator roles cannot change workloads: a user who can change a
+workload can read every Secret that a pod may mount. The roles include the permissions that the runbooks need,
+and `docs/concepts/security-model.md` lists them all.
 
-Whoever runs commands in a pod has the rights of its account. That of Velero may do everything, and nobody
-knows those of a monitoring stack. So operators do it in `novacron` only.
+A user who runs commands in a pod has the permissions of its ServiceAccount. Velero's account may do anything,
+and the permissions of a monitoring stack are unknown, so operators may use `exec` only in `novacron`.
 """
 
 from __future__ import annotations
@@ -69,13 +70,13 @@ VIEWER_RULES: Final = (
             "schedules",
             "serverstatusrequests",
             "volumesnapshotlocations",
-            # Never `downloadrequests`: each has a URL from which anybody gets a whole backup.
+            # Never add `downloadrequests`: each one contains a URL from which anyone can download a backup.
         ),
         READ,
     ),
     rule(names.API_GROUP, ("*",), READ),
 )
-"""In each of our namespaces and Velero's."""
+"""The read-only rules, granted in each NovaCron namespace and in Velero's."""
 
 OPERATOR_RULES: Final = (
     *VIEWER_RULES,
@@ -88,10 +89,12 @@ OPERATOR_RULES: Final = (
 POD_ACCESS: Final[Mapping[str, Sequence[str]]] = {
     names.NAMESPACE: ("pods/exec", "pods/portforward"),
 }
-"""What operators may do in pods, by namespace."""
+"""The pod subresources that operators may use, by namespace."""
 
 _MONITORING_POD_ACCESS: Final = ("pods/portforward",)
-"""The same where Prometheus and Jaeger are, which have no other door."""
+"""The pod subresources for the monitoring namespace. Port forwarding is the only way to reach Prometheus and
+Jaeger.
+"""
 
 CLUSTER_RULES: Final = (
     rule("", ("namespaces", "nodes", "persistentvolumes"), READ),
@@ -101,6 +104,7 @@ CLUSTER_RULES: Final = (
 
 
 def manifests(region: Region) -> list[Manifest]:
+    """Return the roles and bindings for the groups in the region's `access` settings."""
     access = region.access
     viewers, operators = _groups(access.viewers), _groups(access.operators)
     namespaces = _namespaces(region)
@@ -121,7 +125,7 @@ def manifests(region: Region) -> list[Manifest]:
         pod_access = {**POD_ACCESS, region.monitoring.namespace: _MONITORING_POD_ACCESS}
         for namespace in namespaces:
             if namespace in pod_access:
-                # A client that speaks WebSocket begins with GET.
+                # WebSocket clients start with a GET request.
                 allowed = [rule("", pod_access[namespace], ("get", "create"))]
                 objects += rbac.role_and_binding(
                     names.ACCESS_INSIDE, allowed, *operators, namespace=namespace, component=COMPONENT
@@ -133,7 +137,7 @@ def manifests(region: Region) -> list[Manifest]:
             names.ACCESS_CLUSTER, CLUSTER_RULES, *all_groups, component=COMPONENT
         )
     if subjects := _groups(access.break_glass):
-        # No role of ours: half of the rights would be missing in the night in which they are needed.
+        # Use the built-in role: a custom one would turn out to lack permissions during an emergency.
         admin = ("ClusterRole", "cluster-admin")
         objects.append(rbac.binding(names.ACCESS_BREAK_GLASS, subjects, role_ref=admin, component=COMPONENT))
     return objects
@@ -156,9 +160,12 @@ _HOOK_STEPS: Final = "(hook.?pre.orValue([]) + hook.?post.orValue([]))"
 
 
 def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
-    """Velero runs the hooks of a backup with its own rights, in whatever pod they name. So whoever may order
-    one could run any command in any pod of the cluster. Those of our schedules run one command, and that one
-    `groups` may have. Who may restore may do everything in any case."""
+    """Return an admission policy that restricts the backup hooks that members of `groups` can request.
+
+    Velero runs hooks with its own permissions in any pod that they name, so a user who can create a Backup
+    could run any command in any pod. The policy allows only the command that NovaCron's schedules run. Users
+    who can create a Restore are exempt, because they can already do anything.
+    """
     may_restore = (
         "authorizer.group('velero.io').resource('restores')"
         f".namespace('{names.VELERO_NAMESPACE}').check('create').allowed()"

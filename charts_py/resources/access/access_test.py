@@ -11,7 +11,7 @@ REGION = lab(
 
 
 def bound_groups(region: Region) -> dict[tuple[str, str], set[str]]:
-    """Groups by role and namespace."""
+    """Return the bound groups by role and namespace."""
     return {
         (each["roleRef"]["name"], each["metadata"].get("namespace", "")): {
             subject["name"] for subject in each["subjects"]

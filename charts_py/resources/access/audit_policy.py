@@ -1,7 +1,7 @@
-"""What an API server writes down of who did what: the file for its option `--audit-policy-file`.
+"""Generate the Kubernetes audit policy, for the API server's `--audit-policy-file` option.
 
-It is no object of the cluster, and no region's settings are in it: the API server reads it before there is
-anything else. The first rule that matches a request decides.
+The policy is a file, not a cluster object. It does not depend on a region's settings, because the API server
+reads it before anything else exists. The first rule that matches a request applies.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ _SENSITIVE_RESOURCES: Final = [
     {"group": "", "resources": ["secrets", "configmaps", "serviceaccounts/token"]},
     {"group": "authentication.k8s.io", "resources": ["tokenreviews"]},
 ]
-"""Their bodies hold passwords, and an audit log is read by more people."""
+"""Resources whose bodies contain credentials. The audit log has more readers than these objects have."""
 
 _PLATFORM_NAMESPACES: Final = [
     names.NAMESPACE,
@@ -39,7 +39,7 @@ def policy() -> dict[str, Any]:
     return {
         "apiVersion": "audit.k8s.io/v1",
         "kind": "Policy",
-        # What was asked is in the entry of the answer, too.
+        # The entry for the response also contains the request.
         "omitStages": ["RequestReceived"],
         "omitManagedFields": True,
         "rules": [
@@ -47,7 +47,7 @@ def policy() -> dict[str, Any]:
                 "level": "None",
                 "nonResourceURLs": ["/healthz*", "/livez*", "/readyz*", "/version", "/metrics"],
             },
-            # Every few seconds from each node and each leader.
+            # Every node and every leader renews a Lease every few seconds.
             {"level": "None", "resources": [{"group": "coordination.k8s.io", "resources": ["leases"]}]},
             {
                 "level": "None",
@@ -56,18 +56,19 @@ def policy() -> dict[str, Any]:
                     {"group": "events.k8s.io", "resources": ["events"]},
                 ],
             },
-            # Controllers and kubelets read the same all day.
+            # Controllers and kubelets repeat the same reads all day.
             {"level": "None", "users": _CONTROL_PLANE, "verbs": _READS},
             {"level": "None", "userGroups": ["system:nodes"], "verbs": _READS},
             {"level": "Metadata", "resources": _SENSITIVE_RESOURCES},
-            # The command is in the address that was asked for.
+            # The command is part of the request URL.
             {
                 "level": "Metadata",
                 "resources": [
                     {"group": "", "resources": ["pods/exec", "pods/attach", "pods/portforward", "pods/proxy"]}
                 ],
             },
-            # Who may do what, and what is refused: with the whole text, to see what it was before.
+            # Log the full bodies of changes to permissions and policies, so that earlier states can be
+            # reconstructed.
             {
                 "level": "RequestResponse",
                 "verbs": _WRITES,
@@ -79,13 +80,13 @@ def policy() -> dict[str, Any]:
                     {"group": "velero.io", "resources": ["restores", "backupstoragelocations"]},
                 ],
             },
-            # What programs change is worth a line, and what they read is not.
+            # Log the metadata of writes by programs, but not their reads.
             {"level": "Metadata", "users": _CONTROL_PLANE},
             *(
                 {"level": level, "userGroups": ["system:nodes", "system:serviceaccounts"], **verbs}
                 for level, verbs in (("None", {"verbs": _READS}), ("Metadata", {}))
             ),
-            # What is left are people.
+            # The remaining requests come from human users.
             {"level": "Request", "verbs": _WRITES, "namespaces": _PLATFORM_NAMESPACES},
             {"level": "Metadata"},
         ],

@@ -6,7 +6,7 @@ from charts_py.resources.access import audit_policy
 def audit_level(
     group: str, resource: str, verb: str, *, user: str = "ann", groups: tuple[str, ...] = ()
 ) -> str:
-    """What the first rule that matches a request in `novacron` says, as the API server reads them."""
+    """Return the level of the first rule that matches a request in `novacron`, as the API server does."""
 
     def matches(rule: dict[str, Any]) -> bool:
         listed = [

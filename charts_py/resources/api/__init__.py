@@ -1,1 +1,3 @@
-"""The regional API: its pods, and how a new version replaces the old one."""
+"""The regional API: its Deployment and autoscalers (`api.py`), and its Argo Rollouts strategies
+(`rollout.py`).
+"""

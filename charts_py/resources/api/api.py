@@ -1,4 +1,4 @@
-"""The regional API server: a Deployment of which the autoscaler sets the size."""
+"""Generate the regional API server: its Deployment, Services, autoscalers and disruption budget."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ COMPONENT: Final = "api"
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.API, component=COMPONENT)
 
 REQUESTS_METRIC: Final = "http_requests_per_second"
-"""What the custom metrics API calls the requests per second of a pod."""
+"""The name of the per-pod request rate in the custom metrics API."""
 
 TOKENS_VOLUME: Final = "tokens"
 
@@ -37,29 +37,33 @@ def manifests(region: Region) -> list[Manifest]:
         _service(),
         *(certificates.for_app(region, names.API, component=COMPONENT) if _has_client_cert(region) else []),
         *_new_version_service(region),
-        # Karmada brings the pods of a federation, and scales them.
+        # In a federation, Karmada provides the pods and scales them.
         *([] if region.federation is not None else [workload(region), autoscaler(region)]),
         *api_rollout.manifests(region),
         *([_recommender(region)] if region.api.recommender else []),
-        # A tenth of the pods, rounded up, so that a drain always gets on; broken pods never hold one up.
+        # 10% is rounded up, so a drain can always make progress. Unhealthy pods never block a drain.
         disruption_budget(names.API, component=COMPONENT, maxUnavailable="10%"),
     ]
 
 
 def _has_client_cert(region: Region) -> bool:
-    """Whether consensus knows the API by a certificate of its own. In a mesh the sidecars show theirs."""
+    """Return whether the API authenticates to consensus with its own certificate. In a mesh, sidecars do
+    that.
+    """
     return not in_mesh(region, names.API)
 
 
 def scales_by_requests(region: Region) -> bool:
-    """Whether the autoscaler reads requests per second, too."""
+    """Return whether the autoscaler uses the request rate in addition to CPU usage."""
     return region.monitoring.prometheus and region.api.requests_per_second is not None
 
 
 def workload(region: Region) -> Manifest:
-    """The Deployment. It says nothing of replicas: the autoscaler owns that field from the first commit.
+    """Return the Deployment. It omits `replicas`, because the autoscaler owns that field from the first
+    commit.
 
-    One new pod at a time, none taken away before its successor has been ready for a while.
+    An update adds one pod at a time, and removes an old pod only after its replacement has been ready for
+    `minReadySeconds`.
     """
     spec = {
         **api_rollout.SHARED_SPEC,
@@ -92,7 +96,7 @@ def _service() -> Manifest:
 
 
 def _new_version_service(region: Region) -> list[Manifest]:
-    """Without a selector: Argo Rollouts says which pods are those of a new version."""
+    """Return the canary or preview Service, if the strategy has one. Argo Rollouts sets its selector."""
     name = api_rollout.new_version_service(region)
     spec = {"type": "ClusterIP", "ports": _service_ports()}
     return [] if name is None else [_object("v1", "Service", name, spec=spec)]
@@ -125,12 +129,15 @@ def _pod(region: Region) -> dict[str, Any]:
 
 
 def _spread(topology: str) -> dict[str, Any]:
-    """Even over `topology` where possible. Only pods of one revision are counted, so that a roll-out doesn't
-    end lopsided; an autoscaler's pod that can't be placed evenly still runs."""
+    """Return a constraint that spreads pods evenly over `topology` where possible.
+
+    Only pods of the same revision are counted, so that a rollout does not end unbalanced. A pod that the
+    autoscaler adds still runs if it cannot be placed evenly.
+    """
     return {
         **pods.spread_over_hosts(names.API),
         "topologyKey": topology,
-        # Of a Deployment and of a Rollout. Kubernetes ignores the one that a pod doesn't have.
+        # The revision labels of a Deployment and of a Rollout. Kubernetes ignores the one that a pod lacks.
         "matchLabelKeys": ["pod-template-hash", api_rollout.HASH_LABEL],
     }
 
@@ -162,15 +169,19 @@ def _container(region: Region) -> dict[str, Any]:
 
 
 def _cores_variable() -> dict[str, Any]:
-    """The CPU request in whole cores, rounded up. The server runs a process for each: one process uses one
-    core, and with fewer a large pod would never come near the CPU use at which the autoscaler adds
-    another."""
+    """Return the variable that holds the CPU request, rounded up to whole cores.
+
+    The server runs one process per core. A process uses at most one core, so with fewer processes a large pod
+    would never reach the CPU usage at which the autoscaler adds a pod.
+    """
     source = {"resource": "requests.cpu", "divisor": "1"}
     return {"name": commands.CORES_VARIABLE, "valueFrom": {"resourceFieldRef": source}}
 
 
 def _no_agents_variable() -> dict[str, Any]:
-    """Agents that nobody wants are not missing."""
+    """Return the variable that tells the API that DWCP is disabled, so that it does not report agents as
+    missing.
+    """
     return {"name": commands.AGENTS_VARIABLE, "value": commands.NO_AGENTS}
 
 
@@ -188,18 +199,23 @@ def _sso_variables(region: Region) -> list[dict[str, Any]]:
 
 
 def _tokens_volume() -> dict[str, Any]:
-    """Who may ask. A whole folder, so that changes arrive; without the Secret the server starts and admits
-    nobody."""
+    """Return the volume with the API tokens. It is mounted as a directory, so that the pod sees updates.
+
+    Without the Secret, the server starts but authenticates no client.
+    """
     secret = {"secretName": names.API_TOKENS, "optional": True, "defaultMode": 0o440}
     return {"name": TOKENS_VOLUME, "secret": secret}
 
 
 def autoscaler(region: Region) -> Manifest:
-    """Up at once, by as much as doubles the pods; down by a tenth a minute, after five quiet minutes.
+    """Return the HorizontalPodAutoscaler.
 
-    Requests per second come from the custom metrics API, which somebody has to install. An autoscaler that
-    can't read one of its metrics never scales down, and Argo CD calls it Degraded and holds the next regions
-    back. So CPU decides alone until the fleet asks for more.
+    It scales up immediately, each minute by up to 100% or 4 pods, whichever is more. It scales down by 10%
+    per minute after a five-minute stabilization window.
+
+    The request rate comes from the custom metrics API, which must be installed separately. An autoscaler that
+    cannot read one of its metrics never scales down, and Argo CD reports it as Degraded and blocks later
+    regions. It therefore uses only CPU unless the fleet file sets `api.requestsPerSecond`.
     """
     metrics: list[dict[str, Any]] = [
         {
@@ -248,7 +264,9 @@ def autoscaler(region: Region) -> Manifest:
 
 
 def _recommender(region: Region) -> Manifest:
-    """Recommends only: two autoscalers acting on the same CPU figure would chase each other."""
+    """Return a VerticalPodAutoscaler that only recommends. Two autoscalers that act on CPU usage would
+    conflict.
+    """
     return _object(
         "autoscaling.k8s.io/v1",
         "VerticalPodAutoscaler",

@@ -1,8 +1,8 @@
-"""The API as a Rollout, where a new version is judged before it takes over.
+"""Generate the Argo Rollout that analyzes a new API version during a canary or blue-green release.
 
-The Deployment stays, and only holds the pods' template. A Deployment that left Git would be deleted while its
-pods serve: so the Rollout refers to it, takes its pods over one by one, and Argo CD never deletes either.
-`docs/guides/upgrade-and-rollback.md` says how to go back.
+The Deployment remains, but only to hold the pod template. If it were removed from Git, it would be deleted
+while its pods were still serving. The Rollout therefore references it and replaces its pods one by one, and
+Argo CD never deletes either object. `docs/guides/upgrade-and-rollback.md` describes how to switch back.
 """
 
 from __future__ import annotations
@@ -23,21 +23,23 @@ API_VERSION: Final = "argoproj.io/v1alpha1"
 DEPLOYMENT: Final = {"apiVersion": "apps/v1", "kind": "Deployment", "name": names.API}
 
 SHARED_SPEC: Final = {"revisionHistoryLimit": 5, "progressDeadlineSeconds": 600, "minReadySeconds": 10}
-"""What Deployment and Rollout have in common."""
+"""The spec fields that the Deployment and the Rollout share."""
 
 CANARY_PERCENT: Final = 10
 
 HASH_LABEL: Final = "rollouts-pod-template-hash"
-"""The label by which Argo Rollouts tells versions apart. It writes it into the selectors of Services."""
+"""The label by which Argo Rollouts distinguishes versions. Argo Rollouts adds it to Service selectors."""
 
 ROUTES: Final = ("download", "read", "write")
-"""Of the VirtualService: those whose weights Argo Rollouts sets."""
+"""The VirtualService routes whose weights Argo Rollouts sets."""
 
 _object: Final = partial(manifest, app=names.API, component="api")
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """The Rollout with all that it needs beside Services and routes; nothing where pods just roll."""
+    """Return the Rollout, its AnalysisTemplate and its admission policy, or nothing for the rolling
+    strategy.
+    """
     if not region.api.is_judged:
         return []
     return [
@@ -48,27 +50,30 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def scale_target(region: Region) -> dict[str, str]:
-    """What autoscalers point at."""
+    """Return a reference to the object that the autoscalers scale."""
     return (
         {**DEPLOYMENT, "apiVersion": API_VERSION, "kind": "Rollout"} if region.api.is_judged else DEPLOYMENT
     )
 
 
 def is_weighted(region: Region) -> bool:
-    """Whether the mesh gives a canary its share of the requests. It only leads those to the public host;
-    without it the share of the pods decides."""
+    """Return whether the mesh routes a weighted share of the requests to the canary.
+
+    The mesh routes only requests to the public host. Without such a route, the canary's share of the pods
+    determines its share of the requests.
+    """
     return region.api.strategy == "canary" and region.service_mesh.enabled and region.api.host is not None
 
 
 def new_version_service(region: Region) -> str | None:
-    """The Service of a new version's pods, where it has one of its own."""
+    """Return the name of the Service that selects only the new version's pods, or None if there is none."""
     if region.api.strategy == "blueGreen":
         return names.API_PREVIEW
     return names.API_CANARY if is_weighted(region) else None
 
 
 def _rollout(region: Region) -> Manifest:
-    """Without replicas, as the Deployment. Its selector and its template are the Deployment's."""
+    """Return the Rollout. Like the Deployment, whose selector and template it uses, it omits `replicas`."""
     options = f"{MAY_BE_MISSING[labels.SYNC_OPTIONS]},Prune=false"
     spec = {
         **SHARED_SPEC,
@@ -88,7 +93,9 @@ def _rollout(region: Region) -> Manifest:
 
 
 def _blue_green() -> dict[str, Any]:
-    """The old pods stay until the new ones have been judged, so that the way back takes no time."""
+    """Return the blue-green strategy. The old pods stay until the analysis ends, so a rollback is
+    immediate.
+    """
     return {
         "blueGreen": {
             "activeService": names.API,
@@ -111,8 +118,12 @@ def _canary(region: Region) -> dict[str, Any]:
 
 
 def _initial_replicas_policy(region: Region) -> list[Manifest]:
-    """Git doesn't say how many pods run. Argo Rollouts would begin with one, and take the Deployment's away
-    as soon as that one is ready."""
+    """Return a policy that gives a new Rollout the Deployment's replica count, or `api.minReplicas` if
+    higher.
+
+    Git does not set `replicas`. Argo Rollouts would otherwise start with one pod, and remove the Deployment's
+    pods as soon as that pod was ready.
+    """
     minimum = region.api.min_replicas
     replicas = f"params.spec.replicas > {minimum} ? params.spec.replicas : {minimum}"
     return mutating_policy(
@@ -130,26 +141,28 @@ def _initial_replicas_policy(region: Region) -> list[Manifest]:
 
 
 HASH_ARGUMENT: Final = "hash"
-"""The argument that holds the part of their names by which pods of one version know each other."""
+"""The analysis argument for the pod template hash, which is part of the name of every pod of a version."""
 
 WINDOW: Final = "2m"
-"""Four scrapes: a rate needs two, and one may be missed."""
+"""The window of rate queries. It covers four scrapes: a rate needs two, and one may be missed."""
 
 MEASUREMENTS: Final = 5
 
 _NEW_PODS: Final = f'job="{names.API}", pod=~"{names.API}-{{{{args.{HASH_ARGUMENT}}}}}-.+"'
-"""The labels of the new version's pods."""
+"""The PromQL label matchers for the new version's pods."""
 
 
 def _analysis_reference() -> dict[str, Any]:
-    """What a Rollout says to have its newest pods judged."""
+    """Return the Rollout fields that run the analysis on the newest pods."""
     newest = {"name": HASH_ARGUMENT, "valueFrom": {"podTemplateHashValue": "Latest"}}
     return {"templates": [{"templateName": names.API}], "args": [newest]}
 
 
 def analysis_template(namespace: str) -> Manifest:
-    """One measurement a minute, as soon as there are rates. The second bad one ends it. namespace: that of
-    Prometheus."""
+    """Return the AnalysisTemplate, which queries the Prometheus in `namespace`.
+
+    It takes one measurement per minute as soon as rates are available, and fails at the second bad one.
+    """
     address = f"http://{names.PROMETHEUS_SERVICE}.{namespace}.svc:{ports.PROMETHEUS_HTTP.number}"
     spec = {
         "args": [{"name": HASH_ARGUMENT}],
@@ -170,12 +183,14 @@ def analysis_template(namespace: str) -> Manifest:
 
 
 def error_rate_query() -> str:
-    """The share of requests that failed by the API's own fault."""
+    """Return the query for the fraction of the new version's requests that failed because of the API
+    itself.
+    """
     return service_levels.failed_requests(WINDOW, _NEW_PODS)
 
 
 def p95_latency_query() -> str:
-    """The seconds within which 95 % of the requests were answered."""
+    """Return the query for the new version's 95th percentile latency, in seconds."""
     series = f"{metrics.HTTP_DURATION.buckets}{{{_NEW_PODS}}}[{WINDOW}]"
     return f"histogram_quantile(0.95, sum by (le) (rate({series})))"
 
@@ -187,7 +202,7 @@ def _metric(name: str, query: str, address: str, threshold: float) -> dict[str, 
         "interval": "1m",
         "count": MEASUREMENTS,
         "failureLimit": 1,
-        # Without requests there is no value, or none that is a number, and nothing to complain of.
+        # Without requests, the result is empty or NaN, which is not a failure.
         "successCondition": f"len(result) == 0 || isNaN(result[0]) || result[0] <= {threshold:g}",
         "provider": {"prometheus": {"address": address, "query": query}},
     }

@@ -22,7 +22,7 @@ CANARY = replace(LAB, api=Api(strategy="canary"))
 
 
 def objects_by_name(region: Region) -> dict[str, Manifest]:
-    """By kind and name: of the Services there are two."""
+    """Return the objects by kind and name, because there can be two Services."""
     objects = [*api.manifests(region), *mesh_traffic.manifests(region)]
     return {f"{each['kind']}/{each['metadata']['name']}": each for each in objects}
 
@@ -35,7 +35,7 @@ def rollout_strategy(region: Region) -> dict[str, Manifest]:
 def test_canary_without_a_mesh_route_has_no_traffic_routing(region: Region) -> None:
     canary = rollout_strategy(region)["canary"]
     assert "trafficRouting" not in canary
-    # A Service for the old pods alone would leave the new ones without requests.
+    # A Service that selected only the old pods would leave the new pods without requests.
     assert "stableService" not in canary
     assert "Service/novacron-api-canary" not in objects_by_name(region)
 
@@ -61,7 +61,7 @@ OLD, NEW = (f'job="novacron-api", pod="novacron-api-{version}-x2x4z"' for versio
 
 
 def request_series(pod: str, good: int, bad: int) -> dict[str, str]:
-    """Requests a minute. Prometheus sees every 30 seconds half of them."""
+    """Return series for `good` and `bad` requests per minute. Each 30-second scrape sees half of them."""
     return {
         f'http_requests_total{{{pod}, code="{code}"}}': f"0+{count / 2}x40"
         for code, count in (("200", good), ("500", bad))
@@ -69,7 +69,7 @@ def request_series(pod: str, good: int, bad: int) -> dict[str, str]:
 
 
 def latency_series(pod: str, share: int) -> dict[str, str]:
-    """`share` percent of the requests take a second."""
+    """Return histogram series in which `share` percent of the requests take one second."""
     bounds = {"0.5": 100 - share, "1": 100, "+Inf": 100}
     return {
         f'http_request_duration_seconds_bucket{{{pod}, le="{bound}"}}': f"0+{count}x40"
@@ -78,7 +78,7 @@ def latency_series(pod: str, share: int) -> dict[str, str]:
 
 
 def assert_query_result(query: str, series: dict[str, str], value: float | None, directory: Path) -> None:
-    """Fails unless the query gives this value, None for no value at all."""
+    """Assert that the query returns `value`, or no result if `value` is None."""
     expression = query.replace(f"{{{{args.{api_rollout.HASH_ARGUMENT}}}}}", "7c9b")
     samples = [] if value is None else [{"labels": "{}", "value": value}]
     test_file: dict[str, Any] = {

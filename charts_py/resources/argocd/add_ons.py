@@ -1,8 +1,8 @@
-"""Add-ons that Argo CD installs: an Application for each Helm chart that a region needs.
+"""Generate an Argo CD Application for each add-on Helm chart that a region needs.
 
-They are a root Application of their own, so that an add-on that doesn't get well holds up no change of the
-platform. Waves bring them in the order in which they need each other, one region after the other. What none
-of the others needs comes last, so that it holds up none of them.
+Add-ons have their own root Application, so that an unhealthy add-on does not block changes to the platform.
+Sync waves install the charts in dependency order, one region after another. Charts that no other chart
+depends on come last, so that they cannot block the others.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.helm import COMMON_KINDS, Chart
 
 WAVES_PER_REGION: Final = 10
-"""More than a chain of charts is long that need each other."""
+"""The number of sync waves reserved for each region. It must exceed the longest chain of chart
+dependencies.
+"""
 
 _CLUSTER_KINDS: Final = frozenset(
     {
@@ -33,19 +35,24 @@ _CLUSTER_KINDS: Final = frozenset(
         *("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
     }
 )
-"""Those of the kinds that charts bring that are in no namespace."""
+"""The cluster-scoped kinds among those that the charts create."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HelmRelease:
+    """A chart with the version and values that a region installs."""
+
     chart: Chart
     version: str
     values: dict[str, Any]
 
 
 def helm_releases(region: Region) -> Iterator[HelmRelease]:
-    """All charts that the region's settings ask for, in order, without what its cluster brings. Raises
-    UserError."""
+    """Yield the charts that the region's settings require, in order, except those that its cluster provides.
+
+    Raises:
+        UserError: The fleet file has values for an unknown chart, or lacks a required value.
+    """
     if region.add_ons is None:
         return
     for add_on in ADD_ONS:
@@ -88,8 +95,11 @@ def helm_releases(region: Region) -> Iterator[HelmRelease]:
 
 
 def _from_repository(chart: Chart, repository: str | None) -> Chart:
-    """Argo CD expects the OCI registry of a Helm chart without a scheme. With `oci://` it would treat the URL
-    as an artifact of its own and ignore the chart's name."""
+    """Return `chart` with its repository overridden, unless `repository` is None.
+
+    Argo CD expects the OCI registry of a Helm chart without a scheme. With `oci://`, it would treat the URL
+    as a standalone artifact and ignore the chart's name.
+    """
     if repository is None:
         return chart
     if repository.startswith("oci://"):
@@ -98,7 +108,7 @@ def _from_repository(chart: Chart, repository: str | None) -> Chart:
 
 
 def _is_unset(values: Any, path: Sequence[str]) -> bool:
-    """Whether the fleet must say what lies there, and doesn't."""
+    """Return whether the required value at `path` is unset. An empty path means that no value is required."""
     for key in path:
         if not isinstance(values, Mapping):
             return False
@@ -107,6 +117,7 @@ def _is_unset(values: Any, path: Sequence[str]) -> bool:
 
 
 def applications(region: Region, argocd: ArgoCd, destination: Destination) -> list[Manifest]:
+    """Return one Application for each chart of the region, in the sync wave that its dependents require."""
     last_wave = (region.position + 1 if argocd.region_by_region else 1) * WAVES_PER_REGION - 1
     releases = list(helm_releases(region))
     depths = dependent_depths([each.chart for each in releases])
@@ -117,8 +128,10 @@ def applications(region: Region, argocd: ArgoCd, destination: Destination) -> li
 
 
 def dependent_depths(charts: Sequence[Chart]) -> dict[str, int]:
-    """By the name of each chart, how many waves come after its own: the longest chain of those that need
-    it."""
+    """Return, by chart name, the length of the longest chain of charts that depend on the chart.
+
+    This is the number of sync waves that must follow the chart's wave.
+    """
     depths: dict[str, int] = {}
 
     def depth(name: str) -> int:
@@ -132,8 +145,9 @@ def dependent_depths(charts: Sequence[Chart]) -> dict[str, int]:
 
 
 def charts_project(argocd: ArgoCd, regions: Sequence[tuple[Destination, Region]]) -> Manifest:
+    """Return the AppProject that allows the repositories, namespaces and kinds of the add-on charts."""
     charts = [(destination, each.chart) for destination, region in regions for each in helm_releases(region)]
-    # Some let themselves be extended there: roles for the API server's own settings.
+    # Some charts also create roles in kube-system, for access to the API server's own settings.
     targets = {
         (destination, namespace)
         for destination, chart in charts
@@ -150,7 +164,10 @@ def charts_project(argocd: ArgoCd, regions: Sequence[tuple[Destination, Region]]
 
 
 def allowed_kinds() -> set[tuple[str, str]]:
-    """Group and kind of all that charts bring, installed here or not: so the project seldom changes."""
+    """Return the group and kind of everything that any chart creates.
+
+    Charts that are not installed are included, so that the project rarely changes.
+    """
     extra = (each for add_on in ADD_ONS for chart in add_on.charts for each in chart.extra_kinds)
     split = (each.partition(".") for each in (*COMMON_KINDS, *extra))
     return {(group, kind) for kind, _, group in split}

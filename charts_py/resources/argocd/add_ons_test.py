@@ -1,4 +1,4 @@
-"""Add-ons that Argo CD installs."""
+"""Tests for the add-on charts that Argo CD installs."""
 
 from dataclasses import fields, replace
 from pathlib import Path
@@ -42,7 +42,7 @@ def charts(region):
 
 
 def applications_by_chart(region, argocd=ARGOCD):
-    """The Application of each chart."""
+    """Return the Application of each chart, by chart name."""
     generated = applications(region, argocd, Destination.named(region.cluster))
     return {each["spec"]["source"]["chart"]: each for each in generated}
 

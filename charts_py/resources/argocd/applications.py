@@ -1,4 +1,4 @@
-"""Applications and ApplicationSets: which folder goes to which cluster, and in which order."""
+"""Build the Applications and ApplicationSets that sync each generated directory to its cluster, in order."""
 
 from __future__ import annotations
 
@@ -16,50 +16,55 @@ from charts_py.resources.argocd.projects import Destination, argocd_object
 
 COMPARE_OPTIONS: Final = "argocd.argoproj.io/compare-options"
 SERVER_SIDE_DIFF: Final = {COMPARE_OPTIONS: "ServerSideDiff=true"}
-"""Argo CD asks the API server what an apply would change. Otherwise it would take defaults that the API
-server fills in for a difference, above all those inside volumeClaimTemplates and the lists of custom
-resources."""
+"""The annotation that makes Argo CD ask the API server what an apply would change. Otherwise Argo CD reports
+server-side defaults as drift, especially in volumeClaimTemplates and in the lists of custom resources.
+"""
 
 FINALIZER: Final = "resources-finalizer.argocd.argoproj.io"
-"""Deleting an Application that carries it deletes what it delivered."""
+"""Deleting an Application that has this finalizer also deletes the objects that it synced."""
 
 CREATE_NAMESPACE: Final = "CreateNamespace=true"
 
 RETRY: Final[dict[str, Any]] = {
-    "limit": -1,  # never give up: Argo CD would not even heal the part until the next commit
+    "limit": -1,  # if retries ran out, Argo CD would not even self-heal until the next commit
     "refresh": True,
     "backoff": {"duration": "10s", "factor": 2, "maxDuration": "1m"},
 }
-"""A part that needs something of another part, such as a namespace, fails and is tried again until it is
-there. With `refresh` the next try takes the newest commit, which may hold a fix."""
+"""A layer that needs an object of another layer, such as a namespace, fails and is retried until the object
+exists. With `refresh`, each retry uses the newest commit, which may contain a fix.
+"""
 
 SYNC_POLICY: Final[dict[str, Any]] = {
     "automated": {"prune": True, "selfHeal": True},
-    # Without RespectIgnoreDifferences: that writes the value that Argo CD saw into what it applies, so that
-    # Argo CD owns the field from then on, and sets it back when its owner has just changed it.
+    # Do not add RespectIgnoreDifferences. It makes Argo CD apply the live value that it observed, so Argo CD
+    # then owns the field and can revert a change that the real owner has just made.
     "syncOptions": ["ServerSideApply=true"],
     "retry": RETRY,
 }
 
 _PINNED_RETRY: Final = {**RETRY, "limit": 10}
-"""Of an Application that a rollout gave a commit. Argo CD tries a sync again at the commit that it began
-with: without an end, one that is refused would keep out the commit that mends it."""
+"""The retry policy of an Application that a rollout has pinned to a commit. Argo CD retries a sync at the
+commit that it started with, so without a limit a rejected sync would block the commit that fixes it.
+"""
 
 
 def _ignored_differences(layer: str, regions: Sequence[Region]) -> Iterator[dict[str, Any]]:
-    """What others set, so that Argo CD must not compare it. Where the tree leaves it out, server-side apply
-    doesn't touch it either."""
+    """Yield `ignoreDifferences` entries for the fields that other controllers or administrators set.
+
+    If the manifests omit such a field, server-side apply does not change it either.
+    """
     replicas = {"jsonPointers": ["/spec/replicas"]}
     if _contains_api(layer, regions):
-        yield _ignore_rule("apps", "Deployment", names.API, **replicas)  # an autoscaler decides how many run
+        # the autoscaler sets the replica count
+        yield _ignore_rule("apps", "Deployment", names.API, **replicas)
     if layer == "dwcp":
-        # People stop the store while its volume is restored.
+        # Administrators scale the replica store to zero while its volume is restored.
         yield _ignore_rule("apps", "StatefulSet", names.DWCP_STORE, **replicas)
     if layer != "core":
         return
-    # The operator adds and removes members before it changes the number of pods.
+    # The operator sets the replica count, after it has added or removed etcd members.
     yield _ignore_rule("apps", "StatefulSet", names.CONSENSUS, **replicas)
-    # Argo Rollouts changes objects that Git holds whole: neither a selector nor a list of routes can have two
+    # Argo Rollouts changes fields that Git also sets, because a selector or a list of routes cannot have two
     # owners.
     if any(each.api.is_judged for each in regions):
         yield _ignore_rule(
@@ -75,7 +80,10 @@ def _ignore_rule(group: str, kind: str, name: str, **fields: list[str]) -> dict[
 
 
 def root_application(layer: str, argocd: ArgoCd, path: str) -> Manifest:
-    """What people apply by hand and sync by name: it delivers the folder `path` to Argo CD itself."""
+    """Return the root Application of a layer, which syncs the directory `path` to Argo CD's own cluster.
+
+    Administrators apply it manually and sync it by name.
+    """
     spec = {
         "project": argocd.project or names.fleet_project(layer),
         "source": _source(argocd, path),
@@ -91,8 +99,11 @@ def root_application(layer: str, argocd: ArgoCd, path: str) -> Manifest:
 def region_application(
     layer: str, argocd: ArgoCd, region: Region, destination: Destination, namespace: str
 ) -> Manifest:
-    """One part of one region, delivered to the cluster `to`. namespace: one that the part's project allows;
-    every object of the tree names its own."""
+    """Return the Application that syncs one layer of one region to `destination`.
+
+    `namespace` can be any namespace that the layer's project allows, because every generated object sets its
+    own.
+    """
     name = names.region_application(region.environment, region.name, layer)
     spec = _region_spec(layer, argocd, region.name, destination, namespace, [region])
     app_labels = _labels(region.environment, region.name, layer)
@@ -100,10 +111,10 @@ def region_application(
 
 
 def application_set(layer: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str) -> Manifest:
-    """One part of all `regions` of an environment, delivered by the hub.
+    """Return the hub's ApplicationSet for one layer of the `regions` of an environment.
 
-    Makes each region's Application, or, where regions wait for each other, the one Application that makes
-    them in the order of the fleet file.
+    It creates one Application per region. For a region-by-region rollout, it instead creates one rollout
+    Application, which creates the others in the order of the fleet file.
     """
     environment = regions[0].environment
     if rolls_out(argocd, regions):
@@ -118,7 +129,7 @@ def application_set(layer: str, argocd: ArgoCd, regions: Sequence[Region], names
 
 
 def rolls_out(argocd: ArgoCd, regions: Sequence[Region]) -> bool:
-    """Whether these regions of one environment wait for each other."""
+    """Return whether these regions of one environment are deployed one after another."""
     return argocd.region_by_region and len(regions) > 1
 
 
@@ -136,7 +147,7 @@ def _parallel_spec(layer: str, argocd: ArgoCd, regions: Sequence[Region], namesp
             },
             "spec": _region_spec(layer, argocd, "{{.region}}", destination, namespace, regions),
         },
-        # Taking a region out of the fleet file stops delivery; it never deletes what runs there.
+        # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
         "syncPolicy": {"preserveResourcesOnDeletion": True},
     }
 
@@ -150,7 +161,8 @@ def _sequential_spec(layer: str, argocd: ArgoCd, environment: str) -> dict[str, 
                 "name": names.rollout_application(environment, layer),
                 "labels": {labels.ENVIRONMENT: environment, labels.PART: layer},
                 "annotations": SERVER_SIDE_DIFF,
-                # Takes the regions' Applications along. They have none, so what runs there stays.
+                # Deletion cascades to the regions' Applications. Those have no finalizer, so the workloads
+                # stay.
                 "finalizers": [FINALIZER],
             },
             "spec": {
@@ -166,7 +178,7 @@ def _sequential_spec(layer: str, argocd: ArgoCd, environment: str) -> dict[str, 
 def rollout_applications(
     layer: str, argocd: ArgoCd, regions: Sequence[Region], namespace: str
 ) -> list[Manifest]:
-    """The Applications that a rollout makes, without the commit that they get from it."""
+    """Return the Applications that a rollout creates, without the commit that the rollout sets."""
     applications = []
     for position, region in enumerate(regions):
         destination = Destination.named(region.cluster_of(layer))
@@ -186,7 +198,11 @@ def _region_spec(
     namespace: str,
     regions: Sequence[Region],
 ) -> dict[str, Any]:
-    """region: its name, or what stands for it. of: the regions that share this text."""
+    """Return the spec of a region's Application.
+
+    `region` is the name of the region, or a template placeholder for it. `regions` are the regions that share
+    this spec.
+    """
     spec: dict[str, Any] = {
         "project": argocd.project or names.argocd_application(layer),
         "source": _source(argocd, layer_directory(regions[0].environment, region, layer)),
@@ -195,7 +211,7 @@ def _region_spec(
     }
     options = list(SYNC_POLICY["syncOptions"])
     if layer == "core" and any(each.api.is_judged for each in regions):
-        # Each apply would undo what Argo Rollouts has set in an unchanged object, until it sets that again.
+        # Otherwise each apply would briefly revert the fields that Argo Rollouts set in an unchanged object.
         options.append("ApplyOutOfSyncOnly=true")
     if layer == names.FEDERATION:
         # Git sets the initial replica count here. Later syncs must not undo the autoscaler's.
@@ -209,10 +225,10 @@ def _region_spec(
 
 
 def creates_namespace(layer: str) -> bool:
-    """Whether this part makes its namespace where there is none. Another part holds the namespace itself.
+    """Return whether Argo CD creates this layer's namespace if it is missing. Another layer manages it.
 
-    When people delete a namespace, Argo CD begins to bring back the first objects that are gone while the
-    namespace is still on its way out. It tries just these again, without an end, and never the namespace.
+    When someone deletes a namespace, Argo CD starts to restore the first deleted objects while the namespace
+    is still terminating. It then retries only those objects, indefinitely, and never recreates the namespace.
     """
     return layer in ("dwcp", "monitoring")
 

@@ -1,8 +1,9 @@
-"""The files under `argocd/`: how the tree reaches the clusters.
+"""Lay out the files under `argocd/`, which make Argo CD sync the generated manifests to the clusters.
 
-Per part, one file is applied by hand, once: `novacron-<part>.yaml` with the root Application and its project.
-The root delivers everything that changes with the fleet (the regions' project, one ApplicationSet per
-environment or one Application per region), so a new region or kind needs a merge and no kubectl.
+For each layer, an administrator applies one file manually, once: `novacron-<layer>.yaml`, with the root
+Application and its project. The root Application syncs everything that changes with the fleet (the regions'
+project, and one ApplicationSet per environment or one Application per region), so adding a region or a kind
+needs only a merge.
 """
 
 from __future__ import annotations
@@ -37,17 +38,19 @@ from charts_py.resources.argocd.projects import (
 )
 
 LayerObjects = Mapping[tuple[str, str, str], Collection[ObjectId]]
-"""What the tree holds, by (environment, region, part)."""
+"""The IDs of the generated objects, by (environment, region, layer)."""
 
 Files = dict[str, list[Manifest]]
-"""Objects by file, relative to `argocd/`."""
+"""Manifests by file path, relative to `argocd/`."""
 
 
 def files(environments: Sequence[Environment], layer_objects: LayerObjects) -> Files:
-    """Every file under `argocd/` for these environments.
+    """Return every file under `argocd/` for these environments.
 
-    Parts that a region doesn't hold get no Application. UserError if environments on one hub
-    differ in what a hub has only once.
+    A layer that is empty in a region gets no Application.
+
+    Raises:
+        UserError: Environments that share a hub have different values for a hub-wide setting.
     """
     result: Files = {}
     hub = [environment for environment in environments if environment.argocd.mode == "hub"]
@@ -87,7 +90,9 @@ def files(environments: Sequence[Environment], layer_objects: LayerObjects) -> F
 
 
 def jsonnet_programs(argocd_files: Mapping[str, Sequence[Manifest]]) -> dict[str, str]:
-    """Those of the files under `argocd/` that Argo CD runs, and that make their objects."""
+    """Return the source text of the Jsonnet files under `argocd/`, from which Argo CD creates their
+    objects.
+    """
     return {
         path: argocd_rollout.to_jsonnet(objects)
         for path, objects in argocd_files.items()
@@ -186,10 +191,10 @@ def _root_files(layer: str, argocd: ArgoCd, directory: str, kinds: tuple[str, ..
 
 
 def _project_file(directory: str, argocd: ArgoCd, project: Manifest) -> Files:
-    """The file of a project, unless people have one of their own."""
+    """Return the file for an AppProject, or no file if `argocd.project` names an existing project."""
     if argocd.project is not None:
         return {}
-    # `_` can't occur in an environment's name, so this never meets an environment's file.
+    # An environment name cannot contain `_`, so this name never collides with an environment's file.
     name = f"AppProject.argoproj.io_{argocd.namespace}_{project['metadata']['name']}.yaml"
     return {f"{directory}/{name}": [project]}
 
@@ -201,7 +206,9 @@ def _layer_objects(region: Region, layer: str, layer_objects: LayerObjects) -> C
 def _synced_objects(
     layer: str, objects: Sequence[tuple[Destination, ObjectId]]
 ) -> list[tuple[Destination, ObjectId]]:
-    """What the Applications of a part write: what it holds, and its namespace where that is gone."""
+    """Return the objects that a layer's Applications write, including a namespace that they create if
+    missing.
+    """
     if not creates_namespace(layer):
         return list(objects)
     namespace = _destination_namespace(layer, [obj for _, obj in objects])
@@ -209,7 +216,7 @@ def _synced_objects(
 
 
 def _destination_namespace(layer: str, objects: Collection[ObjectId]) -> str:
-    """A namespace for the Application's destination: Argo CD wants one that the project allows."""
+    """Return a namespace for the Application's destination. Argo CD requires one that the project allows."""
     namespaces = {obj.namespace for obj in objects if obj.namespace}
     if not namespaces and layer == names.APP_PART:
         return "default"  # The user's charts may hold only cluster-scoped objects.
@@ -221,7 +228,7 @@ def _destination_namespace(layer: str, objects: Collection[ObjectId]) -> str:
 
 
 def _shared_settings(environments: Sequence[Environment]) -> ArgoCd:
-    """The delivery settings that the environments of a hub have in common."""
+    """Return the Argo CD settings that all environments on a hub share, or raise UserError if they differ."""
     first = environments[0]
     for other in environments[1:]:
         for key, first_value, other_value in (
@@ -241,24 +248,24 @@ def _shared_settings(environments: Sequence[Environment]) -> ArgoCd:
 
 
 SETTINGS_FILE: Final = "install/argocd-cm.yaml"
-"""Below `argocd/`; to be applied once to each Argo CD."""
+"""The path, relative to `argocd/`, of the file that is applied once to each Argo CD installation."""
 
 
 GUARD_FILE: Final = "install/one-fleet.yaml"
-"""Below `argocd/`; applied together with the settings."""
+"""The path, relative to `argocd/`, of the single-fleet policy. It is applied together with the settings."""
 
 _FLEET_ID: Final = (
     "{}.kind == 'AppProject' ? {}.spec.?sourceRepos.orValue([]).join(' ') : "
     "{}.spec.?source.repoURL.orValue('') + ' ' + {}.spec.?source.path.orValue('').split('argocd/')[0]"
 )
-"""Whose a root Application or its project is, as CEL: the repository of a fleet, and its folder there."""
+"""A CEL template that identifies the fleet of a root Application or project by repository and directory."""
 
 
 def single_fleet_policy(namespace: str, layers: Sequence[str] = names.PARTS) -> list[Manifest]:
-    """Keeps the Argo CD of that namespace to one fleet.
+    """Return an admission policy that limits the Argo CD in `namespace` to one fleet.
 
-    What people apply by hand has the same names in all fleets. Without this, that of a second fleet takes the
-    place of the first one's, and Argo CD prunes what the first fleet has there.
+    The manually applied objects have the same names in every fleet. Without this policy, the objects of a
+    second fleet would overwrite those of the first, and Argo CD would prune what the first fleet had synced.
     """
     all_layers = (*layers, names.ADD_ONS)
     applied = [
@@ -270,7 +277,7 @@ def single_fleet_policy(namespace: str, layers: Sequence[str] = names.PARTS) -> 
         requests=match_writes(
             API_VERSION, "applications", "appprojects", operations=("UPDATE",), resource_names=applied
         ),
-        # The regions' own project comes from Git, and is called as the root Application.
+        # Skip the regions' project, which is synced from Git and has the same name as the root Application.
         conditions={"applied": "object.kind == 'Application' || object.metadata.name.endsWith('-fleet')"},
         variables={
             variable_name: _FLEET_ID.replace("{}", variable)
@@ -292,10 +299,10 @@ def single_fleet_policy(namespace: str, layers: Sequence[str] = names.PARTS) -> 
 
 
 def health_config_map(namespace: str, *, in_order: bool) -> Manifest:
-    """The health checks, for the Argo CD of that namespace. in_order: also the one by which regions, or
-    add-ons, wait for each other.
+    """Return the `argocd-cm` ConfigMap with the health checks for the Argo CD in `namespace`.
 
-    The object carries no label of ours: it belongs to whoever installed Argo CD.
+    With `in_order`, it includes the Application health check that makes regions or add-ons wait for each
+    other. The object has no NovaCron labels, because it belongs to the Argo CD installation.
     """
     ordered = {argocd_rollout.HEALTH_KEY: argocd_rollout.HEALTH_SCRIPT} if in_order else {}
     return {
@@ -310,8 +317,8 @@ def health_config_map(namespace: str, *, in_order: bool) -> Manifest:
     }
 
 
-# The operator keeps three conditions and `observedGeneration` in the status of our own kinds, as
-# `kubectl wait` and kstatus expect them. Argo CD knows neither, so it gets a script for each kind.
+# The operator reports three conditions and `observedGeneration` in the status of NovaCron's kinds, as
+# `kubectl wait` and kstatus expect. Argo CD does not interpret them, so each kind needs a health script.
 HEALTH_KINDS: Final = ("DWCPFederation", "NovaCronCluster", "NovaCronRegion")
 
 HEALTH_SCRIPT: Final = """\

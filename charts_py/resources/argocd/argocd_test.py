@@ -53,7 +53,7 @@ def application_set(generated: Files, env: str) -> dict[str, Any]:
 
 
 def region_applications(generated: Files, layer: str = "core") -> list[Manifest]:
-    """What the rollout of production makes."""
+    """Return the Applications that the production rollout creates."""
     return generated[f"rollouts/production/{layer}/applications.jsonnet"]
 
 

@@ -1,4 +1,4 @@
-"""AppProjects: what each part may deliver, derived from what the tree holds and nothing wider."""
+"""Build least-privilege AppProjects that allow only the objects in each layer's generated manifests."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from charts_py.resources.objects import manifest
 API_VERSION: Final = "argoproj.io/v1alpha1"
 COMPONENT: Final = "delivery"
 IN_CLUSTER_SERVER: Final = "https://kubernetes.default.svc"
-"""How Argo CD calls the cluster it runs in."""
+"""The address by which Argo CD refers to the cluster that it runs in."""
 
 
 def _rbac_objects(kind: str, *object_names: str) -> tuple[tuple[str, str, str], ...]:
@@ -25,16 +25,18 @@ ACCESS_OBJECTS: Final = (
     *_rbac_objects("ClusterRole", names.ACCESS_CLUSTER, names.ACCESS_OPERATOR, names.ACCESS_VIEWER),
     *_rbac_objects("ClusterRoleBinding", names.ACCESS_BREAK_GLASS, names.ACCESS_CLUSTER),
 )
-"""Group, kind and name of what gives people rights in whole clusters. The project allows it even where no
-region has it: Argo CD doesn't see what a project doesn't allow, and rights that leave Git would stay."""
+"""The group, kind and name of the cluster-wide RBAC objects for users. The project allows them even if no
+region has them: Argo CD ignores objects that a project does not allow, so it would not prune permissions that
+were removed from Git.
+"""
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Destination:
-    """A cluster, as an Application names it."""
+    """The destination cluster of an Application."""
 
     field: str
-    """`name`, for the name of its cluster Secret, or `server`, for its address."""
+    """`name` to identify the cluster by the name in its cluster Secret, or `server` to use its address."""
     value: str
 
     @classmethod
@@ -43,7 +45,7 @@ class Destination:
 
     @classmethod
     def in_cluster(cls) -> Destination:
-        """The cluster that Argo CD itself runs in."""
+        """Return the cluster that Argo CD itself runs in."""
         return cls(field="server", value=IN_CLUSTER_SERVER)
 
     def manifest(self, namespace: str) -> dict[str, str]:
@@ -56,11 +58,16 @@ def region_project(
     objects: Collection[tuple[Destination, ObjectId]],
     destinations: Iterable[tuple[Destination, str]] = (),
 ) -> Manifest:
-    """The project of a part's regions: `held` are all objects of the part with the cluster they go to.
+    """Return the AppProject for one layer of all regions.
 
-    Kinds inside namespaces are allowed by kind, cluster-scoped objects one by one, by name, and
-    `ACCESS_OBJECTS` always. `destinations` are those of the Applications, which the project must allow even in a
-    region that has no object in that namespace.
+    It allows namespaced objects by kind and cluster-scoped objects by name. The core layer always allows
+    `ACCESS_OBJECTS`.
+
+    Args:
+        layer: The name of the layer.
+        argocd: The Argo CD settings.
+        objects: Every object of the layer, with its destination cluster.
+        destinations: The Applications' destinations, which must be allowed even if they have no objects.
     """
     namespaced = sorted({(obj.group, obj.kind) for _, obj in objects if obj.namespace})
     access_objects = ACCESS_OBJECTS if layer == "core" else ()
@@ -80,19 +87,19 @@ def region_project(
     if namespaced:
         spec["namespaceResourceWhitelist"] = [{"group": group, "kind": kind} for group, kind in namespaced]
     else:
-        # An absent list of namespaced kinds allows every kind.
+        # Without a whitelist of namespaced kinds, Argo CD allows every kind.
         spec["namespaceResourceBlacklist"] = [{"group": "*", "kind": "*"}]
     return argocd_object(argocd, "AppProject", names.argocd_application(layer), spec)
 
 
 def fleet_project(layer: str, argocd: ArgoCd, kinds: Iterable[str]) -> Manifest:
-    """The project of a part's root Application, which delivers `kinds` of Argo CD's own to Argo CD."""
+    """Return the AppProject of a layer's root Application, which creates objects of these Argo CD `kinds`."""
     description = f"AppProjects and Applications of NovaCron's {layer} layer"
     return _control_plane_project(names.fleet_project(layer), argocd, description, kinds)
 
 
 def rollout_project(layer: str, argocd: ArgoCd) -> Manifest:
-    """The project of what makes the regions' Applications in Argo CD's own namespace."""
+    """Return the AppProject of a rollout, which creates the regions' Applications in Argo CD's namespace."""
     description = f"Region-by-region rollout of NovaCron's {layer} layer"
     return _control_plane_project(names.rollout_project(layer), argocd, description, ["Application"])
 
@@ -108,7 +115,7 @@ def _control_plane_project(name: str, argocd: ArgoCd, description: str, kinds: I
 
 
 def argocd_object(argocd: ArgoCd, kind: str, name: str, spec: dict[str, Any], **metadata: Any) -> Manifest:
-    """An object of Argo CD's own, where it looks for it."""
+    """Return an `argoproj.io` object in the namespace that Argo CD watches."""
     return manifest(
         API_VERSION, kind, name, component=COMPONENT, namespace=argocd.namespace, spec=spec, **metadata
     )

@@ -1,10 +1,11 @@
-"""Rolling a change out to one region after the other.
+"""Roll out a change to one region at a time with Argo CD sync waves.
 
-One Application, the rollout, makes the Applications of all regions, each in a sync wave of its own. Argo CD
-begins a wave when everything in the wave before is Healthy, and all regions get the same commit.
+One rollout Application creates the Applications of all regions, each in its own sync wave. Argo CD starts a
+wave when everything in the previous wave is Healthy, and all regions get the same commit.
 
-Why not the RollingSync of an ApplicationSet: there each Application finds a new commit by itself, so that a
-region can start before the regions ahead of it. It also switches off automated sync, and with it self-heal.
+An ApplicationSet's RollingSync is not used, because each of its Applications discovers a new commit
+independently, so a region can start before the regions ahead of it. RollingSync also disables auto-sync, and
+with it self-heal.
 """
 
 from __future__ import annotations
@@ -17,16 +18,19 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 
 DIRECTORY: Final = "rollouts"
-"""Below `argocd/`, with a folder for each rollout: Argo CD reads every Jsonnet file of a folder."""
+"""The directory under `argocd/` for rollouts. Each rollout has its own subdirectory, because Argo CD reads
+every Jsonnet file in a directory.
+"""
 
 FILE: Final = "applications.jsonnet"
 
 COMMIT_LENGTH: Final = 40
-"""Characters of a full commit hash (SHA-1), which is what Argo CD puts in."""
+"""The length of a full SHA-1 commit hash, which is the form that Argo CD passes to the rollout."""
 
 REGION_WAIT_SECONDS: Final = 300
-"""Seconds for which a rollout waits for a region before it looks for a newer commit. A region that takes
-longer goes on, and the next ones wait for it all the same."""
+"""How long a rollout waits for a region before it checks for a newer commit. A slower region continues to
+sync, and later regions still wait for it.
+"""
 
 HEALTH_KEY: Final = "resource.customizations.health.argoproj.io_Application"
 HEALTH_SCRIPT: Final = f"""\
@@ -76,7 +80,9 @@ if hs.status == "Progressing" then
 end
 return hs
 """
-"""Without this script Argo CD doesn't judge an Application's health, and no wave waits for the one before."""
+"""The Lua health check for Applications. Without it, Argo CD does not assess their health, and a wave does
+not wait for the previous one.
+"""
 
 
 def directory(environment: str, layer: str) -> str:
@@ -84,20 +90,21 @@ def directory(environment: str, layer: str) -> str:
 
 
 def source(argocd: ArgoCd, path: str) -> dict[str, Any]:
+    """Return the `source` of a rollout Application, which evaluates the Jsonnet file in `path`."""
     return {
         "repoURL": argocd.repo_url,
         "targetRevision": argocd.revision,
         "path": path,
-        # Argo CD puts the commit in that it rolls out.
+        # Argo CD substitutes the commit that it is rolling out.
         "directory": {"jsonnet": {"tlas": [{"name": "commit", "value": "$ARGOCD_APP_REVISION"}]}},
     }
 
 
 def to_jsonnet(applications: Sequence[Manifest]) -> str:
-    """What makes these Applications, all at the commit that it is given.
+    """Return a Jsonnet function that takes a commit and returns these Applications, pinned to that commit.
 
-    In Jsonnet, because Argo CD evaluates that itself. What all have in common stands once, so that one
-    changed setting of many regions is one changed line.
+    Argo CD evaluates Jsonnet natively. Shared fields are written once, so that changing a setting for many
+    regions changes one line.
     """
     common = _common(applications)
     differences = [_without(application, common) for application in applications]
@@ -113,7 +120,7 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
 
 
 def from_jsonnet(text: str) -> list[Manifest]:
-    """The Applications that a program of `program` makes, without their commit; none for another text."""
+    """Parse the output of `to_jsonnet` into Applications without a commit. Return [] for any other text."""
     try:
         common, regions = (
             json.JSONDecoder().raw_decode(text.partition(f"local {name} = ")[2])[0]
@@ -125,7 +132,7 @@ def from_jsonnet(text: str) -> list[Manifest]:
 
 
 def _merged(common: Any, override: Any) -> Any:
-    """As `std.mergePatch` does it."""
+    """Merge `override` into `common`, as `std.mergePatch` does."""
     if not isinstance(common, dict) or not isinstance(override, dict):
         return override
     return {**common, **{key: _merged(common.get(key), value) for key, value in override.items()}}
@@ -136,7 +143,7 @@ def _json(value: Any) -> str:
 
 
 def _common(values: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """The fields that are equal in all, at any depth. A list counts as one value."""
+    """Return the fields, at any depth, that are equal in all `values`. A list is compared as one value."""
     first, *others = values
     shared: dict[str, Any] = {}
     for key, value in first.items():

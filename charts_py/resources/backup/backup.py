@@ -1,7 +1,7 @@
-"""What a region needs for its backups, where the fleet says that Velero makes them, and when it does.
+"""Generate a region's Velero Schedules and the objects that they need, if backups are enabled.
 
-There is no full or incremental backup in Velero: each one moves what changed into the object store, and the
-three schedules differ in how long they are kept and where they lie.
+Velero does not distinguish full and incremental backups: each backup uploads the changed data to object
+storage. The hourly, daily and cross-region schedules differ in retention and storage location.
 """
 
 from __future__ import annotations
@@ -31,24 +31,28 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 MINUTES_BETWEEN_REGIONS: Final = 7
-"""How much later the next region runs the same schedule. Backups are named by their time, and a region reads
-the backups of others, so that no two regions may start in the same minute. 7 and 60 have no common factor:
-the first 60 regions all get another minute."""
+"""The offset between the same schedule in consecutive regions. Backups are named by their start time and a
+region can read the backups of others, so no two regions may start in the same minute. 7 and 60 are coprime,
+so the first 60 regions each get a different minute.
+"""
 
 HOOK_TIMEOUT: Final = "10m"
 
 EXCLUDED_RESOURCES: Final = ("events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io")
-"""What the cluster makes again by itself. Caches and the agents' volumes are left out by the label
-`velero.io/exclude-from-backup`."""
+"""Resources that the cluster recreates by itself. Caches and the agents' volumes are excluded by the label
+`velero.io/exclude-from-backup`.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BackupPlan:
+    """The timing, retention and storage location of one Velero Schedule."""
+
     name: str
     hours: str
     """The hour field of cron, in UTC."""
     minute: int
-    """When the first region starts."""
+    """The minute at which the first region starts."""
     retention_days: int
     location: str
 
@@ -76,7 +80,7 @@ def schedules(region: Region) -> list[Manifest]:
 
 
 def cron(plan: BackupPlan, position: int) -> str:
-    """When the region at `position` of the fleet file runs it, in cron's five fields, UTC."""
+    """Return the five-field cron expression, in UTC, for the region at `position` in the fleet file."""
     return f"{(plan.minute + MINUTES_BETWEEN_REGIONS * position) % 60} {plan.hours} * * *"
 
 
@@ -87,7 +91,7 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "labelSelector": _backup_selector(),
         "snapshotVolumes": True,
         "snapshotMoveData": True,
-        # A server may be told to copy every volume file by file, scratch space of running pods included.
+        # The server may default to file system backups of all volumes, including pods' scratch space.
         "defaultVolumesToFsBackup": False,
         "storageLocation": plan.location,
         "volumeSnapshotLocations": snapshot_location_names(region),
@@ -98,7 +102,7 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         del template["volumeSnapshotLocations"]
     spec = {
         "schedule": cron(plan, region.position),
-        # Backups must survive the schedule that made them.
+        # Backups must outlive the schedule that created them.
         "useOwnerReferencesInBackup": False,
         "template": template,
     }
@@ -108,14 +112,14 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
 
 
 def _backup_selector() -> dict[str, Any]:
-    """Everything but the consensus members and what the operator makes.
+    """Return a label selector that excludes the etcd members and the objects that the operator creates.
 
-    The members' claims bear the same label as their pods. Copies of several members' volumes are of different
-    instants, and a group that is made of them has lost its agreement. A resource policy would only skip the
-    data, and a restore would bring the claims back.
+    The members' PVCs have the same label as their pods. Their volumes would be backed up at different times,
+    so an etcd cluster restored from them would be inconsistent. A Velero resource policy would skip only the
+    data, and a restore would still recreate the PVCs.
 
-    The operator makes the region's authority, certificates and tokens, and makes them anew where they are
-    missing. A bucket holds everything in clear, and for longer than any of these is meant to be secret.
+    The operator creates the region's CA, certificates and tokens, and recreates them if they are missing. A
+    bucket would store them unencrypted, and for longer than they are meant to exist as secrets.
     """
     excluded = {APP: names.CONSENSUS, MANAGED_BY_KEY: names.OPERATOR}
     return {
@@ -126,7 +130,9 @@ def _backup_selector() -> dict[str, Any]:
 
 
 def _consensus_hook() -> dict[str, Any]:
-    """Takes the one snapshot of the group that the backup keeps; see `consensus_backup`."""
+    """Return the pre-backup hook that takes the backup's etcd snapshot. See `consensus.py` in this
+    package.
+    """
     return {
         "name": "consensus-snapshot",
         "includedNamespaces": [names.NAMESPACE],

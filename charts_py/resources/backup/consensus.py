@@ -1,10 +1,10 @@
-"""The pod in which backups take a snapshot of the consensus group.
+"""Generate the pod in which each Velero backup takes an etcd snapshot.
 
-Members agree on one state through their logs, so a copy of each member's volume, made at different instants,
-is no group any more. A backup therefore holds one verified snapshot, in the scratch volume of this pod, and
-nothing of the members. Velero runs `SAVE_COMMAND` here first and then copies that volume file by file into
-the object store, which needs no snapshots of the storage. If the command fails, Velero leaves the pod out and
-the backup ends as PartiallyFailed.
+etcd members agree on their state through their logs, so volumes that were copied at different times do not
+form a consistent cluster. A backup therefore contains one verified snapshot, in this pod's scratch volume,
+and no member data. Velero first runs `SAVE_COMMAND` in the pod and then copies the volume to object storage
+file by file, which needs no storage snapshots. If the command fails, Velero skips the pod and marks the
+backup as PartiallyFailed.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ COMPONENT: Final = "backup"
 VOLUME: Final = "snapshot"
 
 VELERO_VOLUMES_ANNOTATION: Final = "backup.velero.io/backup-volumes"
-"""On a pod: its volumes that Velero copies file by file."""
+"""The pod annotation that lists the volumes that Velero copies file by file."""
 
 VOLUME_SIZE: Final = "6Gi"
-"""A store takes no more writes at 2 GiB. The old snapshot stays until the new one has been verified."""
+"""etcd stops accepting writes at 2 GiB, and the old snapshot is kept until the new one has been verified."""
 
 RESOURCES: Final = compute("50m", "128Mi", memory_limit="1Gi")
 
@@ -35,18 +35,18 @@ _PROBE: Final = {
     "periodSeconds": 60,
     "timeoutSeconds": 20,
 }
-"""The pod serves nobody. What a backup needs of it is that the program can be started in it."""
+"""The pod serves no requests. A backup only needs to be able to start the runtime program in it."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """A Deployment of one pod. It costs no disk: between backups it only waits."""
+    """Return a single-replica Deployment. The pod has no persistent disk, and is idle between backups."""
     app, annotations = names.CONSENSUS_BACKUP, {VELERO_VOLUMES_ANNOTATION: VOLUME, **pods.safe_to_evict()}
     return [
         pods.deployment(
             app,
             pods.metadata(region, app, component=COMPONENT, annotations=annotations),
             _pod(region),
-            # With two pods, a backup during an update would hold two snapshots.
+            # With two pods, a backup during an update would contain two snapshots.
             strategy={"type": "Recreate"},
             component=COMPONENT,
             version=region.version,
@@ -55,8 +55,10 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    """It starts in an empty namespace, too: there a restore puts it, beside nothing that it could disturb. So
-    it needs no ServiceAccount of its own, and waits for no certificate."""
+    """Return a pod spec that needs neither its own ServiceAccount nor an existing certificate.
+
+    A restore puts the pod into an empty namespace, where it cannot disturb anything, and it must start there.
+    """
     container = pods.container(
         names.CONSENSUS_BACKUP_CONTAINER,
         region.image("consensus"),

@@ -1,7 +1,7 @@
-"""Recovery drills: once a month the newest backup is restored beside everything that runs, and tried.
+"""Generate the monthly restore test, which restores the newest backup into its own namespace and checks it.
 
-Velero restores whatever a Restore asks for, over anything in the cluster. So the account of the drills may
-order one kind of restore only, and an admission policy says which.
+Velero restores whatever a Restore requests, and can overwrite anything in the cluster. An admission policy
+therefore limits the drill's ServiceAccount to one specific Restore.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from charts_py.resources.rbac import rule
 
 COMPONENT: Final = "drill"
 TIMEOUT_SECONDS: Final = 2 * 3600
-"""How long a drill may take. It gives up on Velero after an hour by itself, and tidies up."""
+"""The deadline of the Job. The drill itself stops waiting for Velero after one hour, and cleans up."""
 
 MAX_START_DELAY_SECONDS: Final = 6 * 3600
-"""How much later than planned one may begin, if nobody started it in time."""
+"""How late a drill may still start if it missed its scheduled time."""
 
 _USER: Final = names.service_account_user(names.DRILL_NAMESPACE, names.DRILL)
 
@@ -55,7 +55,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 _DRILL_RULES: Final = [
     rule("", ["pods"], ["deletecollection"]),
-    # An apply may also create, and then the name is known.
+    # Server-side apply can create the object, and its request includes the name, so RBAC can restrict it.
     rule("", ["configmaps"], ["create", "patch"], names.DRILL),
 ]
 _VELERO_RULES: Final = [
@@ -66,7 +66,7 @@ _VELERO_RULES: Final = [
 
 
 def _restore_policy() -> list[Manifest]:
-    """Of what a Restore may say, all that leads elsewhere than into the namespace of the drills."""
+    """Return a policy that rejects a drill's Restore unless it restores only into the drill namespace."""
     required = snapshot_restore.restore_spec(names.DRILL_NAMESPACE)
     fields = [f"object.spec.?{key}.orValue(null) == {json.dumps(value)}" for key, value in required.items()]
     return validating_policy(
@@ -91,7 +91,7 @@ def _restore_policy() -> list[Manifest]:
 
 def _cron_job(region: Region, settings: BackupDrill) -> Manifest:
     spec = {
-        # Between the hourly backups, and with the minute of none of them.
+        # Run between the hourly backups, at a minute that none of them uses.
         "schedule": f"30 {settings.hour} {settings.day} * *",
         "timeZone": "Etc/UTC",
         "concurrencyPolicy": "Forbid",
@@ -134,6 +134,6 @@ def _pod(region: Region) -> dict[str, Any]:
         account=names.DRILL,
         token=True,
         restart="Never",
-        grace_seconds=60,  # to take away what it has restored
+        grace_seconds=60,  # time to delete the restored objects
         volumes=[pods.tmp_volume()],
     )

@@ -1,4 +1,4 @@
-"""Where backups lie: the region's own buckets, and how another cluster reads them."""
+"""Generate Velero storage locations: the region's own buckets, and read-only access from another cluster."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ API_VERSION: Final = "velero.io/v1"
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """Locations to write to, and snapshot locations.
+    """Return the region's writable BackupStorageLocations and its VolumeSnapshotLocation.
 
-    Velero shows every backup that it finds in a location: each cluster has a prefix of its own, so that no
-    cluster takes another's backups for its own and lets them expire. Other regions' locations come with a
-    restore: Velero looks at each location every minute, and their number would grow with the square of the
-    fleet.
+    Velero adopts every backup that it finds in a location. Each cluster therefore has its own prefix, so that
+    it cannot expire another cluster's backups. The locations of other regions are added only for a restore:
+    Velero polls each location every minute, and their total would grow quadratically with the number of
+    regions.
     """
     locations: list[Manifest] = []
     backup = region.backup
@@ -42,8 +42,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def read_only_location(environment: str, backups: Copies) -> Manifest:
-    """Where another region finds `copies`. Read-only, so that it can neither change them nor let them
-    expire."""
+    """Return the location from which another region reads `backups`, without changing or expiring them."""
     name = names.copies_location(backups.region)
     prefix = f"{environment}/{backups.region}"
     return _storage_location(name, backups.provider, backups.bucket, prefix, "ReadOnly")
@@ -69,7 +68,7 @@ def _storage_location(
     if store is S3:
         spec["config"] = {"region": bucket.region}
         if bucket.endpoint is not None:
-            # Such stores seldom have a DNS name for each bucket.
+            # S3-compatible services rarely have a DNS name for each bucket.
             spec["config"] |= {"s3Url": bucket.endpoint, "s3ForcePathStyle": "true"}
     elif store is AZURE_BLOBS and bucket.account is not None:
         spec["config"] = {"storageAccount": bucket.account, "useAAD": "true"}
@@ -77,7 +76,7 @@ def _storage_location(
 
 
 def _snapshot_locations(provider: str, bucket: Bucket) -> list[Manifest]:
-    """For volumes that CSI can't snapshot; outside a cloud there is nobody to ask for those."""
+    """Return the location for volumes that CSI cannot snapshot. Only cloud providers have one."""
     config = {
         key: value.format(region=bucket.region) for key, value in CLOUDS[provider].snapshot_config.items()
     }

@@ -1,8 +1,8 @@
-"""What another cluster needs to restore a region's consensus snapshot: where it lies, and the order.
+"""Generate the Velero objects and commands that restore a region's etcd snapshot into another cluster.
 
-Everything else of a region comes from Git. Each region's schedules have the same names, and a Restore by
-schedule takes the newest backup that bears the name, from whatever location. So the backups of the location
-are given the location's name as that of their schedule first.
+Everything else in a region comes from Git. Schedules have the same names in every region, and a Restore by
+schedule uses the newest backup of that name from any location. The commands therefore first relabel the
+source backups, with the location's name as their schedule name.
 """
 
 from __future__ import annotations
@@ -20,18 +20,22 @@ from charts_py.resources.objects import manifest
 
 LOCATION_COMPONENT: Final = "backup"
 RESTORE_COMPONENT: Final = "restore"
-"""The label `app.kubernetes.io/component` of each object, by which `kubectl apply -l` takes one of them."""
+"""The `app.kubernetes.io/component` labels of the two objects, so that `kubectl apply -l` can select one."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Step:
+    """One command of a restore procedure, and its purpose. The field names are part of the JSON output."""
+
     why: str
     command: str
 
 
 def preferred_backups(region: Region) -> Copies | None:
-    """The backups of `region` that are best to restore elsewhere: the far ones, or those of its own bucket
-    where there are no others. None without backups."""
+    """Return the backups of `region` to restore in another cluster, or None if it has no backups.
+
+    The cross-region bucket is preferred over the region's own bucket.
+    """
     bucket = region.backup.cross_region or region.backup.bucket
     if not region.backup.enabled or bucket is None:
         return None
@@ -39,7 +43,7 @@ def preferred_backups(region: Region) -> Copies | None:
 
 
 def manifests(environment: str, backups: Copies) -> tuple[Manifest, Manifest]:
-    """The location, and the Restore of the newest snapshot in it."""
+    """Return the storage location and a Restore of the newest snapshot in it."""
     location = read_only_location(environment, backups)
     name = location["metadata"]["name"]
     return location, manifest(
@@ -53,7 +57,7 @@ def manifests(environment: str, backups: Copies) -> tuple[Manifest, Manifest]:
 
 
 def steps(backups: Copies, file: str) -> tuple[Step, ...]:
-    """What to type, in this order, when the manifests are in `file`, quoted for a shell."""
+    """Return the commands to run, in order. `file` is the shell-quoted path of the manifests."""
     name = names.copies_location(backups.region)
     velero = f"-n {names.VELERO_NAMESPACE}"
     apply = f"kubectl apply -f {file} -l app.kubernetes.io/component"

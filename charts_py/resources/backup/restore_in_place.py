@@ -1,7 +1,8 @@
-"""A region brought back from its own backups, in its own cluster or in a new one that takes its place.
+"""Generate the Velero Restores and commands that recover a region from its own backups.
 
-Git brings the objects, and backups what Git never had: the consensus snapshot, received files, and Secrets
-that people made. Velero leaves alone what is there already, so the tree comes first.
+The target is the region's cluster or its replacement. Git provides the objects, and the backups provide what
+is not in Git: the etcd snapshot, received files, and Secrets that users created. Velero does not overwrite
+existing objects, so the manifests from Git are synced first.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from charts_py.resources.backup.restore import Step
 from charts_py.resources.objects import manifest
 
 Loss = Literal["cluster", "namespace", "data"]
-"""What a region has lost: its whole cluster, the objects in its namespace, or the truth of its data."""
+"""What a region has lost: its whole cluster, the objects in its namespace, or the integrity of its data."""
 
 _STORE: Final = f"statefulset {names.DWCP_STORE}"
 _STORE_PVC: Final = f"pvc/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
@@ -25,7 +26,9 @@ _IN_NAMESPACE: Final = f"-n {names.NAMESPACE}"
 
 
 def manifests(region: Region, loss: Loss, backup: str | None) -> list[Manifest]:
-    """A Restore for each part that the loss took, of `backup` or of the newest one."""
+    """Return the Restores that this loss requires, from `backup` or, if that is None, from the newest
+    backup.
+    """
     return [
         manifest(
             API_VERSION,
@@ -40,7 +43,7 @@ def manifests(region: Region, loss: Loss, backup: str | None) -> list[Manifest]:
 
 
 def steps(region: Region, loss: Loss, file: str) -> list[Step]:
-    """What to type, in this order, when the manifests are in `file`, quoted for a shell."""
+    """Return the commands to run, in order. `file` is the shell-quoted path of the manifests."""
 
     def apply(component: str) -> str:
         return f"kubectl apply -f {file} -l app.kubernetes.io/component={component}"
@@ -97,18 +100,18 @@ _WAIT_FOR_BACKUP_LIST: Final = Step(
 
 
 def _restore_specs(region: Region, loss: Loss, backup: str | None) -> dict[str, dict[str, Any]]:
-    """What each Restore brings back, by its name."""
+    """Return the spec of each Restore, by name."""
     source = {"scheduleName": names.HOURLY_BACKUP} if backup is None else {"backupName": backup}
     base = {**source, "includedNamespaces": [names.NAMESPACE]}
     specs = {_STATE: snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, **source)}
     if region.dwcp.enabled:
         selector = labels.match_labels(names.DWCP_STORE)
-        # Without the volumes Velero leaves a claim bound to one that is gone or that nobody may claim again.
+        # Without the PVs, Velero leaves the PVC bound to a volume that is gone or cannot be claimed again.
         kinds = ["persistentvolumeclaims", "persistentvolumes"]
         pvcs = {"includedResources": kinds, "labelSelector": selector}
         specs[_FILES] = {**base, **pvcs}
     if loss != "data":
-        # The operator issues its own anew, under an authority that may be a new one, too.
+        # The operator reissues its own Secrets, possibly under a new CA.
         not_from_operator = {"key": labels.MANAGED_BY_KEY, "operator": "NotIn", "values": [names.OPERATOR]}
         secrets = {
             "includedResources": ["secrets"],
@@ -119,7 +122,7 @@ def _restore_specs(region: Region, loss: Loss, backup: str | None) -> dict[str, 
 
 
 def _resync_steps(region: Region, loss: Loss) -> list[Step]:
-    """Until the region's objects are there as Git has them."""
+    """Return the steps that recreate the region's objects from Git."""
     if loss == "data":
         return []
     wait_for_sync = Step(

@@ -1,1 +1,1 @@
-"""The members of a region's consensus group."""
+"""The etcd cluster of a region. `consensus.py` generates its StatefulSet, Services and policies."""

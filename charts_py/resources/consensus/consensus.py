@@ -1,4 +1,7 @@
-"""The consensus members: a StatefulSet whose size Git doesn't state, their data, names and certificates."""
+"""Generate a region's etcd cluster: its StatefulSet, Services, certificate, RBAC and admission policies.
+
+The manifests do not set the replica count, because the operator manages it.
+"""
 
 from __future__ import annotations
 
@@ -23,30 +26,35 @@ COMPONENT: Final = "consensus"
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.CONSENSUS, component=COMPONENT)
 
 PRE_STOP_SECONDS: Final = 5
-"""How long a member goes on serving after its pod was taken out of the Services."""
+"""How long a member keeps serving after its pod is removed from the Services."""
 
 GRACE_SECONDS: Final = 60
-"""When Kubernetes kills a pod: after the sleep, and enough time to hand leadership over and close the
-store."""
+"""The termination grace period. It covers the preStop sleep, the leadership transfer and closing the
+database.
+"""
 
 QUORUM_PERCENT: Final = "51%"
-"""How many members must stay. It is rounded up, which gives a quorum for up to 49 members."""
+"""The share of members that must stay available. Kubernetes rounds it up, which gives a quorum for up to 49
+members.
+"""
 
 _AGENTS_CONFIG: Final = "agents-config"
 
 STARTUP_TIMEOUT_SECONDS: Final = 600
-"""How long a member may take to start: one that lost its volume first receives a whole snapshot."""
+"""How long a member may take to start. A member that lost its volume must first receive a full snapshot."""
 
 _LEASES: Final[rbac.Rule] = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
 _BOOTSTRAP_RULES: Final[list[rbac.Rule]] = [
     {**_LEASES, "verbs": ["create"]},
     {**_LEASES, "resourceNames": [names.CONSENSUS_FOUNDING], "verbs": ["get", "update"]},
 ]
-"""What members may do: exactly the founding Lease."""
+"""The only permissions of the members: access to the bootstrap Lease."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """The consensus members of one region. There is never an autoscaler: it would pick even counts."""
+    """Return the objects of the etcd cluster. It has no autoscaler, which could choose an even member
+    count.
+    """
     return [
         *scaling_policy(),
         *volumes.pvc_template_policy(region),
@@ -62,26 +70,32 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def allows_plaintext(region: Region) -> bool:
-    """Whether members take every plain request. In a mesh it is the sidecars that show certificates to each
-    other and know who may ask what; what they pass on is plain."""
+    """Return whether members accept all key-value requests over plaintext HTTP.
+
+    In a mesh, the sidecars handle mutual TLS and authorization, and forward requests in plaintext.
+    """
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
 
 
 def _headless_service() -> Manifest:
-    """A name for each member, ready or not: members find each other before any of them is ready."""
+    """Return the Service that gives each member a DNS name. Members must find each other before they are
+    ready.
+    """
     spec = pods.service_spec(names.CONSENSUS, *ports.CONTAINER_PORTS[names.CONSENSUS], headless=True)
     return _object("v1", "Service", names.CONSENSUS_HEADLESS, spec=spec)
 
 
 def _client_service() -> Manifest:
-    """Members that are ready, for whoever reads and writes."""
+    """Return the Service that routes clients to ready members."""
     spec = pods.service_spec(names.CONSENSUS, ports.CONSENSUS_HTTP, ports.ETCD_CLIENT)
     return _object("v1", "Service", names.CONSENSUS_CLIENT, spec=spec)
 
 
 def _stateful_set(region: Region) -> Manifest:
-    """The operator decides how many there are. A lone first member of a group that exists never gets ready,
-    so all start at once."""
+    """Return the StatefulSet, whose replica count the operator sets.
+
+    All pods start in parallel, because the first member of an existing cluster never becomes ready alone.
+    """
     spec = volumes.stateful_set_spec(
         region,
         names.CONSENSUS,
@@ -112,8 +126,8 @@ def _pod(region: Region) -> dict[str, Any]:
         priority=names.PRIORITY_CRITICAL,
         grace_seconds=GRACE_SECONDS,
         affinity={
-            # Of a lone member too: otherwise it would restart when others join, and no write be taken
-            # meanwhile.
+            # Set this for a single member too. Otherwise it would restart when others join, and writes would
+            # fail during the restart.
             "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [other_members]},
             **(spot.excluding_affinity(region.cloud) if region.nodes is not None else {}),
         },
@@ -154,9 +168,11 @@ def _container(region: Region) -> dict[str, Any]:
 
 
 def _needs_host_list(region: Region) -> bool:
-    """Whether members must know the hosts that bring copies by name. What these show opens nothing here, and
-    older certificates don't say that they are a host's. A mounted file tells of another host without a
-    restart."""
+    """Return whether members need the names of the hypervisor hosts that send recovery points.
+
+    A host's certificate must not grant access to consensus, and older certificates are not marked as host
+    certificates. The list is a mounted file, so adding a host needs no restart.
+    """
     return bool(region.store.hosts) and region.dwcp.enabled and not allows_plaintext(region)
 
 
@@ -175,13 +191,13 @@ def _acl_variables(region: Region) -> list[dict[str, str]]:
 
 
 def _disruption_budget(region: Region) -> list[Manifest]:
-    """As many members may be gone as leave a quorum of those that there are.
+    """Return a PodDisruptionBudget that keeps a quorum of the current members available.
 
-    A share, because Git doesn't know how many there are: while the operator takes five members to seven, a
-    budget counted for seven would let a drain take three of five.
+    It uses a percentage, because Git does not know the current member count. For example, while the operator
+    scales from five members to seven, a budget computed for seven would let a drain evict three of five.
 
-    A single member has none to spare. A budget of 0 would then block every node drain for good, and buy
-    nothing that such a region hasn't given up already: so there is none.
+    A single member gets no budget. Allowing no disruptions would block every drain of its node indefinitely,
+    and such a region has already given up fault tolerance.
     """
     acp = region.dwcp.acp
     if acp.nodes == acp.quorum:
@@ -200,14 +216,14 @@ _MAX_MEMBERS: Final = max(CONSENSUS_SIZES)
 _OPERATOR_USER: Final = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
 
 _REPLICAS: Final = "(has({0}.spec.replicas) ? {0}.spec.replicas : 0)"
-"""The count of a Scale or a StatefulSet. A Scale leaves the field out where it is 0."""
+"""A CEL template for the replica count of a Scale or StatefulSet. A Scale omits the field if it is 0."""
 
 _VARIABLES: Final = {
     "wanted": _REPLICAS.format("object"),
     "current": f"(oldObject == null ? 0 : {_REPLICAS.format('oldObject')})",
     "free": f"variables.wanted == variables.current || request.userInfo.username == '{_OPERATOR_USER}'",
 }
-"""In CEL. `free`: whether any count is allowed, because it doesn't change or the operator changes it."""
+"""The policy's CEL variables. `free` is true if the count is unchanged or the operator is changing it."""
 
 _VALIDATIONS: Final = {
     f"variables.wanted <= {_MAX_MEMBERS}": (
@@ -225,14 +241,14 @@ _VALIDATIONS: Final = {
         "deleting its pod: lower dwcp.acp.nodes in the fleet file or in the NovaCronRegion'"
     ),
 }
-"""What must hold of any other count, and what is said where it doesn't, in CEL too."""
+"""The conditions that a replica count must meet unless it is `free`, each with its error message, in CEL."""
 
 
 def scaling_policy() -> list[Manifest]:
-    """What the API server refuses when somebody scales consensus.
+    """Return the admission policy that rejects unsafe changes to the replica count of the StatefulSet.
 
-    A replica count is not Raft membership: more pods join by themselves as learners, fewer pods are members
-    that the rest would wait for, so the operator removes the member before the pod.
+    The replica count is not Raft membership. Additional pods join as learners by themselves, but a deleted
+    pod remains a member that the others wait for. The operator therefore removes a member before its pod.
     """
     return validating_policy(
         names.CONSENSUS_SCALE_POLICY,

@@ -1,4 +1,4 @@
-"""The region's dashboards, each in a ConfigMap that Grafana's sidecar finds by its labels."""
+"""Generate one ConfigMap for each dashboard, with the labels that Grafana's sidecar watches."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def manifests(region: Region) -> list[Manifest]:
             wave=Wave.OPERATIONS,
             labels=settings.labels,
             annotations=_NO_FLUX_SUBSTITUTION,
-            # The sidecar puts all files into one folder, whoever they are from.
+            # The sidecar writes the files of all ConfigMaps to one directory, so the name must be unique.
             data={f"{board.uid}.json": text},
         )
         for board, text in _serialized_dashboards(has_agents=region.dwcp.enabled, prices=settings.prices)
@@ -45,7 +45,11 @@ def manifests(region: Region) -> list[Manifest]:
 
 @cache
 def _serialized_dashboards(*, has_agents: bool, prices: Prices | None) -> tuple[tuple[Dashboard, str], ...]:
-    """Most regions have the same. To write them anew took a third of the time that all objects take."""
+    """Return each dashboard with its JSON text.
+
+    Most regions have the same dashboards. Without the cache, serializing them took a third of the time needed
+    to generate all objects.
+    """
     return tuple(
         (board, json.dumps(to_json_model(board), indent=2, ensure_ascii=False) + "\n")
         for board in enabled_dashboards(has_agents=has_agents, prices=prices)
@@ -53,7 +57,7 @@ def _serialized_dashboards(*, has_agents: bool, prices: Prices | None) -> tuple[
 
 
 def enabled_dashboards(*, has_agents: bool, prices: Prices | None) -> Iterator[Dashboard]:
-    """agents: whether the region has some."""
+    """Yield the dashboards of a region. DWCP needs `has_agents`, and the cost dashboard needs `prices`."""
     yield region_dashboards.overview(has_agents=has_agents)
     yield region_dashboards.API
     yield region_dashboards.CONSENSUS

@@ -1,7 +1,7 @@
-"""What does the region cost a month, by what its workloads reserve?
+"""Define the dashboard that estimates a region's monthly cost from the resources that its workloads reserve.
 
-Pods are paid for by their requests, since nobody else can have that part of the nodes, and volumes by their
-size. The metrics are those of kube-state-metrics.
+Pods are priced by their requests, because no other pod can reserve that capacity. Volumes are priced by their
+size. The metrics come from kube-state-metrics.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _OWNED_BY_REPLICA_SET: Final = select("kube_pod_owner", IN_PLATFORM, 'owner_kind
 _OWNED_BY_OTHERS: Final = select("kube_pod_owner", IN_PLATFORM, 'owner_kind!="ReplicaSet"')
 _WORKLOAD_OF_POD: Final = (
     "max by (namespace, pod, workload) ("
-    # The name of a ReplicaSet is that of its Deployment with a hash behind it.
+    # A ReplicaSet's name is its Deployment's name followed by a hash.
     f'label_replace({_OWNED_BY_REPLICA_SET}, "workload", "$1", "owner_name", "(.+)-[^-]+") '
     f'or label_replace({_OWNED_BY_OTHERS}, "workload", "$1", "owner_name", "(.+)"))'
 )
@@ -33,7 +33,7 @@ _GIB: Final = 1024**3
 
 
 def dashboard(prices: Prices) -> Dashboard:
-    """All figures are of a month, in the currency of the prices."""
+    """Return the cost dashboard. All amounts are per month, in the currency of `prices`."""
     costs = {
         "CPU": f"{_reserved('cpu')} * {prices.cpu}",
         "memory": f"{_reserved('memory')} * {prices.memory} / {_GIB}",
@@ -80,13 +80,13 @@ def dashboard(prices: Prices) -> Dashboard:
 
 
 def _requests(resource: str) -> str:
-    """Of each container that runs. Pods that ended are still told of."""
+    """Return the query for the requests of running containers. Finished pods are still exported."""
     requests = select("kube_pod_container_resource_requests", IN_PLATFORM, f'resource="{resource}"')
     return f"({requests} and on (namespace, pod) {_PHASE} == 1)"
 
 
 def _reserved(resource: str) -> str:
-    """By workload."""
+    """Return the query for the requested amount of `resource`, by workload."""
     return (
         f"sum by (workload) ({_requests(resource)} * on (namespace, pod) group_left (workload) "
         f"{_WORKLOAD_OF_POD})"
@@ -94,7 +94,9 @@ def _reserved(resource: str) -> str:
 
 
 def _volumes() -> str:
-    """By workload. One that no pod has is paid for, too, and is shown by its own name."""
+    """Return the query for volume sizes by workload. An unmounted PVC costs money too, and is listed by
+    name.
+    """
     owned = f"{_PVC_SIZE} * on (namespace, persistentvolumeclaim) group_left (workload) {_WORKLOAD_OF_PVC}"
     unused = f"{_PVC_SIZE} unless on (namespace, persistentvolumeclaim) {_MOUNTED}"
     named = f'label_replace({unused}, "workload", "$1 (no pod)", "persistentvolumeclaim", "(.+)")'

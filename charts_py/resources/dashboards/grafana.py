@@ -1,4 +1,4 @@
-"""A board in the form that Grafana reads."""
+"""Convert a short description of a dashboard into Grafana's JSON model."""
 
 from __future__ import annotations
 
@@ -9,20 +9,24 @@ from typing import Any, Final, Literal
 from charts_py.contract import names
 
 WINDOW: Final = "$__rate_interval"
-"""Over which rates are taken. Grafana puts in what suits the time that is shown and Prometheus' interval."""
+"""The window of rate queries. Grafana derives it from the displayed time range and the scrape interval."""
 
 
 @dataclass(frozen=True)
 class Panel:
+    """One dashboard panel and its Prometheus queries."""
+
     title: str
     queries: Mapping[str, str]
-    """Expressions of Prometheus by what their series are called. `{{peer}}` stands for a label's value."""
+    """PromQL expressions by legend text. In the legend, `{{peer}}` is replaced with the value of that
+    label.
+    """
     unit: str = "none"
-    """Grafana's name for it, such as `s`, `bytes` or `percentunit`."""
+    """A Grafana unit ID, such as `s`, `bytes` or `percentunit`."""
     view: Literal["graph", "figure", "bars"] = "graph"
-    """Over time, or as it is now: one figure, or a bar for each series."""
+    """`graph` shows a time series. `figure` shows the current value, and `bars` one bar for each series."""
     no_data_text: str | None = None
-    """What it means that there are no series, where that is an answer."""
+    """The text to show if the queries return no series, where that has a meaning."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,25 +37,25 @@ class Dashboard:
 
     @property
     def uid(self) -> str:
-        """By which Grafana and links know it, everywhere."""
+        """The dashboard's UID, which Grafana and links use. It is the same in every region."""
         return f"{names.PRODUCT}-{self.name}"
 
 
 SCHEMA_VERSION: Final = 39
-"""Of Grafana 11. Later ones bring it up to theirs."""
+"""The dashboard schema of Grafana 11. Later versions migrate it automatically."""
 
 PANEL_WIDTH: Final = 12
-"""Of a panel, in Grafana's columns. There are 24."""
+"""The width in grid columns, of which Grafana has 24."""
 PANEL_HEIGHT: Final = 8
 
 _DATASOURCE: Final = {"type": "prometheus", "uid": "${datasource}"}
-"""Whichever Prometheus is chosen above the board."""
+"""The Prometheus data source that the user selects at the top of the dashboard."""
 
 _TYPES: Final = {"graph": "timeseries", "figure": "stat", "bars": "bargauge"}
 _LEGEND: Final = {"displayMode": "list", "placement": "bottom", "showLegend": True, "calcs": []}
 _LATEST_VALUE: Final = {"reduceOptions": {"calcs": ["lastNotNull"], "fields": "", "values": False}}
 
-# Grafana's schema wants all of them, also those that are as they are by default.
+# Grafana's schema requires all of these options, even those that have their default value.
 _OPTIONS: Final[dict[str, dict[str, Any]]] = {
     "graph": {"legend": _LEGEND, "tooltip": {"mode": "multi", "sort": "desc"}},
     "figure": {

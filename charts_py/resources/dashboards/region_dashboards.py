@@ -1,4 +1,4 @@
-"""What the dashboards of a region ask: is a part of it well, and if not, where to look?"""
+"""Define the Grafana dashboards for the region overview, the operator, etcd, the API and DWCP transfers."""
 
 from __future__ import annotations
 

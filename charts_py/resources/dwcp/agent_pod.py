@@ -1,4 +1,4 @@
-"""What the pods of the node agents and that of the store have in common: they run the same program."""
+"""Build the pod settings that the node agents and the replica store share. Both run the same program."""
 
 from __future__ import annotations
 
@@ -16,13 +16,16 @@ SYSCTLS: Final = (
     ("net.ipv4.tcp_rmem", "4096 131072 16777216"),
     ("net.ipv4.tcp_wmem", "4096 65536 16777216"),
 )
-"""Minimum, default and maximum size of a stream's buffers, in bytes. 16 MiB are enough for 1 Gbit/s with a
-round trip of 134 ms. Both are safe sysctls since Kubernetes 1.32 and Linux 4.15, so Pod Security `restricted`
-admits them."""
+"""The minimum, default and maximum TCP buffer sizes, in bytes. 16 MiB is enough for 1 Gbit/s at an RTT of 134
+ms. Both sysctls are classified as safe since Kubernetes 1.32 and Linux 4.15, so Pod Security `restricted`
+allows them.
+"""
 
 
 def security_fields(region: Region) -> dict[str, Any]:
-    """The pod's, as `pods.spec` takes it. In host mode no pod of the namespace may have sysctls."""
+    """Return the `security` argument for `pods.spec`. In host network mode, the namespace allows no
+    sysctls.
+    """
     context = pods.pod_security()
     if not region.dwcp.networking.host_network:
         context["sysctls"] = [{"name": name, "value": value} for name, value in SYSCTLS]
@@ -40,8 +43,11 @@ def container(
     environment: tuple[dict[str, Any], ...] = (),
     mounts: tuple[dict[str, Any], ...] = (),
 ) -> dict[str, Any]:
-    """The container with the agent. node_disk: how much of it the data may take. mounts: in addition to those
-    of `volumes`."""
+    """Return the agent container.
+
+    `node_disk` is the ephemeral storage to request for the data. `mounts` are added to the mounts for the
+    standard `volumes`.
+    """
     return pods.container(
         names.DWCP_CONTAINER,
         region.image("dwcp-network"),
@@ -67,8 +73,11 @@ def container(
 
 
 def volumes(*extra: dict[str, Any]) -> list[dict[str, Any]]:
-    """Configuration, certificate and scratch space, with `more` between them. All agents of a region have one
-    certificate, because other regions know the region by it, whichever of them answers."""
+    """Return the configuration, TLS and scratch volumes, together with `extra`.
+
+    All agents of a region share one certificate, because other regions identify the region by it, whichever
+    agent responds.
+    """
     return [
         {"name": CONFIG_VOLUME, "configMap": {"name": names.DWCP_CONFIG}},
         pods.tls_volume(names.DWCP),
@@ -85,7 +94,10 @@ def token_mount() -> dict[str, Any]:
 
 
 def token_volume(*, optional: bool) -> dict[str, Any]:
-    """Has the token by which the API gives orders to the store. A whole folder, so that changes arrive.
-    optional: whether the pod starts without the Secret."""
+    """Return the volume with the token that authorizes the API's requests to the replica store.
+
+    It is mounted as a directory, so that the pod sees updates. With `optional`, the pod starts without the
+    Secret.
+    """
     secret = {"secretName": names.DWCP_TOKEN, "optional": optional, "defaultMode": 0o440}
     return {"name": _TOKEN_VOLUME, "secret": secret}

@@ -1,6 +1,6 @@
-"""The DWCP agents: one on every node, their configuration, and the gateway that other regions dial.
+"""Generate the DWCP node agents: their DaemonSet, their configuration, and the gateway for other regions.
 
-They pass on what arrives there to the region's store, which `dwcp_store` makes.
+The agents forward incoming connections to the region's replica store, which `store.py` generates.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from charts_py.resources.volumes import pvc_spec
 COMPONENT: Final = "network"
 
 STORE_ADDRESS: Final = f"{names.DWCP_STORE}:{ports.DWCP_TRANSPORT.number}"
-"""Where agents pass connections on to."""
+"""The address to which agents forward incoming connections."""
 
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.DWCP, component=COMPONENT)
 
@@ -54,7 +54,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def agent_config(region: Region) -> AgentConfig:
-    """What the region's agents are told, the store too."""
+    """Return the configuration of the region's agents and replica store."""
     return AgentConfig(
         environment=region.environment,
         region=region.name,
@@ -71,6 +71,7 @@ def agent_config(region: Region) -> AgentConfig:
 
 
 def _host_groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
+    """Return the host names in each group that has more than one host."""
     groups: dict[str, list[str]] = {}
     for host in hosts:
         if host.group is not None:
@@ -79,7 +80,9 @@ def _host_groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
 
 
 def _config_text(region: Region) -> str:
-    """Each region is a peer of all others: its lines are made once."""
+    """Return the agent configuration as YAML. Peers are cached, because each region is a peer of all
+    others.
+    """
     config = agent_config(region)
     if not config.peers:
         return _yaml(config)
@@ -121,8 +124,8 @@ def _daemon_set(region: Region) -> Manifest:
             },
             "selector": labels.match_labels(names.DWCP),
             "template": {
-                # No hash of the configuration: agents read it again by themselves, and the files of a pod's
-                # own volume would go with the pod.
+                # The template has no configuration hash. Agents reload the file by themselves, and a restart
+                # would delete the files in the pod's ephemeral volume.
                 "metadata": pods.metadata(region, names.DWCP, component=COMPONENT),
                 "spec": _pod(region),
             },
@@ -131,7 +134,9 @@ def _daemon_set(region: Region) -> Manifest:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    """On every node, whatever its taints: an agent moves the data of the machines on its own node."""
+    """Return the agent's pod spec. It tolerates all taints, because each node needs an agent for its own
+    VMs.
+    """
     container = agent_pod.container(
         region,
         arguments=commands.role_arguments("network"),
@@ -156,9 +161,12 @@ def _pod(region: Region) -> dict[str, Any]:
 
 
 def _data_volume(volume: AgentVolume) -> dict[str, Any]:
-    """Where files are sent from. It outlives the container and goes with the pod: what would stay on the node
-    is refused by Pod Security `restricted`. Claims are left out of backups: their files are
-    copies, and as many disks as there are nodes would be copied every hour."""
+    """Return the volume from which files are sent. It survives container restarts but is deleted with the
+    pod.
+
+    Pod Security `restricted` forbids volumes that would stay on the node. The PVCs are excluded from backups,
+    because their files are only copies and one disk per node would be backed up every hour.
+    """
     if volume.size is None:
         return {"name": names.DWCP_DATA, "emptyDir": {"sizeLimit": canonical(volume.capacity)}}
     pvc = {
@@ -171,19 +179,23 @@ def _data_volume(volume: AgentVolume) -> dict[str, Any]:
 
 
 def _admin_service() -> Manifest:
-    """Each agent by itself: a transfer is started and followed on one certain node. Also those that drain,
-    whose transfers still run, and those that don't get ready: the API tells of them."""
+    """Return the headless Service through which the API starts and follows a transfer on a specific node.
+
+    It includes agents that are not ready: draining agents still run transfers, and the API reports agents
+    that fail to become ready.
+    """
     spec = pods.service_spec(names.DWCP, ports.DWCP_ADMIN, headless=True)
     return _object("v1", "Service", names.DWCP, spec=spec)
 
 
 def _gateway(region: Region) -> Manifest:
-    """Where other regions connect. It is exposed only if the fleet says at which endpoint.
+    """Return the Service that other regions connect to. It is exposed only if `network.dwcpEndpoint` is set.
 
-    All connections of a sender go to one agent: only that one knows the transfer, and has what had arrived
-    when it was cut. AWS's balancer is told so by an annotation.
+    All connections from one sender must reach the same agent, because only that agent knows the transfer and
+    has the data that arrived before an interruption. On AWS, a load balancer annotation configures this.
 
-    `Local` keeps the sender's address, by which network policies admit it; every node has an agent anyway.
+    The `Local` traffic policy preserves the sender's address, which network policies match on. Every node has
+    an agent to receive the traffic.
     """
     endpoint = region.network.dwcp_endpoint
     port = ports.DWCP_TRANSPORT

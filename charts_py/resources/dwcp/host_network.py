@@ -1,10 +1,10 @@
-"""Host mode: agents that use their node's network instead of the pod network.
+"""Support host network mode, in which agents use their node's network instead of the pod network.
 
-Pod Security has one level for a whole namespace, and its levels `restricted` and `baseline` refuse the host
-network. The agents can't move to a namespace of their own, because their names are promised. So in host mode
-the namespace enforces no level, and an admission policy holds every pod to the rules of `restricted` instead,
-except that pods of the agents' ServiceAccount may use the host network. Warnings and audit stay at
-`restricted`.
+Pod Security applies one level to a whole namespace, and both `restricted` and `baseline` forbid the host
+network. The agents cannot move to their own namespace, because their names are a compatibility guarantee. In
+this mode the namespace therefore enforces no level. Instead, an admission policy applies the rules of
+`restricted` to every pod, except that pods with the agents' ServiceAccount may use the host network. The warn
+and audit levels stay at `restricted`.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _VOLUME_TYPES: Final = (
     "projected",
     "secret",
 )
-"""The volume kinds that `restricted` admits."""
+"""The volume types that `restricted` allows."""
 
 _AGENT: Final = "object.spec.?serviceAccountName.orValue('') == '" + names.DWCP + "'"
 
@@ -81,7 +81,9 @@ _POD_RULES: Final = {
 
 
 def explanation_annotation(region: Region) -> dict[str, str]:
-    """The annotation that says what host mode means, on everything that it changes; else empty."""
+    """Return the annotation that explains host network mode on the objects that it affects, or {} if it is
+    off.
+    """
     return {labels.EXPLANATION: EXPLANATION} if _is_enabled(region) else {}
 
 
@@ -90,12 +92,14 @@ def enforced_level(region: Region) -> str:
 
 
 def pod_fields(region: Region) -> dict[str, Any]:
-    """Fields of the agents' pod spec. Without the DNS policy a host-network pod can't resolve Services."""
+    """Return the pod spec fields for host network mode. The pod needs this DNS policy to resolve Services."""
     return {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"} if _is_enabled(region) else {}
 
 
 def container_ports(region: Region, app: str) -> list[dict[str, Any]]:
-    """As `pods.container_ports`; in host mode with the host ports that the API server would fill in."""
+    """Return `pods.container_ports`, in host network mode with the host ports that the API server would
+    add.
+    """
     declared = pods.container_ports(app)
     if not _is_enabled(region):
         return declared
@@ -110,6 +114,7 @@ def container_ports(region: Region, app: str) -> list[dict[str, Any]]:
 
 
 def manifests(region: Region) -> list[Manifest]:
+    """Return the admission policy that replaces Pod Security enforcement in host network mode."""
     if not _is_enabled(region):
         return []
     return validating_policy(

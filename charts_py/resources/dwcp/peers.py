@@ -1,4 +1,4 @@
-"""Other regions, as addresses: who may connect to a region's gateway, and where its agents connect to."""
+"""Derive the networks that may connect to a region's gateway, and those that its agents connect to."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ ANYWHERE: Final = ("0.0.0.0/0", "::/0")
 
 
 def sender_cidrs(region: Region) -> list[str]:
-    """The networks that peers and hosts with VMs connect from, sorted; empty if there is nobody or one of
-    them doesn't say."""
+    """Return the sorted CIDRs from which peer regions and hypervisor hosts connect.
+
+    The list is empty if there are no senders, or if any sender has no CIDRs configured.
+    """
     senders: tuple[Peer | Host, ...] = (*region.peers, *region.store.hosts, *region.vm_hosts)
     if not all(sender.cidrs for sender in senders):
         return []
@@ -26,8 +28,10 @@ def gateway_port(peer: Peer) -> int:
 
 
 def gateway_cidrs(peer: Peer) -> tuple[str, ...]:
-    """Where a peer's gateway may answer: its address, or anywhere if it is known by a name, because a load
-    balancer's addresses change and a network policy knows no names."""
+    """Return the CIDRs of a peer's gateway: its IP address, or all addresses if its endpoint is a DNS name.
+
+    A load balancer's addresses change, and a NetworkPolicy cannot match DNS names.
+    """
     return host_cidrs(peer.endpoint.rpartition(":")[0])
 
 

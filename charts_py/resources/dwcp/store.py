@@ -1,6 +1,6 @@
-"""The store: the one agent of a region that keeps what other regions send, on a volume that stays.
+"""Generate the replica store: the one agent per region that saves incoming data on a persistent volume.
 
-The agents of the nodes pass connections on to it, unopened. So it has their certificate.
+The node agents forward connections to it without terminating TLS, so it uses the same certificate.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ ARGUMENTS: Final = (
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """The store of a region that has agents.
+    """Return the objects of the replica store.
 
-    It has no disruption budget: one for a single pod would block every drain of its node for good. Transfers
-    wait until the pod runs elsewhere.
+    It has no disruption budget, because a budget for a single pod would block every drain of its node
+    indefinitely. Transfers wait until the pod has been rescheduled.
     """
     return [
         _object("v1", "ServiceAccount", names.DWCP_STORE, automountServiceAccountToken=False),
@@ -48,14 +48,18 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _service() -> Manifest:
-    """The pod's address. It has one while it drains, too, and tells senders then to come back."""
+    """Return the headless Service. It includes the pod while it drains, so that it can tell senders to
+    retry.
+    """
     spec = pods.service_spec(names.DWCP_STORE, *ports.CONTAINER_PORTS[names.DWCP_STORE], headless=True)
     return _object("v1", "Service", names.DWCP_STORE, spec=spec)
 
 
 def _stateful_set(region: Region) -> Manifest:
-    """One pod, as there is where nothing is said of replicas, and Argo CD leaves it stopped while its volume
-    is restored."""
+    """Return the StatefulSet. It omits `replicas`, which defaults to 1.
+
+    Argo CD therefore leaves the replica store stopped while its volume is restored.
+    """
     spec = volumes.stateful_set_spec(
         region,
         names.DWCP_STORE,
@@ -72,7 +76,7 @@ def _stateful_set(region: Region) -> Manifest:
 def _pod(region: Region) -> dict[str, Any]:
     hosts = _host_certificate_volumes(region)
     variable = {"name": commands.HOSTS_VARIABLE, "value": commands.HOSTS_MOUNT}
-    # A whole folder, so that renewals arrive.
+    # Mount the whole directory, so that the pod sees renewed certificates.
     mount = {"name": _HOSTS_VOLUME, "mountPath": commands.HOSTS_MOUNT, "readOnly": True}
     container = agent_pod.container(
         region,
@@ -97,17 +101,21 @@ _HOSTS_VOLUME: Final = "hosts"
 
 
 def host_certificate_annotations(region: Region) -> dict[str, str]:
-    """Of the agents' DaemonSet: asks the operator for the certificates of hosts that bring copies of their
-    VMs. Empty where cert-manager issues."""
+    """Return the DaemonSet annotation that asks the operator to issue certificates for hypervisor hosts.
+
+    The result is empty if cert-manager issues the certificates.
+    """
     if region.security.certificates == "cert-manager":
         return {}
     return {labels.ISSUE_FOR_HOSTS: names.DWCP_HOSTS}
 
 
 def _host_certificate_volumes(region: Region) -> list[dict[str, Any]]:
-    """The volume with them, of which the store gives each host its own. It runs without them. The operator
-    keeps them all in one Secret, so that a further host leaves the pod alone; cert-manager makes a Secret for
-    each."""
+    """Return the optional volume from which the replica store gives each host its certificate.
+
+    The operator keeps all host certificates in one Secret, so adding a host does not restart the pod.
+    cert-manager creates one Secret per host.
+    """
     if region.security.certificates != "cert-manager":
         secret = {"secretName": names.DWCP_HOSTS, "optional": True, "defaultMode": 0o440}
         return [{"name": _HOSTS_VOLUME, "secret": secret}]

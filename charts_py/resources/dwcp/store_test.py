@@ -51,7 +51,7 @@ def test_store_mounts_host_certificates_as_optional(certificates: Any):
     spec = pod(replace(LAB, store=Store(hosts=hosts), security=security))
     (volume,) = [each for each in spec["volumes"] if each["name"] == "hosts"]
     if certificates == "self-signed":
-        # A further host changes nothing here, so the pod stays.
+        # Adding a host does not change the pod spec, so the pod is not restarted.
         assert pod(replace(LAB, store=Store(hosts=hosts[:1]), security=security)) == spec
         assert volume["secret"]["optional"]
     else:

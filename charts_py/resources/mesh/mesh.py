@@ -1,4 +1,4 @@
-"""Istio's objects of a region, where the fleet says that it has Istio."""
+"""Generate a region's Istio objects for mutual TLS, authorization and telemetry, if the mesh is enabled."""
 
 from __future__ import annotations
 
@@ -26,7 +26,8 @@ def manifests(region: Region) -> list[Manifest]:
 def _telemetry() -> Manifest:
     spec = {
         "metrics": [{"providers": [{"name": "prometheus"}]}],
-        # Every request would cost more to log than to serve; metrics count the good ones.
+        # Log only errors. Logging a request costs more than serving it, and metrics count the successful
+        # ones.
         "accessLogging": [
             {"providers": [{"name": "envoy"}], "filter": {"expression": "response.code >= 400"}}
         ],
@@ -42,16 +43,16 @@ def _telemetry() -> Manifest:
 
 
 def security_policies(region: Region) -> list[Manifest]:
-    """Per namespace STRICT mutual TLS and a default that allows nobody; per workload what its flows allow.
+    """Return STRICT mutual TLS and a default deny for each namespace, and an ALLOW policy for each workload.
 
-    Kubelet probes need no rule: Istio rewrites them to go through its agent, which the policies don't cover.
+    Kubelet probes need no rule: Istio rewrites them to go through its agent, which the policies do not cover.
     """
     policies: list[Manifest] = []
     for namespace in NAMESPACES:
         policies.append(
             _security_object("PeerAuthentication", names.PRODUCT, namespace, {"mtls": {"mode": "STRICT"}})
         )
-        # An ALLOW policy without rules matches nothing, so whatever no other policy allows is refused.
+        # An ALLOW policy without rules matches nothing, so Istio denies whatever no other policy allows.
         policies.append(_security_object("AuthorizationPolicy", "default-deny", namespace, {}))
     for workload in WORKLOADS:
         rules = [rule for flow in FLOWS if flow.target == workload for rule in _rules(region, workload, flow)]
@@ -62,12 +63,12 @@ def security_policies(region: Region) -> list[Manifest]:
 
 
 def principal(workload: Workload) -> str:
-    """The identity in a workload's mesh certificate."""
+    """Return the identity in a workload's mesh certificate."""
     return f"{TRUST_DOMAIN}/ns/{workload.namespace}/sa/{workload.app}"
 
 
 def _rules(region: Region, target: Workload, flow: Flow) -> list[dict[str, Any]]:
-    """None for flows that never meet the target's sidecar."""
+    """Return the authorization rules for a flow, or none if the flow bypasses the target's sidecar."""
     bypassed = {port.number for port in (*bypass_ports(target.app), SIDECAR_METRICS)}
     numbers = {port.number for port in flow.ports} - bypassed
     if flow.when == "no-mesh" or not in_mesh(region, target.app) or not numbers:
@@ -89,8 +90,8 @@ def _source(region: Region, flow: Flow) -> dict[str, Any]:
     if isinstance(flow.source, Workload) and in_mesh(region, flow.source.app):
         return {"principals": [principal(flow.source)]}
     if flow.source == "ingress-gateway":
-        # How the gateway's ServiceAccount is called depends on how it was installed. The network policy
-        # narrows this namespace to the gateway's pods.
+        # The name of the gateway's ServiceAccount depends on how it was installed. The NetworkPolicy narrows
+        # this namespace to the gateway's pods.
         return {"namespaces": [names.ISTIO_NAMESPACE]}
     raise ValueError(
         f"{flow.source} has no identity in the mesh, so its traffic to {flow.target} cannot be authorized"

@@ -1,8 +1,8 @@
-"""What a pod template carries so that Istio treats it as the contract says.
+"""Build the pod labels and annotations that control Istio sidecar injection and traffic capture.
 
-Pods ask for their sidecar themselves, by label, so that no namespace label decides it. In a namespace that
-enforces Pod Security `restricted` the sidecar is only admitted where the Istio CNI plugin sets up the traffic
-redirection and the pod (not just its containers) has seccompProfile RuntimeDefault.
+Each pod requests its sidecar with a label, so that no namespace label decides it. In a namespace that
+enforces Pod Security `restricted`, the sidecar is admitted only if the Istio CNI plugin sets up the traffic
+redirection and the pod (not just its containers) has the RuntimeDefault seccomp profile.
 """
 
 from __future__ import annotations
@@ -22,7 +22,9 @@ EXCLUDE_INBOUND: Final = "traffic.sidecar.istio.io/excludeInboundPorts"
 EXCLUDE_OUTBOUND: Final = "traffic.sidecar.istio.io/excludeOutboundPorts"
 
 RESOURCES: Final = compute("100m", "128Mi", memory_limit="1Gi")
-"""Of each sidecar. Asked for by annotation, so that the namespace's quota counts what really runs."""
+"""The resources of each sidecar. They are set by annotation, so that the namespace quota matches what
+runs.
+"""
 
 _WITHOUT_SIDECAR: Final = frozenset(
     {
@@ -36,10 +38,11 @@ _WITHOUT_SIDECAR: Final = frozenset(
         names.VMS,
     }
 )
-"""Workloads without a sidecar. DWCP agents have their own mutual TLS, and a proxy would copy all their data
-once more. In host mode those of the nodes have no pod network that could be redirected to a proxy. The pod of
-the backups only speaks to etcd, whose port has mutual TLS of its own. PostgreSQL and Redis encrypt by
-themselves, too. Drills are no part of the mesh: their namespace has no sidecars."""
+"""Workloads that get no sidecar. DWCP agents use their own mutual TLS, and a proxy would copy all their data
+once more. In host network mode, node agents have no pod network to redirect to a proxy. The snapshot pod
+connects only to etcd, whose port has its own mutual TLS. PostgreSQL and Redis also encrypt their own traffic.
+The drill namespace has no sidecars.
+"""
 
 
 def in_mesh(region: Region, app: str) -> bool:
@@ -47,10 +50,10 @@ def in_mesh(region: Region, app: str) -> bool:
 
 
 def bypass_ports(app: str) -> tuple[Port, ...]:
-    """Ports of `app` that reach the container without its sidecar, by number.
+    """Return the ports of `app` that bypass the sidecar, sorted by number.
 
-    Those that bring their own mutual TLS, and the metrics port: Prometheus has no sidecar, so STRICT would
-    refuse it. The network policies alone decide who reaches them.
+    These are the ports with their own mutual TLS, and the metrics port: Prometheus has no sidecar, so STRICT
+    mode would reject it. Only NetworkPolicies restrict access to these ports.
     """
     by_number = {
         port.number: port for port in (*ports.NATIVE_MTLS_PORTS.get(app, ()), ports.METRICS_PORTS[app])
@@ -65,9 +68,9 @@ def pod_labels(region: Region, app: str) -> dict[str, str]:
 
 
 def pod_annotations(region: Region, app: str) -> dict[str, str]:
-    """Annotations of the pod template of `app`; none for pods outside the mesh.
+    """Return the Istio annotations for the pod template of `app`, or none if it is outside the mesh.
 
-    The sidecar is a native one: it is ready before the container's first call and outlives its last.
+    The proxy is a native sidecar, so it is ready before the container starts and stops after it exits.
     """
     if not in_mesh(region, app):
         return {}
@@ -79,8 +82,8 @@ def pod_annotations(region: Region, app: str) -> dict[str, str]:
         EXCLUDE_INBOUND: _port_list(bypass_ports(app)),
     }
     if app in ports.NATIVE_MTLS_PORTS:
-        # Members call each other, also at the metrics port, at which they measure their round trips: the own
-        # sidecar would take the connection, and the time would be that to it.
+        # Members call each other on these ports, and measure round-trip times on the metrics port. If the
+        # local sidecar accepted the connection, they would measure only the time to that sidecar.
         annotations[EXCLUDE_OUTBOUND] = _port_list(bypass_ports(app))
     return annotations
 

@@ -1,8 +1,9 @@
-"""How requests travel: the public host of the API, retries, timeouts, and which endpoints are left alone.
+"""Generate Istio routing: the API's public gateway, retries, timeouts and outlier detection.
 
-Requests stay in their zone while it has healthy endpoints, then go to the region's other zones. Istio merges
-Services of the same name in all clusters of a mesh, and a region is a cluster: `_LOCALITY_FAILOVER` puts other regions
-last, and their network policies refuse the call, because another region holds another state.
+Requests stay in their zone while it has healthy endpoints, and then fail over to the region's other zones.
+Istio merges Services of the same name across all clusters of a mesh, and each region is a cluster.
+`_LOCALITY_FAILOVER` ranks other regions last, and their network policies reject the call, because each region
+has its own state.
 """
 
 from __future__ import annotations
@@ -20,16 +21,17 @@ from charts_py.resources.objects import add_on
 
 API_VERSION: Final = "networking.istio.io/v1"
 REQUEST_TIMEOUT: Final = "30s"
-"""For a request with all its tries."""
+"""The timeout of a request, including all retries."""
 
 PER_TRY_TIMEOUT: Final = "10s"
 
 RETRY_IF_UNSENT: Final = "connect-failure,refused-stream,reset-before-request"
-"""Failures before the server got the request. Any request may be sent again."""
+"""Failures that occur before the server receives the request. Any request can be retried after them."""
 
 RETRY_IF_READ_ONLY: Final = f"{RETRY_IF_UNSENT},gateway-error,reset"
-"""Also failures after which nobody knows whether the server got the request. Only a request that changes
-nothing may be sent again."""
+"""Adds the failures after which the server may have received the request. Only read-only requests can be
+retried after them.
+"""
 
 _EJECT_ON_CONNECTION_ERRORS: Final = {
     "splitExternalLocalOriginErrors": True,
@@ -37,14 +39,15 @@ _EJECT_ON_CONNECTION_ERRORS: Final = {
     "consecutive5xxErrors": 0,
     "consecutiveGatewayErrors": 0,
 }
-"""Only failures of the connection eject a pod. One that answers 503 is not broken: a member without a leader
-says so, and while there is none, each pod of the API does."""
+"""Only connection failures eject a pod. A pod that responds with 503 is not broken: an etcd member does so
+while it has no leader, and so does every API pod during that time.
+"""
 
 _LOCALITY_FAILOVER: Final = {"enabled": True, "failoverPriority": ["topology.istio.io/cluster", labels.ZONE]}
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """The public entry, where the fleet names a host, and the rules for the API and consensus."""
+    """Return the DestinationRules, plus the Gateways and VirtualService if the API has a public host."""
     objects: list[Manifest] = []
     hosts = dns.api_hosts(region)
     if hosts:
@@ -65,20 +68,20 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def service_host(service: str) -> str:
-    """The full name of a Service of ours, which reads the same in every namespace."""
+    """Return the fully qualified name of a NovaCron Service, which is valid in every namespace."""
     return f"{service}.{names.NAMESPACE}.svc.cluster.local"
 
 
 def max_ejection_percent(nodes: int) -> int:
-    """How many consensus members may be ejected: a minority, so that a quorum always stays reachable.
+    """Return the percentage of `nodes` etcd members that may be ejected, rounded down.
 
-    nodes: number of members. Out: percent, rounded down; 0 for a single member.
+    It is always a minority, so that a quorum stays reachable. For a single member it is 0.
     """
     return (nodes - 1) // 2 * 100 // nodes
 
 
 def _gateway(region: Region, name: str, public_host: str) -> Manifest:
-    # Both servers accept the host for this namespace's routes only.
+    # The `./` prefix lets only routes in this namespace bind to the host.
     hosts = [f"./{public_host}"]
     return _object(
         "Gateway",
@@ -102,7 +105,7 @@ def _gateway(region: Region, name: str, public_host: str) -> Manifest:
                 },
             ],
         },
-        # It would lead the name to this region alone.
+        # external-dns would point the shared name at this region only.
         annotations=dns.IGNORE_ANNOTATIONS if name == names.API_SHARED else None,
     )
 
@@ -118,7 +121,7 @@ def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
             if each.streaming_methods
         ],
         "route": destinations,
-        # A disk takes as long as it takes: without a timeout there is no limit. Istio's definition refuses 0.
+        # Downloading a disk has no time limit. Omit the timeout, because Istio's CRD rejects a value of 0.
         "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
     }
     reads = {
@@ -139,7 +142,9 @@ def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
 
 
 def _destinations(region: Region) -> list[dict[str, Any]]:
-    """The API; for a canary with the weights between two of its versions, which Argo Rollouts changes."""
+    """Return the API's route destinations. For a canary, there are two, with weights that Argo Rollouts
+    changes.
+    """
 
     def destination(service: str) -> dict[str, Any]:
         return {"destination": {"host": service_host(service), "port": {"number": ports.API_SERVICE_PORT}}}
@@ -179,9 +184,11 @@ def _consensus_policy(region: Region) -> dict[str, Any]:
 
 _DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}}
 _HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _DIRECT_POOL}
-"""Members are called one by one, by name: there is nothing to balance or to eject."""
+"""Clients address each member by name, so there is no load balancing or ejection."""
 _AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_POOL}
-"""Agents have no sidecar. Behind a headless Service a proxy can't tell that, and would speak TLS."""
+"""Agents have no sidecar. Behind a headless Service, the client's proxy cannot detect that and would use
+TLS.
+"""
 
 
 def _destination_rule(service: str, policy: dict[str, Any]) -> Manifest:

@@ -1,1 +1,6 @@
-"""What is measured, when somebody is woken, and traces."""
+"""Prometheus monitors, alerts and tracing.
+
+Start with `monitoring.py`, which generates the PodMonitors and the PrometheusRule. The alerts are defined in
+`alerts.py` and `service_levels.py`, using `alert.py`, `promql.py` and `triage_command.py`. `traces.py`
+generates Jaeger.
+"""

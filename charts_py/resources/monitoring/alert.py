@@ -1,4 +1,4 @@
-"""An alerting rule, with the page that tells what to do."""
+"""Define `Alert`: a Prometheus alerting rule with its runbook and triage command."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from charts_py.resources.monitoring import triage_command
 class Alert:
     name: str
     app: str | None = None
-    """The workload that it is about; None for all of them."""
+    """The workload that the alert applies to, or None if it applies to all workloads."""
     severity: Literal["warning", "critical"] = "warning"
     expression: str
     for_duration: str
@@ -23,7 +23,7 @@ class Alert:
     summary: str
     description: str
     triage_args: str
-    """What of its first command comes after `first_look.KUBECTL`."""
+    """The part of the triage command that follows `triage_command.KUBECTL`."""
 
     @property
     def command(self) -> str:
@@ -31,11 +31,14 @@ class Alert:
 
     @property
     def runbook(self) -> str:
+        """The file name of the runbook in `docs/runbooks/`, derived from the alert's name."""
         concern = self.name.removeprefix("NovaCron")
         return f"{names.PRODUCT}-" + re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", concern).lower() + ".md"
 
     def manifest(self, region: Region) -> dict[str, Any]:
-        # Templates see no labels that the rule itself adds, so the region's cluster is written out.
+        """Return the rule as an entry of a PrometheusRule group."""
+        # Templates cannot read the labels that the rule itself adds, so the cluster name is written
+        # literally.
         command = triage_command.with_variables(self.command, region.cluster)
         return {
             "alert": self.name,

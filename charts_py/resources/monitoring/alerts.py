@@ -1,7 +1,7 @@
-"""The alerts: what each one watches, when it fires, and what a reader of the page is told first.
+"""Define the Prometheus alerts: the expression, duration, text and triage command of each one.
 
-Metrics of the platform's own processes come from the contract; the others from kube-state-metrics, cAdvisor,
-the kubelet and Velero, which lists its own in `pkg/metrics/metrics.go`.
+The metrics of NovaCron's own processes are declared in `charts_py.contract`. The others come from
+kube-state-metrics, cAdvisor, the kubelet and Velero, which lists its metrics in `pkg/metrics/metrics.go`.
 """
 
 from __future__ import annotations
@@ -30,8 +30,9 @@ _CACHED_FILES: Final = (
     + select("container_memory_total_active_file_bytes", IN_PLATFORM, 'container!=""')
     + ")"
 )
-"""A part of the working set that the kernel takes back before it kills. Databases fill their limit with it.
-Not every kubelet tells it."""
+"""The part of the working set that the kernel reclaims before it kills a process. Databases fill their memory
+limit with this page cache. Not every kubelet exports the metric.
+"""
 _PERCENT: Final = "{{ $value | humanizePercentage }}"
 _DURATION: Final = "{{ $value | humanizeDuration }}"
 _WHERE: Final = "Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }}"
@@ -50,14 +51,16 @@ _FAILED_BACKUPS, _FAILED_BEFORE = (
     for since in ("", " offset 1m")
 )
 _SCHEDULED: Final = f"max by (schedule) ({select('velero_backup_failure_total', _ALL_SCHEDULES)})"
-"""The schedules that there are. Of one that was removed Velero goes on telling when it last succeeded, while
-there is a backup of it."""
+"""The schedules that currently exist. Velero keeps exporting the last success of a removed schedule for as
+long as one of its backups exists.
+"""
 _SCHEDULED_BEFORE: Final = (
     f"max by (schedule) ({select('velero_backup_failure_total', _ONCE_A_DAY)} offset 30h)"
 )
 _LAST_FAILURE: Final = f"max_over_time((time() * ({_FAILED_BACKUPS} > bool {_FAILED_BEFORE}))[25h:1m])"
-"""By schedule; 0: none within a day. Velero has a gauge of the last status, too, and sets it back to success
-each minute."""
+"""The time of the last failure by schedule, or 0 if there was none within a day. Velero also has a gauge of
+the last status, but resets it to success every minute.
+"""
 _SNAPSHOT_PODS: Final = select(
     "kube_deployment_status_replicas_available",
     f'namespace="{names.NAMESPACE}"',
@@ -85,7 +88,7 @@ _STORE_PODS: Final = select(
 
 _WAITING: Final = (
     IN_PLATFORM,
-    # These wait on purpose, until nobody needs their room.
+    # Placeholder pods are expected to be pending while other pods use their capacity.
     f'pod!~"{names.SPARE_ROOM}-.+"',
 )
 _UNREACHABLE_VOTERS: Final = series(metrics.MEMBERS, 'role="voter"', 'reachable="no"')
@@ -100,15 +103,20 @@ def _older_than(schedules: str, hours: int) -> str:
 
 
 def _increased(counter: str) -> str:
-    """Within an hour. What a program counts as it starts, before anybody asks it, is no growth of its series:
-    that begins above 0."""
+    """Return an expression that matches if `counter` increased within the last hour.
+
+    It also matches a new series that starts above 0, because `increase` misses events that occurred before
+    the first scrape.
+    """
     new_series = f"{counter} unless count_over_time({counter}[15m] offset 1h)"
     return f"sum(increase({counter}[1h])) > 0 or sum({new_series}) > 0"
 
 
 def _no_pod_up(app: str) -> str:
-    """For when every pod of `app` is gone or answers no scrape: its own metrics are gone, too, and alerts
-    that compare them stay silent."""
+    """Return an expression that matches if no pod of `app` can be scraped.
+
+    The app's own metrics are then absent, so the alerts that compare them cannot fire.
+    """
     up = select("up", f'job="{app}"')
     return f"absent({up} == 1)"
 
@@ -159,7 +167,8 @@ ALERTS: Final = (
     Alert(
         name="NovaCronRegionNotReady",
         app=names.OPERATOR,
-        # A roll-out that gets further may take its time. Without a series nobody knows how the region is.
+        # A rollout that is making progress may take any time. Without a series, the region's state is
+        # unknown.
         expression=f"(max({series(metrics.REGION_READY)}) < 1 unless max({series(metrics.REGION_DEGRADED)}) < 1) "
         f"or absent({series(metrics.REGION_READY)})",
         for_duration="15m",
@@ -218,7 +227,7 @@ ALERTS: Final = (
         name="NovaCronConsensusQuorumLost",
         app=names.CONSENSUS,
         severity="critical",
-        # With every member gone there is no series to compare, so absence counts as loss.
+        # If all members are down, there is no series to compare, so absence counts as quorum loss.
         expression=f"max({series(metrics.HAS_LEADER)}) < 1 or absent({series(metrics.HAS_LEADER)})",
         for_duration="1m",
         summary="etcd has lost its quorum, and the region rejects all writes",
@@ -271,7 +280,7 @@ ALERTS: Final = (
     Alert(
         name="NovaCronConsensusSnapshotLate",
         app=names.CONSENSUS,
-        # One is due each hour, and a member that has never taken any has no such series.
+        # A snapshot is due every hour. A member that has never taken one has no such series.
         expression=f"max by (pod) (time() - {series(metrics.LAST_SNAPSHOT)}) > {2 * 3600} "
         f"or max by (pod) ({series(metrics.HAS_LEADER)}) == 1 "
         f"unless max by (pod) ({series(metrics.LAST_SNAPSHOT)})",
@@ -285,7 +294,7 @@ ALERTS: Final = (
     Alert(
         name="NovaCronConsensusStoreFilling",
         app=names.CONSENSUS,
-        # What is not in use is given back before.
+        # Unused space is reclaimed before the database reaches this size.
         expression=f"max by (pod) ({series(metrics.DATABASE_SIZE)} / {series(metrics.DATABASE_LIMIT)}) > 0.85",
         for_duration="15m",
         summary="The etcd database is almost full",
@@ -309,7 +318,7 @@ ALERTS: Final = (
         name="NovaCronCopiesFail",
         app=names.API,
         expression=f"sum({series(metrics.FAILING_REPLICATIONS)}) > 0",
-        # A region that is away for a moment is waited for.
+        # Allow time for a briefly unavailable region to return.
         for_duration="30m",
         summary="Disk image replication is failing",
         description="{{ $value }} replication job(s) have failed or keep being retried. The target regions "
@@ -319,7 +328,7 @@ ALERTS: Final = (
     Alert(
         name="NovaCronConsensusCertificateExpiry",
         app=names.CONSENSUS,
-        # cert-manager renews 30 days before the end.
+        # cert-manager renews a certificate 30 days before it expires.
         expression=f"min({series(metrics.CONSENSUS_CERTIFICATE_EXPIRY)}) - time() < 14 * 86400",
         for_duration="15m",
         summary="An etcd certificate expires soon",
@@ -341,7 +350,7 @@ ALERTS: Final = (
         name="NovaCronVmCopyMissing",
         app=names.DWCP,
         expression=f"max by (vm) ({series(metrics.VM_RECOVERY_POINTS)}) == 0",
-        # The first copy of a large machine takes its time.
+        # The initial sync of a large VM takes a long time.
         for_duration="1d",
         summary="A VM has no recovery point in this region",
         description="VM {{ $labels.vm }} has had no complete recovery point for a day. It cannot be failed "
@@ -446,8 +455,8 @@ ALERTS: Final = (
     ),
     Alert(
         name="NovaCronOutOfMemory",
-        # Where the kernel ends only a child of the container's process, Kubernetes sees neither a restart nor
-        # a reason. The members of consensus count such ends themselves.
+        # If the kernel kills only a child process, Kubernetes reports neither a restart nor a reason. The
+        # consensus members count such kills themselves.
         expression=f"max by ({_CONTAINER}) (increase({series(metrics.MEMORY_KILLS)}[1h])) > 0 "
         f"or max by ({_CONTAINER}) (increase("
         + select("kube_pod_container_status_restarts_total", IN_PLATFORM)
@@ -477,8 +486,8 @@ ALERTS: Final = (
         name="NovaCronPostgresqlWritesBlocked",
         app=names.POSTGRESQL,
         severity="critical",
-        # Only a primary has replicas, and only with one of them it commits. In a region that follows another
-        # one, the server that reads the archive has them.
+        # Only a primary has replicas, and it needs one of them to commit. In a replica region, the server
+        # that reads the archive has the replicas.
         expression=f"absent({select('cnpg_pg_replication_streaming_replicas', _POSTGRESQL)} > 0)",
         for_duration="2m",
         summary="PostgreSQL writes are blocked or not replicated",
@@ -490,8 +499,8 @@ ALERTS: Final = (
     Alert(
         name="NovaCronPostgresqlReplicaLag",
         app=names.POSTGRESQL,
-        # A replica that gets no changes has none left to replay, and says that it isn't behind. What follows
-        # an archive is behind by the time since the last commit, which means nothing.
+        # A replica that receives no changes has nothing to replay, so it reports no lag. A server that
+        # follows an archive reports the time since the last commit as lag, which is meaningless.
         expression=f"max by (pod) (({select('cnpg_pg_replication_lag', _POSTGRESQL)} > 300 "
         f"or {select('cnpg_pg_replication_is_wal_receiver_up', _POSTGRESQL)} == 0 "
         f"and on (pod) {select('cnpg_pg_replication_in_recovery', _POSTGRESQL)} == 1) "
@@ -520,7 +529,7 @@ ALERTS: Final = (
         name="NovaCronRedisKeysUnserved",
         app=names.REDIS,
         severity="critical",
-        # A server outside of the cluster sees no slots at all, so that the best view counts.
+        # A server that is outside the Redis cluster sees no slots, so use the highest count.
         expression=f"max({_REDIS_SLOTS}) < 16384 or absent({_REDIS_SLOTS})",
         for_duration="2m",
         summary="Some or all Redis keys are unavailable",
@@ -562,7 +571,7 @@ ALERTS: Final = (
         name="NovaCronBackupLate",
         app=names.CONSENSUS_BACKUP,
         severity="critical",
-        # Without any success there is no series to compare, so absence counts as late.
+        # If no backup has ever succeeded, there is no series to compare, so absence counts as overdue.
         expression=f"{_older_than(_HOURLY, 2)} or {_older_than(_ONCE_A_DAY, 30)} "
         f"or absent({select(_LAST_SUCCESS, _HOURLY)}) "
         f"or ({_SCHEDULED} and {_SCHEDULED_BEFORE} unless {_last_success(_ALL_SCHEDULES)})",
@@ -597,7 +606,7 @@ ALERTS: Final = (
     Alert(
         name="NovaCronDrillFailed",
         app=names.DRILL,
-        # One that runs has not passed yet, and is ended after two hours.
+        # A running drill has not passed yet, and is stopped after two hours.
         expression=f"max({series(metrics.DRILL_PASSED)}) < 1",
         for_duration="150m",
         summary="The last restore test failed",
@@ -608,7 +617,7 @@ ALERTS: Final = (
     Alert(
         name="NovaCronDrillMissed",
         app=names.DRILL,
-        # Before the first drill, the time counts from when they were asked for.
+        # Before the first drill, count from the creation of the CronJob.
         expression=f"time() - max({_LAST_DRILL}) > {35 * 86400} or absent({_LAST_DRILL})",
         for_duration="1h",
         summary="No restore test has run for 35 days",

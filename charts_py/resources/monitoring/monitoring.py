@@ -1,4 +1,4 @@
-"""Prometheus Operator's objects of a region, where the fleet says that it runs there."""
+"""Generate a region's PodMonitors and PrometheusRule, if `monitoring.prometheus` is enabled."""
 
 from __future__ import annotations
 
@@ -18,10 +18,11 @@ COMPONENT: Final = "monitoring"
 SCRAPE_INTERVAL: Final = "30s"
 
 VELERO_PODS: Final = {"component": "velero"}
-"""The label of all pods that `velero install` makes."""
+"""The label on all pods that `velero install` creates."""
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
+    """Return the Velero workloads that the PodMonitor expects to exist."""
     if not (region.monitoring.prometheus and region.backup.enabled):
         return ()
     return tuple(
@@ -51,7 +52,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _pod_monitor(region: Region, workload: Workload) -> Manifest:
-    # Inside a mesh as well, the metrics port is reached around the sidecar: plain HTTP in both cases.
+    # The metrics port bypasses the sidecar, so Prometheus uses plain HTTP with or without a mesh.
     spec = {
         "jobLabel": labels.APP,
         "namespaceSelector": {"matchNames": [workload.namespace]},
@@ -64,7 +65,7 @@ def _pod_monitor(region: Region, workload: Workload) -> Manifest:
 
 
 def _velero_monitor(region: Region) -> Manifest:
-    """Velero's server and its node agents, as `velero install` labels them. Alerts of backups need both."""
+    """Return the PodMonitor for Velero's server and node agents. The backup alerts need metrics from both."""
     spec = {
         "namespaceSelector": {"matchNames": [names.VELERO_NAMESPACE]},
         "selector": {"matchLabels": dict(VELERO_PODS)},

@@ -1,8 +1,8 @@
-"""What a region promises over 30 days, and an alert for each promise whose rest is used up too fast.
+"""Define a region's 30-day service level objectives (SLOs) and their error budget burn rate alerts.
 
-Each promise has a budget: the share that may fail. The alerts look at a long window, so that one bad minute
-tells nobody, and at a short one, so that they end soon after the trouble (Google's SRE workbook, chapter 5).
-They are warnings: what is away altogether has critical alerts of its own.
+Each alert checks a long window, so that one bad minute does not fire it, and a short window, so that it
+resolves soon after the problem ends (Google SRE Workbook, chapter 5). The alerts are warnings, because
+complete outages have their own critical alerts.
 """
 
 from __future__ import annotations
@@ -16,23 +16,26 @@ from charts_py.resources.monitoring import triage_command
 from charts_py.resources.monitoring.alert import Alert
 
 ERROR_BUDGET: Final = 0.001
-"""The share of 30 days that may fail: 43 minutes."""
+"""The fraction of requests or time that may fail in 30 days. It corresponds to 43 minutes."""
 
 MAX_ERROR_RATE: Final = 0.05
-"""The share of requests that may fail for a few minutes."""
+"""The highest fraction of requests that may fail over a few minutes."""
 
 MAX_P95_SECONDS: Final = 0.5
-"""Within which 95 % of the requests are answered."""
+"""The highest acceptable 95th percentile latency."""
 
 BURN_RATES: Final = ((14.4, "1h", "5m"), (6, "6h", "30m"), (3, "1d", "2h"), (1, "3d", "6h"))
-"""Times the speed at which the budget lasts 30 days, the long window and the short one."""
+"""The burn rate, long window and short window of each threshold. At a rate of 1, the budget lasts 30 days."""
 
 
 def failed_requests(window: str, pods: str = f'job="{names.API}"') -> str:
-    """The share of the API's answers that were errors of its own. That the region's store is away is none of
-    them. pods: the labels of those that count."""
+    """Return the query for the fraction of requests that failed because of the API itself.
+
+    Errors caused by an unavailable replica store are excluded. `pods` contains the label matchers for the
+    pods to count.
+    """
     name, unavailable = metrics.HTTP_REQUESTS.name, metrics.STORE_UNAVAILABLE.name
-    # Pods of older versions don't tell how often the store was away.
+    # Pods of older versions do not export the counter for an unavailable replica store.
     api_errors = (
         f'sum(rate({name}{{{pods}, code=~"5.."}}[{window}])) '
         f"- (sum(rate({unavailable}{{{pods}}}[{window}])) or vector(0))"
@@ -48,7 +51,7 @@ def _without_quorum(window: str) -> str:
 def _burn_rate_alert(
     name: str, app: str, failed: Callable[[str], str], subject: str, triage_args: str
 ) -> Alert:
-    """failed: the share that failed within a window, as an expression."""
+    """Return a multiwindow burn rate alert. `failed` returns the query for the failure ratio in a window."""
     return Alert(
         name=name,
         app=app,

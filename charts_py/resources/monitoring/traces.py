@@ -1,7 +1,7 @@
-"""A region's traces: where its processes send their spans, and the Jaeger that keeps them.
+"""Generate a region's Jaeger, and the variables that tell NovaCron's processes where to send spans.
 
-Jaeger is an OpenTelemetry collector with a storage and a page. The OpenTelemetry operator runs it, and makes
-the Service `novacron-traces-collector` of its receivers.
+Jaeger is an OpenTelemetry collector with storage and a web UI. The OpenTelemetry operator runs it, and
+creates the Service `novacron-traces-collector` for its receivers.
 """
 
 from __future__ import annotations
@@ -18,16 +18,19 @@ from charts_py.resources import pods
 from charts_py.resources.objects import add_on, manifest
 
 MAX_TRACES: Final = 20_000
-"""That are kept. One of ten spans takes about 20 KB."""
+"""The number of traces to keep. A trace with ten spans takes about 20 KB."""
 
 DECISION_WAIT_SECONDS: Final = 10
-"""After its first span a trace is judged, by the spans that have come. Later ones share its fate."""
+"""The time from a trace's first span to the sampling decision, which also applies to spans that arrive
+later.
+"""
 
 SLOW_MILLISECONDS: Final = 1000
 
 WRITE_METHODS: Final = ("POST", "PUT", "PATCH", "DELETE")
-"""Requests whose traces are all kept, as are those of transfers: one may go on for hours, and nobody can know
-after ten seconds whether it will fail."""
+"""Traces of these requests are always kept. So are traces of transfers, which can run for hours: after ten
+seconds it is not yet known whether one will fail.
+"""
 
 _STORAGE: Final = "memory"
 
@@ -48,11 +51,11 @@ def manifests(region: Region) -> list[Manifest]:
             component="traces",
             spec={
                 "mode": "deployment",
-                # Each would know a part of a trace only.
+                # With several replicas, each one would receive only part of a trace.
                 "replicas": 1,
                 "image": region.images.of_others(region.traces.image),
                 **account,
-                # The operator would rewrite the configuration for its own releases.
+                # Otherwise the operator would rewrite the configuration for its own collector releases.
                 "upgradeStrategy": "none",
                 "resources": region.traces.resources.manifest(),
                 "podSecurityContext": pods.pod_security(),
@@ -65,7 +68,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _account(region: Region) -> Manifest:
-    """Its pods get the secrets for their image by it: the operator has no other way."""
+    """Return a ServiceAccount with the image pull Secrets. The operator has no other way to set them."""
     return manifest(
         "v1",
         "ServiceAccount",
@@ -78,6 +81,7 @@ def _account(region: Region) -> Manifest:
 
 
 def runs_jaeger(region: Region) -> bool:
+    """Return whether the region runs its own Jaeger instead of sending spans to an external collector."""
     return region.traces is not None and region.traces.endpoint is None
 
 
@@ -87,8 +91,9 @@ def endpoint_port(region: Region) -> int:
 
 
 def environment(region: Region, app: str) -> list[dict[str, str]]:
-    """Variables by which a process of ours knows where its spans go, and as whose. Without them it makes
-    none."""
+    """Return the variables that set the OTLP endpoint and the identity of `app`. Without them, tracing is
+    off.
+    """
     if region.traces is None:
         return []
     jaeger_url = f"http://{names.TRACES_SERVICE}.{region.monitoring.namespace}.svc:{ports.OTLP_HTTP.number}"
@@ -101,7 +106,7 @@ def environment(region: Region, app: str) -> list[dict[str, str]]:
 
 
 def configuration(settings: Traces) -> dict[str, Any]:
-    """Jaeger's own, as its `--config` takes it."""
+    """Return Jaeger's configuration, in the format of its `--config` file."""
     return {
         "receivers": {"otlp": {"protocols": {"http": {"endpoint": f"0.0.0.0:{ports.OTLP_HTTP.number}"}}}},
         "processors": {
@@ -118,7 +123,7 @@ def configuration(settings: Traces) -> dict[str, Any]:
             "jaeger_query": {
                 "storage": {"traces": _STORAGE},
                 "http": {"endpoint": f"0.0.0.0:{ports.JAEGER.number}"},
-                # Nobody asks there, and it can't be left out.
+                # This endpoint is unused, but cannot be disabled.
                 "grpc": {"endpoint": "localhost:16685"},
             },
         },
@@ -136,7 +141,7 @@ def configuration(settings: Traces) -> dict[str, Any]:
 
 
 def _sampling_policies(percent: int) -> list[dict[str, Any]]:
-    """A trace is kept if one of them wants it."""
+    """Return the tail sampling policies. A trace is kept if any policy matches."""
     return [
         {"name": "failed", "type": "status_code", "status_code": {"status_codes": ["ERROR"]}},
         {"name": "slow", "type": "latency", "latency": {"threshold_ms": SLOW_MILLISECONDS}},

@@ -1,9 +1,11 @@
-"""The first command for whoever an alert has woken: it tells most of what is wrong, and needs no more than an
-operator may do.
+"""Build the triage command that each alert includes for the on-call engineer.
 
-The alert's text has it ready to be pasted, and its page has the same. Words such as `$POD` are variables of
-the shell. The text sets them, so the other commands of the page work in that shell, too. Where `$CLUSTER` is
-not set, `--context` takes the next word for its value, and no cluster is asked.
+The command shows the likely cause, and needs only the permissions of the operator role. The alert text
+contains it ready to paste, and the runbook has the same command.
+
+Words such as `$POD` are shell variables. The alert text sets them, so the runbook's other commands work in
+the same shell. If `$CLUSTER` is unset, `--context` takes the next word as its value, so no cluster is
+contacted.
 """
 
 from __future__ import annotations
@@ -25,25 +27,26 @@ VARIABLE_LABELS: Final = {
     "POD": "pod",
     "SCHEDULE": "schedule",
 }
-"""By variable, the alert's label that has its value. Each is a name that Kubernetes has checked, so the shell
-finds no sign of its own in it. A virtual machine's may have any."""
+"""The alert label that provides the value of each shell variable. Kubernetes validates all of these names, so
+they contain no shell metacharacters. A VM name, by contrast, can contain any character.
+"""
 
 IN_NAMESPACE: Final = f"-n {names.NAMESPACE}"
 
 REGION: Final = f"get novacronregions {IN_NAMESPACE}"
-"""The operator's words on each part that isn't well, often with the command that mends it."""
+"""Shows the operator's message for each unhealthy component, often with the command that fixes it."""
 LINKS: Final = f"{REGION} -o jsonpath='{{.items[*].status.links}}'"
 POD: Final = "describe pod $POD -n $NAMESPACE"
 CERTIFICATES: Final = f"get certificates,certificaterequests {IN_NAMESPACE} -o wide"
 
 
 def get_objects(kinds: str, app: str, namespace: str = names.NAMESPACE) -> str:
-    """An app's objects of these kinds, pods with their nodes."""
+    """Return the arguments that list an app's objects of these kinds, including the node of each pod."""
     return f"get {kinds} -n {namespace} -l app={app} -o wide"
 
 
 def grep_logs(container: str, pattern: str, *apps: str, since: str = "") -> str:
-    """The lines of all pods of these apps that match."""
+    """Return the arguments that print the matching log lines of all pods of these apps."""
     selector = f"app={apps[0]}" if len(apps) == 1 else f"'app in ({','.join(apps)})'"
     lines = f"--since={since} --tail=-1" if since else "--tail=-1"
     grep = f"grep -E {shlex.quote(pattern)}"
@@ -51,7 +54,7 @@ def grep_logs(container: str, pattern: str, *apps: str, since: str = "") -> str:
 
 
 def query_store(path: str) -> str:
-    """What the region's store tells everybody who is in its pod."""
+    """Return the arguments that request `path`, without a token, from inside the replica store's pod."""
     return (
         f"exec {names.DWCP_STORE}-0 {IN_NAMESPACE} -c {names.DWCP_CONTAINER} "
         f"-- curl -s localhost:{ports.DWCP_ADMIN.number}{path}"
@@ -59,7 +62,7 @@ def query_store(path: str) -> str:
 
 
 def get_velero(kinds: str, **columns: str) -> str:
-    """Velero's objects, with these fields of their status."""
+    """Return the arguments that list Velero objects. `columns` maps headings to status fields."""
     fields = ",".join(f"{name}:.status.{path}" for name, path in columns.items())
     return f"get {kinds} -n {names.VELERO_NAMESPACE} -o custom-columns=NAME:.metadata.name,{fields}"
 
@@ -69,7 +72,7 @@ def variables(command: str) -> list[str]:
 
 
 def with_variables(command: str, cluster: str) -> str:
-    """The command after its variables, which Prometheus fills in."""
+    """Return the command, preceded by assignments of its variables, which Prometheus fills in from labels."""
     values = {name: f"{{{{ $labels.{label} }}}}" for name, label in VARIABLE_LABELS.items()} | {
         "CLUSTER": cluster
     }

@@ -1,1 +1,5 @@
-"""Who may reach whom, and by which name."""
+"""Network access and DNS.
+
+`policies.py` generates NovaCron's NetworkPolicies, `clients.py` the policies that let a user's pods connect
+to a component, and `dns.py` the public DNS records.
+"""

@@ -1,4 +1,4 @@
-"""The policies that let a user's pods connect to a NovaCron component."""
+"""Build the policies that let a user's pods connect to a NovaCron component."""
 
 from __future__ import annotations
 
@@ -68,8 +68,8 @@ def jaeger(region: Region) -> Server:
 def manifests(region: Region, server: Server, client: Client, *, egress: bool) -> list[Manifest]:
     """Return the policies for one connection.
 
-    egress: whether to add a policy on the client's side. It would cut off all other outgoing traffic of pods
-    that no egress policy selects yet.
+    `egress` adds a policy on the client's side. If no egress policy selects the client's pods yet, this
+    blocks all their other outgoing traffic.
     """
     workload = client.workload
     # Kinds and namespaces contain no dots, so different workloads never share a policy name.
@@ -108,7 +108,7 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
 
 
 def restricts_egress(network_policies: Iterable[Manifest], namespace: str, pod: Mapping[str, str]) -> bool:
-    """Whether one of the policies limits the outgoing traffic of a pod with these labels."""
+    """Return whether any of the policies restricts the outgoing traffic of a pod with these labels."""
     for policy in network_policies:
         spec = policy.get("spec") or {}
         # Without policyTypes, Kubernetes infers Egress from the presence of egress rules.

@@ -1,7 +1,7 @@
-"""A region's public names: what external-dns needs to know of them, and their certificate.
+"""Generate a region's public DNS records for external-dns, and the certificate for its public hosts.
 
-external-dns finds the region's own names by itself: that of the API in Istio's Gateway, that of the DWCP
-endpoint in an annotation of its Service. Only a name that regions share has an object here.
+external-dns discovers the region's own names by itself: the API host in Istio's Gateway, and the DWCP
+endpoint in an annotation on its Service. Only a name that several regions share needs a DNSEndpoint.
 """
 
 from __future__ import annotations
@@ -17,17 +17,21 @@ from charts_py.resources.objects import add_on
 
 
 def _annotation(name: str, value: str) -> dict[str, str]:
-    """What external-dns reads as `name`. From 0.22 on it knows the first spelling only, before that only the
-    second one."""
+    """Return the external-dns annotation `name` under both prefixes.
+
+    Versions from 0.22 read only the first prefix, and earlier versions only the second.
+    """
     prefixes = ("external-dns.kubernetes.io", "external-dns.alpha.kubernetes.io")
     return {f"{prefix}/{name}": value for prefix in prefixes}
 
 
 IGNORE_ANNOTATIONS: Final = _annotation("controller", "none")
-"""Annotations of an object in which external-dns is not to look for names."""
+"""Annotations that make external-dns ignore an object."""
 
 TTL_SECONDS: Final = 60
-"""For so long clients may go on to a region whose health check fails."""
+"""The TTL of the shared record. Clients can keep using a region for this long after its health check
+fails.
+"""
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -50,26 +54,26 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def api_hosts(region: Region) -> dict[str, str]:
-    """Every public name of the region's API, by the Gateway that serves it."""
+    """Return every public host name of the region's API, by the name of the Gateway that serves it."""
     shared = region.dns.shared if region.dns is not None else None
     hosts = {names.API: region.api.host, names.API_SHARED: shared.host if shared else None}
     return {gateway: host for gateway, host in hosts.items() if host is not None}
 
 
 def service_annotations(region: Region) -> dict[str, str]:
-    """Of the Service at the DWCP endpoint: the name that leads to its balancer."""
+    """Return the gateway Service's annotations that point the DWCP endpoint's name at its load balancer."""
     endpoint = region.network.dwcp_endpoint
     if region.dns is None or endpoint is None:
         return {}
     annotations = _annotation("hostname", endpoint.rpartition(":")[0])
     if region.dns.provider == "cloudflare":
-        # Its proxies speak HTTP only.
+        # Cloudflare's proxies support only HTTP.
         annotations |= _annotation("cloudflare-proxied", "false")
     return annotations
 
 
 def _shared_record(region: Region, shared: SharedName, region_host: str) -> Manifest:
-    """One of the records of that name, told apart by the region."""
+    """Return this region's record for the shared host name, with the region as its set identifier."""
     routing = {
         "latency": {"aws/region": shared.aws_region or region.name},
         "weight": {"aws/weight": str(shared.weight)},

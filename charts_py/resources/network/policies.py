@@ -1,4 +1,7 @@
-"""Network policies: they refuse everything except the flows of the contract, at both ends of each flow."""
+"""Generate NetworkPolicies that deny all traffic except the flows declared in `charts_py.contract`.
+
+Each flow is allowed at both ends: as egress at its source and as ingress at its target.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _DNS_PODS: Final = {
         "matchExpressions": [{"key": "k8s-app", "operator": "In", "values": ["kube-dns", "node-local-dns"]}]
     },
 }
-"""The cluster's DNS, and the cache on each node, where Cilium leads queries to its pod."""
+"""Selects the cluster DNS, and the node-local DNS cache, to whose pod Cilium redirects queries."""
 
 _POLICY_TYPES: Final = ("Ingress", "Egress")
 
@@ -35,7 +38,7 @@ Rule = dict[str, Any]
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """A default deny for each of our namespaces, one policy for each workload, and one for Jaeger."""
+    """Return a default deny for each NovaCron namespace, one policy for each workload, and one for Jaeger."""
     flows = region_flows(region)
     return [
         *(_default_deny(namespace) for namespace in _namespaces(region)),
@@ -50,12 +53,13 @@ def _namespaces(region: Region) -> list[str]:
 
 
 def region_flows(region: Region) -> list[Flow]:
-    """The flows that exist in this region: with or without a mesh, agents, peers and Prometheus."""
+    """Return the flows that apply to this region, given its mesh, workloads, peers and monitoring."""
     workloads = frozenset(region_workloads(region))
     return [flow for flow in FLOWS if _flow_applies(region, flow, workloads)]
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
+    """Return the third-party namespaces and workloads that the policies select."""
     used = {end for flow in region_flows(region) for end in (flow.source, flow.target)}
     if not traces.runs_jaeger(region):
         used.discard("traces")
@@ -87,7 +91,7 @@ def _flow_applies(region: Region, flow: Flow, workloads: Collection[Workload]) -
 
 
 def _third_party_pods(region: Region) -> dict[ExternalPeer, tuple[str, str, str, dict[str, str]]]:
-    """Namespace, usual name, owner and pod labels of the pods of others."""
+    """Return the namespace, usual name, owner and pod labels of each third-party workload."""
     gateway = region.service_mesh.gateway
     return {
         "dns": (names.DNS_NAMESPACE, "coredns", "the cluster", {"k8s-app": "kube-dns"}),
@@ -103,7 +107,7 @@ def _third_party_pods(region: Region) -> dict[ExternalPeer, tuple[str, str, str,
             region.monitoring.namespace,
             names.TRACES_SERVICE,
             "the OpenTelemetry operator",
-            # It gives its pods the other labels of the object, too, but may change those.
+            # The operator also copies the collector's other labels to its pods, but it may change those.
             {"app.kubernetes.io/instance": f"{region.monitoring.namespace}.{names.TRACES}"},
         ),
         "redis-operator": (
@@ -141,7 +145,7 @@ def _policy(region: Region, workload: Workload, flows: list[Flow]) -> Manifest:
 
 
 def egress_rules(region: Region, flows: Iterable[Flow]) -> list[Rule]:
-    """The egress rules that the source of these flows needs."""
+    """Return the egress rules that the source of these flows needs."""
     return _merged([rule for flow in flows for rule in _rules(region, flow, flow.target, "to")], "to")
 
 
@@ -152,28 +156,31 @@ def _ingress(region: Region, target: Workload | ExternalPeer, flows: list[Flow])
 
 
 def _leaves_cluster(region: Region, flow: Flow) -> bool:
-    """Whether it is HTTP to a server elsewhere, which may be asked through a proxy that the fleet gives to
-    pods by variables. Our programs ask each other, and the API server, without it."""
+    """Return whether the flow is HTTP to a server outside the cluster, which may go through a proxy.
+
+    The fleet file sets the proxy in environment variables. NovaCron's programs do not use it to call each
+    other or the API server.
+    """
     return flow.target == "object-stores" or (flow.target == "traces" and not traces.runs_jaeger(region))
 
 
 _PROXY_VARIABLES: Final = frozenset({"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"})
-"""In capital letters or small ones, as libraries read them."""
+"""These names are matched case-insensitively, because libraries read both spellings."""
 
 
 def _proxy_egress_rules(environment: Mapping[str, str]) -> Iterator[Rule]:
-    """Lets a pod with these variables reach its proxies."""
+    """Yield the egress rules that let a pod with these environment variables reach its proxies."""
     proxy_urls = (value for name, value in environment.items() if name.upper() in _PROXY_VARIABLES)
     for host, port in sorted({proxy for value in proxy_urls for proxy in _parse_proxy(value)}):
         targets = _ip_blocks(peers.host_cidrs(host))
         if host.endswith((".svc", ".svc.cluster.local")):
-            # Some networks don't find pods by their addresses.
+            # Some network plugins do not match pods by IP address.
             targets.append({"namespaceSelector": {}})
         yield _rule(targets, [port], "to")
 
 
 def _parse_proxy(value: str) -> Iterator[tuple[str, int]]:
-    """Host and port. What is no URL is left to the programs."""
+    """Yield the host and port of a proxy URL. An invalid URL yields nothing, and is left to the programs."""
     try:
         url = urlsplit(value if "://" in value else f"http://{value}")
         port = url_port(url)
@@ -184,8 +191,10 @@ def _parse_proxy(value: str) -> Iterator[tuple[str, int]]:
 
 
 def client_ingress_policy(workloads: Sequence[Workload], port: Port, label: str) -> Manifest:
-    """Opens `port` of `workloads`, the first of which gives the name, to pods of users with `label`, whatever
-    their namespace. The flows of the contract open the rest."""
+    """Return a policy that opens `port` of `workloads` to user pods with `label` in any namespace.
+
+    The policy is named after the first workload. All other access comes from the declared flows.
+    """
     first, apps = workloads[0], [workload.app for workload in workloads]
     clients = {"namespaceSelector": {}, "podSelector": {"matchLabels": {label: "true"}}}
     spec = {
@@ -200,9 +209,11 @@ def client_ingress_policy(workloads: Sequence[Workload], port: Port, label: str)
 
 
 def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
-    """Its page shows names of files to whoever opens it. People come by `kubectl port-forward`, which no
-    policy sees; so it hears those that send it spans, and nobody else. In that namespace nothing else is
-    ours."""
+    """Return the policy that allows ingress to Jaeger only from the workloads that send it spans.
+
+    Jaeger's web UI shows file names to anyone who can open it. Users reach it with `kubectl port-forward`,
+    which policies do not affect. Nothing else in that namespace belongs to NovaCron.
+    """
     if not traces.runs_jaeger(region):
         return []
     spec = {
@@ -248,7 +259,7 @@ def _rules(region: Region, flow: Flow, other: Workload | ExternalPeer, direction
 
 
 def _rule(rule_peers: list[Peer], ports: Iterable[Port | int], direction: str) -> Rule:
-    """ports: of ours, or the numbers of others' ports, which are all TCP."""
+    """Return one rule. Each port is a declared `Port`, or the number of a third-party TCP port."""
     numbers = (("TCP", each) if isinstance(each, int) else (each.protocol, each.number) for each in ports)
     return {
         direction: rule_peers,
@@ -257,7 +268,7 @@ def _rule(rule_peers: list[Peer], ports: Iterable[Port | int], direction: str) -
 
 
 def _peer_egress_rules(region: Region) -> Iterator[Rule]:
-    """One rule for each port that peers' gateways listen on: it is theirs to choose."""
+    """Yield one egress rule for each port on which peer gateways listen. Each peer chooses its own port."""
     by_port: dict[int, set[str]] = {}
     for peer in region.peers:
         by_port.setdefault(peers.gateway_port(peer), set()).update(peers.gateway_cidrs(peer))
@@ -282,7 +293,7 @@ def _peers(region: Region, other: Workload | ExternalPeer) -> list[Peer]:
 
 
 def _pod_peer(namespace: str, pod_labels: dict[str, str]) -> Peer:
-    """One item: as two, they would mean these pods anywhere, or any pod of that namespace."""
+    """Return one peer with both selectors. Two peers would match these pods or any pod in the namespace."""
     return {
         "namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespace}},
         "podSelector": {"matchLabels": pod_labels},
@@ -294,7 +305,7 @@ def _ip_blocks(cidrs: Iterable[str]) -> list[Peer]:
 
 
 def _merged(rules: list[Rule], direction: str) -> list[Rule]:
-    """Rules with the same peers as one, in the order of their first appearance."""
+    """Merge rules that have the same peers, in the order of their first appearance."""
     merged: list[Rule] = []
     for rule in rules:
         same = next((each for each in merged if each[direction] == rule[direction]), None)

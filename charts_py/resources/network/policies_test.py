@@ -41,7 +41,7 @@ def pod_ports(rules: list[dict[str, Any]], direction: str) -> set[tuple[str, int
 
 
 def api_egress_cidrs(region: Region, port: int) -> set[str]:
-    """Where the API's pods may connect to at `port` by address."""
+    """Return the CIDRs that the API's pods may connect to on `port`."""
     return {
         peer["ipBlock"]["cidr"]
         for rule in policy("novacron-api", region)["egress"]
@@ -127,7 +127,7 @@ ARCHIVED = replace(
 
 
 def egress_peers(region: Region, port: int) -> dict[str, list[Any]]:
-    """Whom each workload may ask at `port`, by its name."""
+    """Return the peers that each workload may connect to on `port`, by policy name."""
     return {
         manifest["metadata"]["name"]: rule["to"]
         for manifest in network_policies.manifests(region)

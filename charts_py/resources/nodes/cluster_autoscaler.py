@@ -1,7 +1,7 @@
-"""The Cluster Autoscaler on AWS, for the Auto Scaling groups that the fleet names.
+"""Generate the Cluster Autoscaler for the AWS Auto Scaling groups in the fleet file.
 
-It looks for none by itself: so its IAM role can be held to those groups (`docs/guides/nodes.md`).
-GKE and AKS run one of their own, beside which a second one would undo what the first does.
+Auto-discovery is off, so its IAM role can be limited to those groups (`docs/guides/nodes.md`). GKE and AKS
+run their own autoscaler, and a second one would undo its decisions.
 """
 
 from __future__ import annotations
@@ -71,18 +71,18 @@ def _deployment(region: Region, nodes: Nodes) -> Manifest:
 def _arguments(nodes: Nodes) -> list[str]:
     return [
         "--cloud-provider=aws",
-        # Which machines there are is only asked for groups without a node. Ours always have one.
+        # Instance types are looked up only for empty groups, and these groups always have a node.
         "--aws-use-static-instance-list=true",
         *(f"--nodes={group.min_nodes or 1}:{group.max_nodes}:{group.name}" for group in nodes.groups),
         "--enforce-node-group-min-size=true",
-        # Those of the zones: volumes and quorums need nodes in all of them.
+        # Balance the per-zone groups, because volumes and quorums need nodes in every zone.
         "--balance-similar-node-groups=true",
         "--expander=least-waste",
     ]
 
 
 def _cluster_rules() -> list[dict[str, Any]]:
-    """As the project's own example for AWS has them, without what only other clouds and job queues need."""
+    """Return the rules of the upstream AWS example, except those for other clouds and job queues."""
     return [
         rule("", ["events"], ["create", "patch"]),
         rule("", ["pods/eviction"], ["create"]),
@@ -113,7 +113,7 @@ def _cluster_rules() -> list[dict[str, Any]]:
 
 
 def _namespace_rules() -> list[dict[str, Any]]:
-    """The Lease by which one of them acts, and what it tells of itself."""
+    """Return the rules for the leader election Lease and the status ConfigMaps."""
     return [
         rule("coordination.k8s.io", ["leases"], ["create"]),
         rule("coordination.k8s.io", ["leases"], ["get", "update"], names.NODE_AUTOSCALER),

@@ -1,12 +1,12 @@
-"""How soon a pod is replaced when its node no longer answers.
+"""Build the tolerations that control how soon a pod is replaced when its node stops responding.
 
-After 50 seconds Kubernetes gives such a node one of two taints. A pod is deleted when the time is over for
-which it tolerates that taint: 300 seconds if the pod says nothing (see DefaultTolerationSeconds, a plugin of
-the API server).
+After 50 seconds, Kubernetes taints such a node as not ready or unreachable. It evicts a pod when the pod's
+toleration of that taint expires, which is after 300 seconds by default (see the DefaultTolerationSeconds
+admission plugin).
 
-Pods of Deployments say less, because a new one can run beside the old one. Pods with a volume of their own
-say nothing. Kubernetes makes no second one while the first may still run and write, so haste would only end
-those whose node comes back.
+Deployment pods use a shorter time, because a replacement can run while the old pod still exists. Pods with
+their own volume keep the default. Kubernetes does not replace such a pod while it may still be running and
+writing, so a shorter time would only kill pods whose node comes back.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 TOLERATION_SECONDS: Final = 15
-"""Longer than a node needs to restart its kubelet or its container runtime."""
+"""Longer than a node takes to restart its kubelet or container runtime."""
 
 _EFFECT: Final = "NoExecute"
 
@@ -30,15 +30,18 @@ def tolerations() -> list[dict[str, Any]]:
 def merge_tolerations(
     existing: Iterable[Mapping[str, Any]], added: Iterable[Mapping[str, Any]]
 ) -> list[Mapping[str, Any]]:
-    """A pod's tolerations with those that the fleet adds. Of several times for one taint Kubernetes takes the
-    shortest, so ours go where the fleet has one."""
+    """Return a pod's tolerations together with those that the fleet file adds.
+
+    If several tolerations match a taint, Kubernetes uses the shortest time. NovaCron's default is therefore
+    dropped if the fleet file has a toleration for the same taint.
+    """
     added = list(added)
     defaults = tolerations()
     return [*(each for each in existing if each not in defaults or not _is_overridden(each, added)), *added]
 
 
 def _is_overridden(default: Mapping[str, Any], added: Iterable[Mapping[str, Any]]) -> bool:
-    """Whether one of `added` fits the same taint. One without a key fits all, and without an effect each."""
+    """Return whether a toleration in `added` matches the same taint. An empty key or effect matches any."""
     return any(
         (each.get("key") or default["key"]) == default["key"] and (each.get("effect") or _EFFECT) == _EFFECT
         for each in added

@@ -11,7 +11,7 @@ NOT_READY, UNREACHABLE = "node.kubernetes.io/not-ready", "node.kubernetes.io/unr
 
 
 def toleration_seconds(tolerations: list[Any]) -> dict[str, int | None]:
-    """For how long a pod stays, by the taint; None: for ever."""
+    """Return how long a pod tolerates each taint. None means indefinitely."""
     return {
         each["key"]: each.get("tolerationSeconds")
         for each in tolerations

@@ -1,4 +1,6 @@
-"""How a region's cluster gets and loses nodes, as far as the fleet says so."""
+"""Generate node autoscaling for a region: the Cluster Autoscaler or Karpenter NodePools, and spare
+capacity.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ from charts_py.resources.objects import add_on
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """One of the two autoscalers, never both, and pods that keep room free."""
+    """Return the objects of at most one autoscaler, and the placeholder pods that reserve spare capacity."""
     return [
         *cluster_autoscaler.manifests(region),
         *node_pools(region),
@@ -42,8 +44,8 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 def _pool(nodes: Nodes, group: NodeGroup) -> Manifest:
     capacity = KARPENTER_SPOT
     node: dict[str, Any] = {
-        # Karpenter ends nodes for their age without regard to budgets: all of one age at once. What has
-        # changed, such as their image, is replaced within the budgets.
+        # Karpenter ignores budgets when nodes expire, so it would replace all nodes of the same age at once.
+        # Drifted nodes, such as those with an old image, are still replaced within the budgets.
         "expireAfter": "Never",
         "nodeClassRef": {"group": "karpenter.k8s.aws", "kind": "EC2NodeClass", "name": nodes.node_class},
         "requirements": [
@@ -57,7 +59,7 @@ def _pool(nodes: Nodes, group: NodeGroup) -> Manifest:
         ],
     }
     if group.spot:
-        # Consensus doesn't tolerate it.
+        # The etcd members do not tolerate this taint.
         node["taints"] = [{"key": capacity.key, "value": capacity.value, "effect": "NoSchedule"}]
     spec = {
         "template": {"spec": node},

@@ -1,6 +1,7 @@
-"""Room for the next API pods, held by pods that do nothing and give way.
+"""Generate low-priority placeholder pods that reserve capacity for additional API pods.
 
-Where they had to go, the cluster's autoscaler adds a node for them: before it is needed.
+When an API pod preempts a placeholder, the node autoscaler adds a node for the pending placeholder, before
+the API needs that node.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import manifest
 
 PRIORITY: Final = -10
-"""The lowest for which autoscalers add a node. All other pods have at least 0."""
+"""The lowest priority for which autoscalers add a node. All other pods have a priority of at least 0."""
 
 _object: Final = partial(manifest, app=names.SPARE_ROOM, component="nodes")
 
 
 def pod_count(region: Region) -> int:
-    """How many API pods find room at once."""
+    """Return the number of placeholder pods, which is how many API pods can be scheduled immediately."""
     return 0 if region.nodes is None else region.nodes.spare_pods
 
 
@@ -45,7 +46,7 @@ def manifests(region: Region) -> list[Manifest]:
 def _deployment(region: Region) -> Manifest:
     container = pods.container(
         "room",
-        # So that nodes have it when a pod of the API takes the room.
+        # Use the API image, so that it is already on the node when an API pod preempts the placeholder.
         region.image("api"),
         command=["sleep", "infinity"],
         resources=region.api.resources.manifest(),

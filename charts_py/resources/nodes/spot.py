@@ -1,4 +1,4 @@
-"""Which pods run on spot nodes, and which never do."""
+"""Build the affinities and tolerations that place pods on spot nodes or keep them off."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from typing import Any, Final
 from charts_py.contract.clouds import Cloud
 
 _WEIGHT: Final = 50
-"""Half of the highest weight, so that spreading over zones and hosts still counts."""
+"""Half of the maximum weight, so that spreading over zones and hosts still has an effect."""
 
 
 def preferred_affinity(cloud: Cloud) -> dict[str, Any]:
-    """The affinity of pods that run there if they can: without spot capacity they run elsewhere."""
+    """Return an affinity that prefers spot nodes. Without spot capacity, the pods run on other nodes."""
     terms = [
         {
             "weight": _WEIGHT,
@@ -23,8 +23,10 @@ def preferred_affinity(cloud: Cloud) -> dict[str, Any]:
 
 
 def excluding_affinity(cloud: Cloud) -> dict[str, Any]:
-    """The affinity of pods that never run on spot nodes; empty where there are none. Not all clouds keep
-    other pods away from them by a taint."""
+    """Return an affinity that excludes spot nodes, or {} if the provider has none.
+
+    It is needed because not every cloud taints its spot nodes.
+    """
     terms = [{"key": each.key, "operator": "NotIn", "values": [each.value]} for each in cloud.spot_labels]
     if not terms:
         return {}
@@ -33,7 +35,7 @@ def excluding_affinity(cloud: Cloud) -> dict[str, Any]:
 
 
 def tolerations(cloud: Cloud) -> list[dict[str, str]]:
-    """Tolerations of the taints that keep other pods off spot nodes."""
+    """Return tolerations for the taints that keep other pods off spot nodes."""
     return [
         {"key": each.key, "operator": "Equal", "value": each.value, "effect": "NoSchedule"}
         for each in cloud.spot_labels

@@ -1,4 +1,4 @@
-"""The CustomResourceDefinitions of `novacron.io`, derived from the settings classes in the contract."""
+"""Generate the CRDs of `novacron.io`. Their spec schemas are derived from the settings classes."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ from charts_py.resources.objects import manifest
 
 @dataclass(frozen=True, kw_only=True)
 class Crd:
+    """The names, schemas and printer columns of one CustomResourceDefinition."""
+
     kind: str
     plural: str
     short_name: str
@@ -23,9 +25,9 @@ class Crd:
     spec: type[Any]
     status: dict[str, Any]
     columns: tuple[tuple[str, str, str], ...]
-    """What `kubectl get` shows: name, type and JSON path of each column."""
+    """The name, type and JSON path of each column that `kubectl get` shows."""
     scale: bool = False
-    """Whether `kubectl scale` works on it."""
+    """Whether the kind has a scale subresource, for `kubectl scale`."""
 
 
 Schema = dict[str, Any]
@@ -53,7 +55,7 @@ def _object(description: str, properties: Schema, *, required: Sequence[str] = (
 
 
 def _list(description: str, properties: Schema, *, keys: Sequence[str] = ("name",)) -> Schema:
-    """A list of objects, one for each value of `keys`."""
+    """Return the schema of a list of objects that are uniquely identified by `keys`."""
     return {
         "type": "array",
         "description": description,
@@ -301,7 +303,7 @@ def _status(properties: dict[str, Any]) -> dict[str, Any]:
 
 
 def _condition() -> dict[str, Any]:
-    """metav1.Condition, with its published limits."""
+    """Return the schema of metav1.Condition, with its upstream limits."""
     return {
         "type": "object",
         "required": ["type", "status", "lastTransitionTime", "reason", "message"],

@@ -1,6 +1,7 @@
-"""What a cluster needs in which platforms are applied by hand: the operator that brings their regions about.
+"""Generate the delivery operator, which deploys the regions of a NovaCronCluster without Git or Argo CD.
 
-It is in no region's tree. Its own cluster may be one of the regions.
+It is installed on the hub cluster, and is not part of any region's manifests. The hub may also be one of the
+regions.
 """
 
 from __future__ import annotations
@@ -21,11 +22,11 @@ from charts_py.resources.rbac import rule
 COMPONENT: Final = "delivery"
 
 RESOURCES: Final = compute("100m", "256Mi", memory_limit="1Gi")
-"""Each region takes almost a megabyte."""
+"""The operator needs almost 1 MB of memory per region."""
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """Everything but the definitions. region: gives version and images, and the settings of namespaces."""
+    """Return all objects except the CRDs. `region` provides the version, images and namespace settings."""
     needed = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
     return [
         *(
@@ -36,7 +37,7 @@ def manifests(region: Region) -> list[Manifest]:
         *rbac.service_account_with_roles(
             names.DELIVERY,
             {
-                # Regions know the hub by the UID of this namespace.
+                # Regions identify the hub by the UID of this namespace.
                 None: [rule("", ["namespaces"], ["get"], names.KUBE_NAMESPACE), *_cluster_rules()],
                 names.SYSTEM_NAMESPACE: _namespace_rules(),
             },
@@ -52,8 +53,13 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _cluster_rules() -> list[dict[str, Any]]:
-    """It writes their status, and a finalizer that keeps each until its regions have gone. In all namespaces:
-    roles inside of one go before what a finalizer keeps there. And whoever applies one elsewhere is told."""
+    """Return the rules for updating status and the finalizer that keeps a NovaCronCluster until its regions
+    are gone.
+
+    The rules are cluster-wide for two reasons. When a namespace is deleted, its Roles disappear before the
+    objects that have a finalizer. The operator also reports on objects that were applied in the wrong
+    namespace.
+    """
     return [
         rule(names.API_GROUP, ["novacronclusters"], ["list", "watch", "patch"]),
         rule(names.API_GROUP, ["novacronclusters/status"], ["patch"]),
@@ -64,7 +70,7 @@ def _cluster_rules() -> list[dict[str, Any]]:
 
 
 def _namespace_rules() -> list[dict[str, Any]]:
-    """The Lease by which one replica leads, and the Secrets that lead to clusters."""
+    """Return the rules for the leader election Lease and for the Secrets with cluster credentials."""
     leases = ("coordination.k8s.io", ["leases"])
     return [
         rule(*leases, ["create"]),
@@ -74,8 +80,10 @@ def _namespace_rules() -> list[dict[str, Any]]:
 
 
 def _network_policy() -> Manifest:
-    """Where the cluster is a region, too, nothing in this namespace may call out that no policy lets. The API
-    servers of other clusters may be anywhere."""
+    """Return a policy that allows all egress, because the API servers of other clusters can have any address.
+
+    If the hub is also a region, this namespace denies egress by default.
+    """
     spec = {
         "podSelector": labels.match_labels(names.DELIVERY),
         "policyTypes": ["Egress"],
@@ -107,7 +115,9 @@ def _deployment(region: Region) -> Manifest:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    """Like that of a region's operator, but it stands on no priority class: there may be none here."""
+    """Return the regional operator's pod spec, adapted for the hub, where the priority class may not
+    exist.
+    """
     spec = operator.pod(region)
     del spec["priorityClassName"]
     (spread,) = spec["topologySpreadConstraints"]

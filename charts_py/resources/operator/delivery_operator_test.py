@@ -20,7 +20,7 @@ def test_delivery_operator_can_modify_only_clusters_statuses_and_its_lease():
         ("dwcpfederations/status",),
         ("leases", names.DELIVERY),
     }
-    # Those inside of a namespace go with it, before what a finalizer keeps there.
+    # When a namespace is deleted, its Roles disappear before the objects that have a finalizer.
     assert {resource for rule in roles["Role"] for resource in rule["resources"]} == {"leases", "secrets"}
     namespaces = [rule for rule in rules if "namespaces" in rule["resources"]]
     assert [(each["verbs"], each["resourceNames"]) for each in namespaces] == [(["get"], ["kube-system"])]

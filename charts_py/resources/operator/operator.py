@@ -1,4 +1,4 @@
-"""The operator: custom resource definitions, the permissions that it needs, and a Deployment of two pods."""
+"""Generate a region's operator: its CRDs, RBAC, two-replica Deployment and custom resources."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def manifests(region: Region) -> list[Manifest]:
         *rbac.service_account_with_roles(
             names.OPERATOR,
             {
-                # Everywhere only whether the volumes of a class can grow.
+                # The only cluster-wide permission, to check whether a StorageClass allows expansion.
                 None: [rule("storage.k8s.io", ["storageclasses"], ["get"])],
                 names.NAMESPACE: _workload_rules(region),
                 names.SYSTEM_NAMESPACE: _system_namespace_rules(region),
@@ -64,9 +64,12 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _workload_rules(region: Region) -> list[dict[str, Any]]:
-    """In the workloads' namespace: to observe them and what keeps their pods from running, to move consensus
-    one member at a time, by a certificate that they ask for, to let volumes grow, to make the store's token,
-    and to issue certificates where nobody else does."""
+    """Return the operator's rules in the workload namespace.
+
+    The operator watches the workloads and the reasons why their pods cannot run. It scales etcd one member at
+    a time, using the certificate that the members require. It also expands volumes, creates the replica
+    store's token, and issues certificates unless cert-manager does.
+    """
     plurals = [crd.plural for crd in crds.CRDS if crd.kind != "DWCPFederation"]
     return [
         rule(names.API_GROUP, plurals, _WATCH),
@@ -87,15 +90,17 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
 
 
 def _member_certificate_rules(region: Region) -> list[dict[str, Any]]:
-    """By which they know who may change the group. The operator reads it then."""
+    """Return the rule for reading the members' certificate, if they require it for membership changes."""
     if consensus.allows_plaintext(region):
         return []
     return [rule("", ["secrets"], ["get"], names.tls_secret(names.CONSENSUS))]
 
 
 def _system_namespace_rules(region: Region) -> list[dict[str, Any]]:
-    """In its own namespace: the Lease by which one of the replicas leads, what it remembers of the consensus
-    group, and the authority that it signs with. Nobody else can read that there."""
+    """Return the operator's rules in its own namespace, which the other workloads cannot read.
+
+    They cover the leader election Lease, the ConfigMap that records the known etcd cluster, and the CA.
+    """
     return [
         rule(*_LEASES, ["create"]),
         rule(*_LEASES, ["get", "update"], names.OPERATOR),
@@ -106,7 +111,7 @@ def _system_namespace_rules(region: Region) -> list[dict[str, Any]]:
 
 
 def _stale_status_rules(region: Region) -> list[dict[str, Any]]:
-    """For the agents of consensus, which say that a status is old when no operator keeps it up to date."""
+    """Return the rules that let the consensus pods mark a status as stale while the operator is down."""
     objects = {"novacronregions": region.name}
     if region.members:
         objects["novacronclusters"] = region.environment
@@ -121,8 +126,10 @@ def _stale_status_rules(region: Region) -> list[dict[str, Any]]:
 
 
 def _secret_rules(issued: list[str], *, creates_token: bool = False) -> list[dict[str, Any]]:
-    """For the Secrets that the operator issues; where cert-manager does, it issues none. The store's token it
-    only makes."""
+    """Return the rules for the Secrets that the operator issues. `issued` is empty with cert-manager.
+
+    The replica store's token needs only `create`.
+    """
     create = [rule("", ["secrets"], ["create"])] if issued or creates_token else []
     return [*create, *([rule("", ["secrets"], [*_WATCH, "patch"], *issued)] if issued else [])]
 
@@ -166,6 +173,7 @@ def pod(region: Region) -> dict[str, Any]:
 
 
 def custom_resources(region: Region) -> list[Manifest]:
+    """Return the NovaCronRegion, preceded by the NovaCronCluster if this region hosts it."""
     cluster = [novacron_cluster(region)] if region.members else []
     return [*cluster, novacron_region(region)]
 

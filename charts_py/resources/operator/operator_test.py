@@ -46,7 +46,7 @@ def test_with_cert_manager_operator_only_creates_the_token_and_reads_the_member_
         ["create"],
         ["get"],
     ]
-    # In a mesh, members leave certificates to the sidecars.
+    # In a mesh, the sidecars handle certificates for the members.
     without = replace(signed, dwcp=Dwcp(enabled=False), service_mesh=ServiceMesh(enabled=True))
     assert not [rule for rule in rules(without) if "secrets" in rule["resources"]]
 

@@ -1,1 +1,3 @@
-"""The database of the platform, and the archive of its log."""
+"""PostgreSQL with CloudNativePG: the cluster and pooler (`postgresql.py`), and WAL archiving
+(`archive.py`).
+"""

@@ -1,7 +1,7 @@
-"""Where a region's PostgreSQL is archived, and how a database begins with what lies in an archive.
+"""Configure the archive of a region's PostgreSQL, and the bootstrap of a database from an archive.
 
-The barman-cloud plugin of CloudNativePG writes it: a base backup each day, and every change since. From both
-a database is made as it was at any moment of the last month.
+CloudNativePG's Barman Cloud plugin writes a daily base backup and all WAL files. Together they allow
+point-in-time recovery to any moment in the last 30 days.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
 RETENTION_DAYS: Final = 30
 
 SIDECAR_RESOURCES: Final[Resources] = compute("100m", "512Mi")
-"""Of the plugin's container beside each server."""
+"""The resources of the plugin's sidecar in each server pod."""
 
 _BACKUP_HOUR: Final = 1
 _MINUTES_BETWEEN_REGIONS: Final = 7
 
 
 def local_archive(region: Region) -> Archive | None:
-    """The region's own archive, in the bucket of its backups; None without backups."""
+    """Return the region's own archive, which is in its backup bucket, or None if it has no backups."""
     if region.postgresql is None or not region.backup.enabled or region.backup.bucket is None:
         return None
     return Archive(
@@ -42,7 +42,7 @@ def local_archive(region: Region) -> Archive | None:
 
 
 def is_used(region: Region) -> bool:
-    """Whether the database writes an archive or begins with one."""
+    """Return whether the database writes an archive or is bootstrapped from one."""
     return local_archive(region) is not None or region.postgresql_origin is not None
 
 
@@ -57,7 +57,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def secrets(region: Region) -> dict[str, tuple[str, ...]]:
-    """The keys of the Secrets that open the stores, by name."""
+    """Return the required keys of each Secret with object storage credentials, by Secret name."""
     local, origin = local_archive(region), region.postgresql_origin
     used = {names.POSTGRESQL_ARCHIVE: local, names.POSTGRESQL_ORIGIN: origin}
     return {
@@ -68,7 +68,7 @@ def secrets(region: Region) -> dict[str, tuple[str, ...]]:
 
 
 def store_ports(region: Region) -> list[int]:
-    """The ports on which the stores answer that the database writes and reads; none without an archive."""
+    """Return the ports of the object storage endpoints that the database reads or writes, if any."""
     endpoints = [
         archive.bucket.endpoint
         for archive in (local_archive(region), region.postgresql_origin)
@@ -78,24 +78,26 @@ def store_ports(region: Region) -> list[int]:
 
 
 def archiver_plugin(local: Archive) -> dict[str, Any]:
-    """The plugin as a Cluster names it, to archive."""
+    """Return the Cluster's `plugins` entry that enables WAL archiving."""
     return {**_plugin(names.POSTGRESQL_ARCHIVE, local.rebuilds), "isWALArchiver": True}
 
 
 def bootstrap_source(region: Region) -> dict[str, Any] | None:
-    """The external cluster that a database begins with: the one that it follows, or the one that it was
-    before it was made anew. None for one that begins empty."""
+    """Return the external cluster from which the database is bootstrapped, or None if it starts empty.
+
+    This is either the database that it replicates, or its own predecessor before a rebuild.
+    """
     local, followed = local_archive(region), replica_source(region)
     follows = region.postgresql is not None and region.postgresql.replica_of is not None
     if local is not None and local.rebuilds and not follows:
-        # What was written since a promotion lies here alone.
+        # Only the region's own archive contains the data that was written after a promotion.
         previous = local.rebuilds - 1
         return {"name": _server_name(previous), "plugin": _plugin(names.POSTGRESQL_ARCHIVE, previous)}
     return followed
 
 
 def replica_source(region: Region) -> dict[str, Any] | None:
-    """The external cluster that a database follows, or followed until it was promoted."""
+    """Return the external cluster that the database replicates, or replicated until it was promoted."""
     origin = region.postgresql_origin
     if origin is None:
         return None
@@ -107,12 +109,14 @@ def _plugin(store: str, rebuilds: int) -> dict[str, Any]:
 
 
 def _server_name(rebuilds: int) -> str:
-    """A database never writes where another one wrote: the plugin refuses an archive that is not empty."""
+    """Return the archive directory. Each rebuild needs a new one, because the plugin rejects a non-empty
+    archive.
+    """
     return f"{names.POSTGRESQL}-{rebuilds}"
 
 
 def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
-    """An ObjectStore, opened by the Secret of the same name."""
+    """Return an ObjectStore that reads its credentials from the Secret of the same name."""
     store = CLOUDS[archive.provider].object_store
     address = store.url_template.format(name=archive.bucket.name, account=archive.bucket.account)
     configuration: dict[str, Any] = {
@@ -129,7 +133,7 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
     if store is S3:
         variables = {"AWS_DEFAULT_REGION": archive.bucket.region}
         if archive.bucket.endpoint is not None:
-            # Other stores than Amazon's don't know the checksums that its library adds.
+            # S3-compatible services do not support the checksums that the AWS SDK adds by default.
             variables["AWS_REQUEST_CHECKSUM_CALCULATION"] = "when_required"
             variables["AWS_RESPONSE_CHECKSUM_VALIDATION"] = "when_required"
         sidecar["env"] = [{"name": key, "value": value} for key, value in variables.items()]
@@ -146,14 +150,14 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
 
 
 def _scheduled_backup(region: Region) -> Manifest:
-    """The first one at once: without a base backup an archive is worth nothing."""
+    """Return the daily backup. The first one runs immediately, because WAL files are useless without it."""
     minute = _MINUTES_BETWEEN_REGIONS * region.position % 60
     return _object(
         "postgresql.cnpg.io/v1",
         "ScheduledBackup",
         names.POSTGRESQL,
         {
-            # Its cron begins with seconds.
+            # CloudNativePG's cron format begins with a seconds field.
             "schedule": f"0 {minute} {_BACKUP_HOUR} * * *",
             "immediate": True,
             "cluster": {"name": names.POSTGRESQL},

@@ -1,7 +1,7 @@
-"""A region's PostgreSQL: CloudNativePG runs a primary and its replicas, and PgBouncer stands before them.
+"""Generate a region's PostgreSQL: a CloudNativePG Cluster with a primary and replicas, behind PgBouncer.
 
-Clients connect to the Service `novacron-postgresql-pooler`. The user, its password and the database are in
-the Secret `novacron-postgresql-app`, which CloudNativePG makes.
+Clients connect to the Service `novacron-postgresql-pooler`. The user name, password and database name are in
+the Secret `novacron-postgresql-app`, which CloudNativePG creates.
 """
 
 from __future__ import annotations
@@ -25,19 +25,21 @@ from charts_py.resources.objects import add_on, disruption_budget
 from charts_py.resources.postgresql import archive as postgresql_archive
 
 DATABASE: Final = "app"
-"""The database that is made for the clients, and the user that owns it."""
+"""The name of the application database, and of the user that owns it."""
 
 ZONES: Final = 3
-"""Over so many a region spreads its servers."""
+"""The number of zones over which a region spreads its servers."""
 
 POOLER_COUNT: Final = 2
 POOLER_RESOURCES: Final[Resources] = compute("250m", "128Mi")
 
 POOLED_CONNECTIONS: Final = 80
-"""What each pooler opens to the primary at most. A connection is a process there, with memory of its own."""
+"""The maximum number of connections from each pooler to the primary. Each connection is a server process with
+its own memory.
+"""
 
 SERVER_CONNECTIONS: Final = 200
-"""Room for both poolers, for replication and backups, and for clients that need a session of their own."""
+"""Enough for both poolers, for replication and backups, and for clients that need their own session."""
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -51,7 +53,7 @@ def manifests(region: Region) -> list[Manifest]:
         *postgresql_archive.manifests(region),
         _cluster(region, settings),
         _pooler(region, settings),
-        # For the poolers. The servers have budgets from CloudNativePG.
+        # This budget is for the poolers. CloudNativePG creates the budgets for the servers.
         disruption_budget(
             names.POSTGRESQL_POOLER, component="database", unhealthy_eviction=None, maxUnavailable=1
         ),
@@ -72,15 +74,18 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def _managed_workload(kind: str, name: str, app: str) -> ExternalObject:
-    """app: the label of its pods."""
+    """Return a workload that CloudNativePG creates. `app` is the `app` label of its pods."""
     return ExternalObject.create(
         kind, name, "CloudNativePG", namespace=names.NAMESPACE, labels=labels.selector(app)
     )
 
 
 def parameters(settings: Postgresql) -> dict[str, str]:
-    """Of `postgresql.conf`. A quarter of the memory is PostgreSQL's own cache, and three quarters are what it
-    may expect to be cached by it and the kernel. The rest of the configuration is CloudNativePG's."""
+    """Return the `postgresql.conf` parameters: defaults derived from the memory request, plus user overrides.
+
+    A quarter of the memory is used for shared buffers, and three quarters are assumed to be cached by
+    PostgreSQL and the kernel together. CloudNativePG sets the remaining parameters.
+    """
     memory = parse(settings.resources.requests.memory).nano // 10**9
     derived = {
         "max_connections": str(SERVER_CONNECTIONS),
@@ -96,11 +101,12 @@ def parameters(settings: Postgresql) -> dict[str, str]:
 
 
 def synchronous_replication(servers: int, zones: int = ZONES) -> dict[str, Any]:
-    """How many replicas have a commit before the client hears of it. zones: two or more.
+    """Return the settings for how many replicas must confirm a commit. `zones` must be at least 2.
 
-    CloudNativePG makes no replica the primary that could lack a commit: those that it reaches and those that
-    confirm each commit must together be more than there are. That holds without the fullest zone if as many
-    confirm as it has servers. Where fewer are left then to confirm the next commits, these have to do.
+    CloudNativePG never promotes a replica that could lack a commit: the number of reachable replicas plus the
+    number that confirm each commit must exceed the total number of replicas. To survive the loss of the
+    fullest zone, as many replicas must confirm as that zone has servers. If fewer would then remain to
+    confirm new commits, durability is only `preferred`.
     """
     fullest = -(-servers // zones)
     remaining = servers - fullest - 1
@@ -113,7 +119,9 @@ def synchronous_replication(servers: int, zones: int = ZONES) -> dict[str, Any]:
 
 
 def pooler_parameters(settings: Postgresql) -> dict[str, str]:
-    """Of `pgbouncer.ini`. Each pooler takes all clients, because the other one may be gone."""
+    """Return the `pgbouncer.ini` parameters. Each pooler accepts all clients, in case the other one is
+    down.
+    """
     return {
         "max_client_conn": str(settings.max_connections),
         "default_pool_size": str(POOLED_CONNECTIONS),
@@ -123,7 +131,7 @@ def pooler_parameters(settings: Postgresql) -> dict[str, str]:
 
 
 def _format_size(amount: int) -> str:
-    """Bytes as PostgreSQL spells them, in the largest unit that is whole."""
+    """Format a number of bytes for PostgreSQL, in the largest unit that gives a whole number."""
     kilobytes = max(amount // 1024, 64)
     for factor, unit in ((1024**2, "GB"), (1024, "MB")):
         if kilobytes % factor == 0:
@@ -145,7 +153,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
             "labels": {
                 **labels.selector(names.POSTGRESQL),
                 **sidecar.pod_labels(region, names.POSTGRESQL),
-                # Copies of its volumes are of different instants. Its archive is its backup.
+                # Velero would copy the volumes at different times. The archive is the database's backup.
                 labels.NO_BACKUP: "true",
             }
         },
@@ -169,7 +177,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
     if external := [each for each in (source, origin) if each is not None]:
         spec["externalClusters"] = external[:1] if source == origin else external
     if origin is not None:
-        # A promoted server reads the archive of its source to the end, and without one its own.
+        # A promoted server reads its source's archive to the end. Without a source, it would read its own.
         spec["replica"] = {"enabled": settings.replica_of is not None, "source": origin["name"]}
     if local_archive is not None:
         spec["plugins"] = [postgresql_archive.archiver_plugin(local_archive)]
@@ -177,10 +185,10 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
 
 
 def _pooler(region: Region, settings: Postgresql) -> Manifest:
-    """Connections are lent for a transaction each, so that few serve many clients."""
+    """Return the Pooler. It pools by transaction, so that a few connections serve many clients."""
     container: dict[str, Any] = {"name": "pgbouncer", "resources": POOLER_RESOURCES.manifest()}
     image = region.images.of_others(third_party.PGBOUNCER)
-    if image != third_party.PGBOUNCER:  # else CloudNativePG knows best
+    if image != third_party.PGBOUNCER:  # otherwise let CloudNativePG choose the image
         container["image"] = image
     spec = {
         "cluster": {"name": names.POSTGRESQL},

@@ -57,14 +57,14 @@ def test_synchronous_replica_count_equals_the_servers_in_the_fullest_zone(
 @pytest.mark.parametrize("zones", [2, 3, 4, 5])
 @pytest.mark.parametrize("servers", range(3, 11))
 def test_failover_succeeds_and_writes_continue_after_losing_any_zone(servers: int, zones: int) -> None:
-    """By CloudNativePG's rule R + W > N: replicas that are reached, that confirm, and that there are."""
+    """Check CloudNativePG's rule R + W > N, for reachable (R), confirming (W) and total (N) replicas."""
     settings = postgresql.synchronous_replication(servers, zones)
     for zone in range(zones):
         lost = len(range(zone, servers, zones))
         reachable, confirm, replicas = servers - lost, settings["number"], servers - 1
         if lost:
             assert reachable + confirm > replicas
-        # One of those that are left is the primary.
+        # One of the remaining servers is the primary.
         assert reachable - 1 >= confirm or settings["dataDurability"] == "preferred"
 
 

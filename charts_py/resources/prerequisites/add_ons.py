@@ -1,7 +1,9 @@
-"""What a region's cluster must have that others install, beside the objects that `externals` names.
+"""List the third-party add-ons that a region's cluster can require, with their Helm charts.
 
-Before the version of a chart is raised here, `helm template` with its values shows what changes, and which
-kinds it brings: Argo CD lets in those of `Chart.brings` only.
+Individual objects that the manifests depend on are listed in `externals.py`.
+
+Before you raise a chart version, run `helm template` with the chart's values to see what changes and which
+kinds it creates. Argo CD allows only `COMMON_KINDS` and the kinds in `Chart.extra_kinds`.
 """
 
 from __future__ import annotations
@@ -26,22 +28,24 @@ PROVIDER: Final = "your cloud provider or you"
 
 @dataclass(frozen=True, kw_only=True)
 class AddOn:
+    """A third-party add-on: when a region needs it, how to detect it, and how to install it."""
+
     name: str
     project: str | None = None
-    """Its name in `schemas/lock.yaml`, which says for which release the manifests are made."""
+    """The project name in `schemas/lock.yaml`, which records the release that the manifests target."""
     setting: str
-    """What asks for it in a fleet file, as a page says it."""
+    """The fleet setting that requires the add-on, as the documentation shows it."""
     is_required: Callable[[Region], bool]
     if_missing: str
     paths: Callable[[Region], tuple[str, ...]]
-    """What the Kubernetes API has of it."""
+    """Returns the Kubernetes API paths that show whether the add-on is installed."""
     install: str = "default settings"
-    """What its installation needs beside the defaults, or how to get it."""
+    """Installation instructions, or the required settings that differ from the defaults."""
     owner: str = YOU
     field: str | None = None
-    """Its field in `contract.settings.add_ons`, if Argo CD can install it."""
+    """The add-on's field in `contract.settings.add_ons`, if Argo CD can install it."""
     charts: tuple[Chart, ...] = ()
-    """Those that it installs then, in this order."""
+    """The charts that Argo CD installs, in order."""
 
 
 def _apis(*versions: str) -> Callable[[Region], tuple[str, ...]]:
@@ -49,13 +53,13 @@ def _apis(*versions: str) -> Callable[[Region], tuple[str, ...]]:
 
 
 def _needs_csi_driver(region: Region) -> bool:
-    """Whether a volume is of the class that is made for the provider."""
+    """Return whether any volume uses the StorageClass that NovaCron generates for the cloud provider."""
     volumes = (region.consensus.volume, *([region.store.volume] if region.dwcp.enabled else []))
     return bool(region.cloud.csi_driver) and any(volume.storage_class is None for volume in volumes)
 
 
 def _needs_cert_manager(region: Region) -> bool:
-    """For us, or for the webhooks and plugins of other add-ons."""
+    """Return whether NovaCron, or the webhook or plugin of another add-on, needs cert-manager."""
     return (
         region.security.certificates == "cert-manager"
         or (region.dns is not None and region.dns.issuer is not None)
@@ -176,7 +180,7 @@ ADD_ONS: Final = (
                 values=helm.prometheus,
                 extra_kinds=(
                     "Alertmanager.monitoring.coreos.com",
-                    # Grafana may want a volume.
+                    # Grafana may be configured with a volume.
                     "PersistentVolumeClaim",
                     "Prometheus.monitoring.coreos.com",
                     "PrometheusRule.monitoring.coreos.com",
@@ -215,7 +219,7 @@ ADD_ONS: Final = (
         charts=(
             helm.istio("base", lambda _: helm.FAIL_CLOSED),
             helm.istio("cni", helm.istio_images, depends_on=("base",)),
-            # Both have autoscalers, which are only well with metrics.
+            # Both charts have autoscalers, which are healthy only if metrics are available.
             helm.istio("istiod", helm.istiod, depends_on=("base", "cni", "metrics-server")),
             helm.istio("gateway", helm.gateway, depends_on=("istiod", "metrics-server")),
         ),
@@ -250,7 +254,7 @@ ADD_ONS: Final = (
         install="outside the regions, with karmada-metrics-adapter and each region joined as a member "
         "cluster",
         if_missing="Without it, the region has no API pods.",
-        # Nothing of it is in the region's cluster but what it brings.
+        # Karmada itself has nothing to detect in the region's cluster.
         paths=lambda _: (),
     ),
     AddOn(
@@ -298,7 +302,7 @@ ADD_ONS: Final = (
         setting="`api.strategy: canary` or `blueGreen`",
         is_required=lambda region: region.api.is_judged,
         if_missing="Without it, the API does not autoscale or roll out new versions.",
-        # Argo CD has kinds of the same group.
+        # Check the CRD, because Argo CD has kinds in the same API group.
         paths=lambda _: ("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/rollouts.argoproj.io",),
         field="argo_rollouts",
         charts=(Chart("argo-rollouts", "https://argoproj.github.io/argo-helm", "2.41.0", "argo-rollouts"),),
@@ -359,7 +363,7 @@ ADD_ONS: Final = (
         paths=_apis("autoscaling.k8s.io/v1"),
         field="vertical_pod_autoscaler",
         charts=(
-            # The recommender is enough: nothing here lets it change pods.
+            # The recommender is enough, because NovaCron never lets the VPA change pods.
             Chart(
                 "vertical-pod-autoscaler",
                 "https://kubernetes.github.io/autoscaler",
@@ -419,4 +423,4 @@ ADD_ONS: Final = (
         ),
     ),
 )
-"""In the order in which people install them."""
+"""All add-ons, in installation order."""

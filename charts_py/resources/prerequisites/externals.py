@@ -1,4 +1,4 @@
-"""What a region's tree refers to and somebody else installs: all of it, each with its owner."""
+"""List the objects that a region's manifests refer to but do not contain, each with its owner."""
 
 from __future__ import annotations
 
@@ -22,8 +22,11 @@ from charts_py.resources.vms import vms
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
-    """Everything that must be there before the region's tree works, and what the fleet file says to be there,
-    sorted; no object twice."""
+    """Return the objects that the region's manifests depend on, and those that `existing` lists.
+
+    The result is sorted and has no duplicates. It omits the Secrets that the External Secrets Operator
+    fetches.
+    """
     dependencies = tuple(sorted(_with_existing(region, _all_dependencies(region))))
     if region.secrets is None:
         return dependencies
@@ -35,13 +38,15 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def user_provided_secrets(region: Region) -> tuple[ExternalObject, ...]:
-    """The Secrets whose content people choose."""
+    """Return the Secrets whose values the user must provide."""
     dependencies = _with_existing(region, (*_all_dependencies(region), _API_TOKENS))
     return tuple(each for each in dependencies if each.content is not None)
 
 
 def _with_existing(region: Region, dependencies: Iterable[ExternalObject]) -> Iterator[ExternalObject]:
-    """`found` and all that the fleet file says to be there. Who brings it fills it, too."""
+    """Yield `dependencies` and the objects in `existing`. The owner of such an object also provides its
+    content.
+    """
     owners = {ObjectId.read(text): owner for text, owner in region.existing.items()}
     for dependency in dependencies:
         owner = owners.pop(dependency.identity, None)
@@ -52,7 +57,7 @@ def _with_existing(region: Region, dependencies: Iterable[ExternalObject]) -> It
 
 
 _API_TOKENS: Final = ExternalObject.secret(names.API_TOKENS, "you, with the API's tokens")
-"""The API runs without it, and admits nobody."""
+"""Without this Secret, the API runs but authenticates no client."""
 
 
 def _all_dependencies(region: Region) -> tuple[ExternalObject, ...]:
@@ -83,7 +88,7 @@ def _platform_dependencies(region: Region) -> Iterator[ExternalObject]:
     if mesh.enabled:
         yield ExternalObject.create("Namespace", names.ISTIO_NAMESPACE, "Istio")
     if mesh.enabled and host is not None and (region.dns is None or region.dns.issuer is None):
-        # A gateway reads its certificate beside its pods, not beside the Gateway object.
+        # A gateway reads its certificate from the namespace of its pods, not that of the Gateway object.
         yield ExternalObject.secret(
             mesh.gateway_secret,
             f"you, with the certificate for {host}",
@@ -91,13 +96,14 @@ def _platform_dependencies(region: Region) -> Iterator[ExternalObject]:
             namespace=names.ISTIO_NAMESPACE,
             type="kubernetes.io/tls",
         )
-    if api.scales_by_requests(region) and region.federation is None:  # Karmada's autoscaler asks for itself
+    # Karmada collects its own metrics
+    if api.scales_by_requests(region) and region.federation is None:
         yield ExternalObject.create(
             "APIService.apiregistration.k8s.io",
             "v1beta1.custom.metrics.k8s.io",
             f"the Prometheus Adapter, with a rule for {api.REQUESTS_METRIC}",
         )
-    if region.api.is_judged:  # Argo Rollouts asks it
+    if region.api.is_judged:  # Argo Rollouts queries Prometheus
         namespace = region.monitoring.namespace
         yield ExternalObject.create(
             "Service", names.PROMETHEUS_SERVICE, "the monitoring stack", namespace=namespace

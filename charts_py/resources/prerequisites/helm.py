@@ -1,4 +1,4 @@
-"""Helm charts of add-ons, as Argo CD installs them, and the values that a region gives them."""
+"""Describe the add-on Helm charts that Argo CD installs, and derive their values from a region's settings."""
 
 from __future__ import annotations
 
@@ -27,26 +27,29 @@ COMMON_KINDS: Final = (
     *("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Job.batch"),
     *("NetworkPolicy.networking.k8s.io", "PodDisruptionBudget.policy"),
 )
-"""What any chart may bring, as `Kind.group`."""
+"""The kinds that any chart may create, as `Kind.group`."""
 
 
 @dataclass(frozen=True)
 class Chart:
+    """A Helm chart, with its source, dependencies and default values."""
+
     name: str
     repository: str
     version: str
     namespace: str
     release: str | None = None
-    """Where the chart's own name says too little."""
+    """The release name, if the chart's name is too generic."""
     depends_on: tuple[str, ...] = ()
-    """Names of the charts that must be well before this one can be."""
+    """The names of the charts that must be healthy before this one can become healthy."""
     extra_kinds: tuple[str, ...] = ()
-    """Kinds of its objects beside `COMMON_KINDS`, as `Kind.group`."""
+    """The kinds that the chart creates in addition to `COMMON_KINDS`, as `Kind.group`."""
     ignore_differences: tuple[Mapping[str, Any], ...] = ()
-    """Fields that the chart renders anew each time, as Argo CD's `ignoreDifferences` has them: what is in the
-    cluster stays."""
+    """Argo CD `ignoreDifferences` entries for fields that change with every render. The live values are
+    kept.
+    """
     required_value: tuple[str, ...] = ()
-    """The way to a value that the fleet must give where we leave it open."""
+    """The path of a value that the fleet file must set if NovaCron cannot derive it."""
     values: Callable[[Region], Values] = _no_values
 
 
@@ -60,8 +63,7 @@ GRAFANA_PASSWORD: Final[tuple[Mapping[str, Any], ...]] = (
         "jsonPointers": ["/spec/template/metadata/annotations/checksum~1secret"],
     },
 )
-"""The chart makes up a password, and Argo CD, which renders it again and again, would set another one each
-time."""
+"""The chart generates a random password, so Argo CD would change it every time it renders the chart."""
 
 
 def istio(name: str, values: Callable[[Region], Values], depends_on: tuple[str, ...] = ()) -> Chart:
@@ -70,7 +72,7 @@ def istio(name: str, values: Callable[[Region], Values], depends_on: tuple[str, 
         "https://blob.istio.io/istio-release/charts",
         "1.30.8",
         names.ISTIO_NAMESPACE,
-        # On GKE it has a quota.
+        # On GKE, the chart includes a ResourceQuota.
         extra_kinds=("HorizontalPodAutoscaler.autoscaling", "ResourceQuota"),
         release=name if name.startswith("istio") else f"istio-{name}",
         depends_on=depends_on,
@@ -79,13 +81,14 @@ def istio(name: str, values: Callable[[Region], Values], depends_on: tuple[str, 
 
 
 def platform(region: Region) -> Values:
-    """Some clouds have their network plugins elsewhere."""
+    """Return Istio's platform profile. Some clouds install network plugins in a nonstandard location."""
     return {"global": {"platform": region.cloud.istio_platform}} if region.cloud.istio_platform else {}
 
 
 FAIL_CLOSED: Final[Values] = {"base": {"validationFailurePolicy": "Fail"}}
-"""istiod sets this in its webhooks as soon as it runs. Left out, the charts say `Ignore`, and Argo CD and
-istiod undo each other's word for ever."""
+"""istiod sets this policy in its webhooks as soon as it runs. The charts default to `Ignore`, so Argo CD and
+istiod would keep reverting each other's value.
+"""
 
 
 _ISTIO_HUB: Final = "docker.io/istio"
@@ -93,7 +96,7 @@ _ISTIO_HUB: Final = "docker.io/istio"
 
 
 def istio_images(region: Region) -> Values:
-    """Global values of the charts that name images. The gateway gets its image from istiod."""
+    """Return the global values for the charts that name images. The gateway gets its image from istiod."""
     return {"global": {"hub": _ISTIO_HUB, **platform(region).get("global", {})}}
 
 
@@ -102,7 +105,7 @@ def istiod(region: Region) -> Values:
 
 
 def gateway(region: Region) -> Values:
-    """The chart derives the pods' `istio` label from `name`."""
+    """Return the values of the gateway chart, which derives the pods' `istio` label from `name`."""
     public = region.cloud.load_balancer_scope_annotations.get("public")
     exposed = public and region.api.host is not None and not _sets_load_balancer_scheme(region)
     return {
@@ -113,10 +116,10 @@ def gateway(region: Region) -> Values:
 
 
 def _sets_load_balancer_scheme(region: Region) -> bool:
-    """Whether the fleet file already decides who can reach the gateway.
+    """Return whether the fleet file already decides who can reach the gateway.
 
-    Our annotation would take precedence over the older `-internal` annotation and over the chart's top-level
-    `annotations`, and so would expose a gateway that was made internal on purpose.
+    NovaCron's annotation would take precedence over the older `-internal` annotation and over the chart's
+    top-level `annotations`, and so would expose a gateway that was made internal on purpose.
     """
     values = region.add_ons.istio.values.get("gateway", {}) if region.add_ons else {}
     return any(
@@ -128,8 +131,11 @@ def _sets_load_balancer_scheme(region: Region) -> bool:
 
 
 def metrics_server(region: Region) -> Values:
-    """Clouds have the certificates of kubelets signed by the cluster's authority. kubeadm and its like let
-    each kubelet sign its own, which nobody can check."""
+    """Return the metrics-server values, which disable kubelet certificate verification outside clouds.
+
+    Cloud providers sign kubelet certificates with the cluster's CA. With kubeadm and similar installers, they
+    are self-signed and cannot be verified.
+    """
     return {} if region.cloud.is_cloud else {"args": ["--kubelet-insecure-tls"]}
 
 
@@ -140,16 +146,18 @@ _CLOUDFLARE_TOKEN: Final[Values] = {
 
 
 def external_dns(region: Region) -> Values:
-    """The provider is left open for a zone that is served elsewhere: the chart's own default is Amazon."""
+    """Return the external-dns values. An unknown provider is left unset, because the chart defaults to
+    AWS.
+    """
     providers = {"route53": "aws", "cloudflare": "cloudflare", "google": "google"}
     provider = providers.get(region.dns.provider) if region.dns else None
-    # It ends where a kind that it is to read is unknown.
+    # external-dns exits if the cluster lacks a kind that it should watch.
     gateways = ["istio-gateway"] if region.service_mesh.enabled else []
     return {
         "sources": ["service", *gateways, "crd"],
-        # A name that the fleet file no longer has would else lead clients here for ever.
+        # Otherwise a name that was removed from the fleet file would point to this region forever.
         "policy": "sync",
-        # Which of the records in a zone are the region's own.
+        # Identifies the records in a zone that belong to this region.
         "txtOwnerId": f"{names.PRODUCT}-{region.environment}-{region.name}",
         "provider": {"name": provider},
         **({"env": [_CLOUDFLARE_TOKEN]} if provider == "cloudflare" else {}),
@@ -157,11 +165,13 @@ def external_dns(region: Region) -> Values:
 
 
 _MANAGED_CONTROL_PLANE: Final = ("kubeControllerManager", "kubeEtcd", "kubeProxy", "kubeScheduler")
-"""What the chart looks for and doesn't find: they let nobody scrape it, or run it under other labels."""
+"""Components that the chart cannot scrape on managed clusters, which hide them or label them differently."""
 
 
 def prometheus(region: Region) -> Values:
-    """It reads all monitors and rules, and is found as the deployment guide finds it."""
+    """Return values that select all monitors and rules, and add the Service that the deployment guide
+    expects.
+    """
     selectors = ("podMonitor", "probe", "rule", "scrapeConfig", "serviceMonitor")
     service = {
         "apiVersion": "v1",
@@ -175,7 +185,7 @@ def prometheus(region: Region) -> Values:
     return {
         "prometheus": {"prometheusSpec": {f"{name}SelectorNilUsesHelmValues": False for name in selectors}},
         "extraManifests": [service],
-        # Its alerts would take them for lost.
+        # The chart's alerts would report these components as down.
         **(
             {component: {"enabled": False} for component in _MANAGED_CONTROL_PLANE}
             if region.cloud.is_cloud
@@ -199,7 +209,7 @@ _VELERO_PLUGIN_VERSION: Final = "v1.14.2"
 
 
 def velero(region: Region) -> Values:
-    """As `velero install` in the deployment guide. The tree brings the locations."""
+    """Return values that match `velero install` in the deployment guide. NovaCron generates the locations."""
     name = f"velero-plugin-for-{region.cloud.object_store.velero_plugin}"
     plugin = {
         "name": name,
@@ -224,8 +234,9 @@ def velero(region: Region) -> Values:
 
 
 _BARMAN_CLOUD_VERSION: Final = "v0.14.0"
-"""The first one that reads the archive of a lost region to its end. No chart has it yet; the manifests of its
-project are those of 0.13, which the chart has."""
+"""The first version that reads the archive of a lost region to its end. No chart includes it yet, but its
+manifests are the same as those of 0.13, which the chart has.
+"""
 
 
 def barman_cloud(region: Region) -> Values:

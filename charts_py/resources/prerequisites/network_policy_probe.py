@@ -1,7 +1,7 @@
-"""A trial whether a cluster enforces network policies: two pods, and a policy that parts them. Pure.
+"""Build the objects that test whether a cluster enforces NetworkPolicies: two pods and a deny policy. No I/O.
 
-Both pods run the image of the API, which the region's nodes must be able to pull anyway. The host is the API
-server. The guest is Ready while it reaches the host: its probe asks there.
+Both pods use the API image, which the region's nodes must be able to pull anyway. The server pod runs the
+regional API. The client pod's readiness probe calls the server, so the client is Ready while it can connect.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from charts_py.resources.prerequisites.add_ons import PROVIDER
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 
 NAMESPACE: Final = f"{names.PRODUCT}-doctor"
-"""Of its own, so that its end takes everything along."""
+"""A dedicated namespace, so that deleting it removes all test objects."""
 
 SERVER: Final = "host"
 CLIENT: Final = "guest"
@@ -28,7 +28,7 @@ CLIENT: Final = "guest"
 OPTION: Final = "--try-policies"
 
 POD_DEADLINE_SECONDS: Final = 600
-"""After that the pods end by themselves, should nobody be left to remove them."""
+"""The pods stop by themselves after this time, in case the command does not delete them."""
 
 _APP: Final = "app"
 _IMAGE_ERRORS: Final = ("ImagePullBackOff", "InvalidImageName")
@@ -44,7 +44,10 @@ class ProbeResult(Enum):
 def to_prerequisite(
     outcome: ProbeResult, *, problem: str = "", advice: str = "fix that problem and try again"
 ) -> Prerequisite:
-    """As a line of the report. why: what kept the trial from an end, and what to do about that."""
+    """Return the outcome as a line of the report.
+
+    If the test could not finish, `problem` is the reason and `advice` is the remedy.
+    """
     default_advice = {
         ProbeResult.ENFORCED: "",
         ProbeResult.IGNORED: (
@@ -79,7 +82,7 @@ def server_pod(region: Region) -> Manifest:
 
 
 def client_pod(region: Region, address: str) -> Manifest:
-    """The pod that asks. address: that of the host."""
+    """Return the pod whose readiness probe calls the server pod at `address`."""
     port, _, ready = ports.HEALTH_PATHS[names.API]
     host = f"[{address}]" if ":" in address else address
     target_url = {"name": commands.HEALTH_VARIABLE, "value": f"http://{host}:{port.number}{ready}"}
@@ -93,7 +96,7 @@ def client_pod(region: Region, address: str) -> Manifest:
 
 
 def deny_policy() -> Manifest:
-    """Nobody may reach the host."""
+    """Return a NetworkPolicy that denies all ingress to the server pod."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
@@ -132,12 +135,12 @@ def is_ready(pod: Mapping[str, Any]) -> bool:
 
 
 def has_settled(pod: Mapping[str, Any]) -> bool:
-    """Whether it is Ready, or won't be: the kubelet tried to get the image, and failed."""
+    """Return whether the pod is Ready, or never will be because the kubelet cannot pull its image."""
     return is_ready(pod) or waiting_reason(pod).startswith(_IMAGE_ERRORS)
 
 
 def waiting_reason(pod: Mapping[str, Any]) -> str:
-    """Why a pod doesn't run, in the cluster's words; empty if it runs or says nothing."""
+    """Return the cluster's explanation of why a pod is not running, or "" if there is none."""
     status = pod.get("status", {})
     states = (each["state"] for each in status.get("containerStatuses") or ())
     explanations = [each["waiting"] for each in states if "waiting" in each]

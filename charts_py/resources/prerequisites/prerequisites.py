@@ -1,4 +1,7 @@
-"""Whether a cluster has what a region's tree needs, judged by what the Kubernetes API answers."""
+"""Check whether a cluster meets a region's prerequisites, given responses from the Kubernetes API. No I/O.
+
+The caller fetches `required_paths` and passes the responses to `check_prerequisites`.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +28,15 @@ NODES_PATH: Final = "/api/v1/nodes"
 REGIONS_PATH: Final = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions"
 
 TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
-"""By which Argo CD knows whose an object is: the name of its Application, a colon, and the object."""
+"""Argo CD's ownership annotation. Its value is the Application's name, a colon, and the object's ID."""
 
 CILIUM_MODE: Final = "policyCIDRMatchMode: nodes"
-"""The value of Cilium's chart by which it finds nodes by their addresses."""
+"""The value of the Cilium chart that makes CIDR rules match node addresses."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class AccessDenied:
-    """The API server doesn't tell whoever asks."""
+    """The API server refused to let the caller read a path."""
 
     reason: str
 
@@ -52,29 +55,31 @@ _V1_GROUPS: Final = frozenset(
         "velero.io",
     ]
 )
-"""API groups whose objects are found in version v1."""
+"""API groups whose objects are served as version v1."""
 
 UNAVAILABLE_API: Final = {"status": {"conditions": [{"type": "Available", "status": "False"}]}}
-"""What an API is taken for that is registered and whose server doesn't answer."""
+"""The placeholder response for an API that is registered but whose server does not respond."""
 
 LookupResult = Mapping[str, Any] | AccessDenied | None
-"""None if there is no such thing."""
+"""The result of reading one API path. None means that it was not found."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Prerequisite:
+    """The result of one check. The field names are part of the JSON output of `novacron doctor`."""
+
     name: str
     found: str
-    """`yes`, or what is wrong."""
+    """`yes`, or a description of the problem."""
     ok: bool
     known: bool = True
-    """False if the API server doesn't tell."""
+    """False if the check could not be completed, for example because access was denied."""
     owner: str
     advice: str
 
 
 def required_paths(region: Region) -> tuple[str, ...]:
-    """All that `judged` wants to have the answers of."""
+    """Return the API paths whose responses `check_prerequisites` needs."""
     add_on_paths = [path for each in ADD_ONS if each.is_required(region) for path in each.paths(region)]
     objects = [api_path(each) for each in required_externals(region)]
     return tuple(
@@ -85,7 +90,7 @@ def required_paths(region: Region) -> tuple[str, ...]:
 
 
 def check_prerequisites(region: Region, responses: Mapping[str, LookupResult]) -> Iterator[Prerequisite]:
-    """Every prerequisite of the region. answers: what the API server says to each of `paths`."""
+    """Yield the result of every check. `responses` has an entry for each path in `required_paths`."""
     yield _check_version(region, responses[VERSION_PATH])
     if isinstance(config := responses[CILIUM_PATH], Mapping):
         yield _check_cilium(config, responses[API_SERVERS_PATH], responses[NODES_PATH])
@@ -109,8 +114,9 @@ def check_prerequisites(region: Region, responses: Mapping[str, LookupResult]) -
 
 
 def api_path(item: ExternalObject) -> str:
-    """Where the API has an object of others. A workload is found by its pods, because its name is only the
-    usual one."""
+    """Return the API path of an external object. A workload is found by its pod labels, as its name can
+    vary.
+    """
     group = f"/apis/{item.group}/v1" if item.group else "/api/v1"
     kind = item.kind.lower()
     plural = f"{kind[:-1]}ies" if kind.endswith("y") else f"{kind}es" if kind.endswith("s") else f"{kind}s"
@@ -122,8 +128,10 @@ def api_path(item: ExternalObject) -> str:
 
 
 def required_externals(region: Region) -> list[ExternalObject]:
-    """What must be there before the region is delivered: not what our operator makes once it runs, nor
-    objects of which nobody here knows the API's version."""
+    """Return the objects that must exist before the region is deployed.
+
+    This excludes the objects that NovaCron's operator creates, and those whose API version is unknown.
+    """
     return [
         each
         for each in externals(region)
@@ -157,14 +165,14 @@ def _problem(response: Mapping[str, Any] | None) -> str:
 
 
 def _is_healthy(obj: Mapping[str, Any]) -> bool:
-    """Whether an object says that it works, if its kind says such things."""
+    """Return whether an object's Ready and Available conditions are true, if it has any."""
     conditions = obj.get("status", {}).get("conditions") or ()
     return all(each["status"] == "True" for each in conditions if each["type"] in ("Ready", "Available"))
 
 
 def _check_version(region: Region, response: LookupResult) -> Prerequisite:
     version_info = response if isinstance(response, Mapping) else {}
-    # Clouds write a + behind the minor version.
+    # Cloud providers append a + to the minor version.
     version = f"{version_info.get('major', '?')}.{str(version_info.get('minor', '?')).rstrip('+')}"
     return Prerequisite(
         name="Kubernetes",
@@ -177,7 +185,7 @@ def _check_version(region: Region, response: LookupResult) -> Prerequisite:
 
 
 def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any]]) -> Iterator[Prerequisite]:
-    """What the cluster runs as another region. The objects of both have the same names."""
+    """Yield a failure for each other region in the cluster, because regions use the same object names."""
     expected = names.region_application(region.environment, region.name, "core")
     for live_region in live_regions:
         metadata = live_region.get("metadata", {})
@@ -198,7 +206,7 @@ def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any
 
 
 def _check_cilium(config: Mapping[str, Any], slices: LookupResult, nodes: LookupResult) -> Prerequisite:
-    """Whether Cilium lets our pods reach API servers that run on nodes of the cluster."""
+    """Check that Cilium lets NovaCron's pods reach API servers that run on the cluster's nodes."""
     servers = {
         address
         for each in _items(slices)

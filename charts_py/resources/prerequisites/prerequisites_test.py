@@ -52,7 +52,7 @@ PENDING = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
 
 
 def healthy_responses(region: Region) -> dict[str, LookupResult]:
-    """A cluster that has everything."""
+    """Return the responses of a cluster that meets all prerequisites."""
     responses: dict[str, LookupResult] = {
         path: {"items": [READY]} if "labelSelector" in path else {"kind": "Any"}
         for path in required_paths(region)
@@ -61,7 +61,7 @@ def healthy_responses(region: Region) -> dict[str, LookupResult]:
 
 
 def failures(region: Region, **overrides: LookupResult) -> dict[str, Prerequisite]:
-    """What is not as it should be once paths with these words in them have these answers."""
+    """Return the failed checks when each path that contains a keyword has the given response."""
     responses = healthy_responses(region)
     for keyword, response in overrides.items():
         matching = [path for path in responses if keyword.replace("_", "-") in path]
@@ -113,7 +113,7 @@ def test_access_denied_is_reported_as_unknown_instead_of_missing() -> None:
 
 
 def region_response(name: str, application: str = "") -> LookupResult:
-    """A cluster that runs a region."""
+    """Return the response of a cluster that runs the region `name`."""
     annotations = (
         {TRACKING_ID: f"{application}:novacron.io/NovaCronRegion:novacron/{name}"} if application else {}
     )

@@ -1,1 +1,1 @@
-"""Copies of KubeVirt's machines in another region."""
+"""Replication of KubeVirt VMs to another region. `vms.py` generates the objects that it needs."""

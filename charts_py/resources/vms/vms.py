@@ -1,7 +1,8 @@
-"""What the operator needs beside KubeVirt's machines to copy them to another region.
+"""Generate the objects that the operator needs in each namespace whose KubeVirt VMs it replicates.
 
-Whatever it makes there belongs to a PodTemplate of the tree. So nothing stays when the fleet file no longer
-names the namespace, although the operator has no rights in it any more.
+Everything that the operator creates there is owned by a generated PodTemplate. When the namespace is removed
+from the fleet file, those objects are therefore deleted too, even though the operator no longer has
+permissions in it.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ COMPONENT: Final = "vms"
 RESOURCES: Final = compute("100m", "256Mi", memory_limit="1Gi")
 
 QEMU_USER: Final = 107
-"""As whom KubeVirt's machines run: nobody else can read their disks."""
+"""The user ID of KubeVirt's VMs. No other user can read their disks."""
 
 _CRD: Final = crds.Crd(
     kind="ProtectedVM",
@@ -82,14 +83,14 @@ _POD_IS_SAFE: Final = " && ".join(
         f"object.spec.serviceAccountName == '{names.VMS}'",
         "![object.spec.?hostPID, object.spec.?hostIPC, object.spec.?hostNetwork].exists(each, "
         "each.orValue(false))",
-        # Webhooks may add the two in the middle, such as a company's authorities.
+        # Webhooks may inject ConfigMap and Downward API volumes, for example for a company's CA bundle.
         "object.spec.volumes.all(volume, has(volume.emptyDir) || has(volume.configMap) || "
         "has(volume.downwardAPI) || has(volume.persistentVolumeClaim) || "
         f"(has(volume.secret) && (volume.secret.secretName == '{names.tls_secret(names.VMS)}' || "
         f"(volume.secret.secretName == object.metadata.name && {_OWN_SECRET}))))",
         "(object.spec.containers + object.spec.?initContainers.orValue([])).all(each, !has(each.envFrom) && "
         "each.?env.orValue([]).all(one, !has(one.valueFrom) || has(one.valueFrom.fieldRef)) && "
-        # So none is privileged either.
+        # This also rules out privileged containers.
         "!each.?securityContext.?allowPrivilegeEscalation.orValue(true) && "
         "each.?securityContext.?capabilities.?add.orValue([]).size() == 0)",
     )
@@ -97,8 +98,11 @@ _POD_IS_SAFE: Final = " && ".join(
 
 
 def _replication_policy(namespaces: list[str]) -> list[Manifest]:
-    """Whoever may make pods could read every Secret beside them, those of the whole node by a privileged one,
-    and act as others by a Secret of another type."""
+    """Return a policy that limits the operator to creating replication pods and their Secrets.
+
+    Without it, the operator could use a pod to read every Secret in the namespace, or a privileged pod to
+    read every Secret on the node. It could also impersonate other accounts with a Secret of another type.
+    """
     return validating_policy(
         names.VMS,
         app=names.VMS,
@@ -126,7 +130,7 @@ def externals(region: Region) -> list[ExternalObject]:
 
 
 def _namespace_objects(region: Region, namespace: str, peers: list[Peer]) -> list[Manifest]:
-    """The objects in a namespace whose machines are copied to these regions."""
+    """Return the objects for a namespace whose VMs are replicated to `peers`."""
     return [
         _object("v1", "ServiceAccount", names.VMS, namespace=namespace, automountServiceAccountToken=False),
         *rbac.role_and_binding(
@@ -143,7 +147,7 @@ def _namespace_objects(region: Region, namespace: str, peers: list[Peer]) -> lis
 
 
 def rules(receivers: list[str]) -> list[rbac.Rule]:
-    """What the operator may do beside the machines."""
+    """Return the operator's RBAC rules in a VM namespace. `receivers` are the names of the target regions."""
     return [
         rule("kubevirt.io", ["virtualmachines", "virtualmachineinstances"], ["list"]),
         rule(
@@ -163,7 +167,9 @@ def rules(receivers: list[str]) -> list[rbac.Rule]:
 
 
 def _pod_template(region: Region, namespace: str, peer: Peer) -> Manifest:
-    """The pod that sends one copy. The operator adds the disks, and what is to be known of them."""
+    """Return the template of the pod that sends one recovery point. The operator adds the disks and their
+    details.
+    """
     template = {
         "metadata": pods.metadata(region, names.VMS, component=COMPONENT),
         "spec": _pod(region, peer),
@@ -180,7 +186,7 @@ def _pod(region: Region, peer: Peer) -> dict[str, Any]:
             *("--to", peer.endpoint, "--peer", agent_name(region.environment, peer.region)),
             *("--tls", commands.TLS_MOUNT),
         ],
-        # Its last words are the operator's only news of what went wrong.
+        # The termination message is the only way for the operator to learn why the pod failed.
         terminationMessagePolicy="FallbackToLogsOnError",
         resources=RESOURCES.manifest(),
         mounts=[pods.tls_mount(), pods.tmp_mount()],

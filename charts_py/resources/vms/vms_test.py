@@ -15,7 +15,9 @@ TRUSTED = {"security": {"certificates": "cert-manager", "issuer": {"name": "ca"}
 
 
 def regions(directory: Path, *entries: dict[str, Any], **defaults: Any) -> tuple[Region, ...]:
-    """`here` with these machines, and two that can receive."""
+    """Return the region `here`, with these `vms` entries, and two regions that can receive recovery
+    points.
+    """
     others = [
         {"name": name, "network": {"dwcpEndpoint": f"{name}.example:8888", "dwcpCIDRs": ["192.0.2.0/24"]}}
         for name in ("there", "yonder")
