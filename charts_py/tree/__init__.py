@@ -1,16 +1,17 @@
-"""Everything after the objects were made: canonical form, file naming, checks, publishing.
+"""Serialize, validate and write the generated manifests.
 
-    fleet/*.yaml ──> resources ──> cdk8s ──> to_yaml, place ──> checks ──> plan ──> apply ──> generated/
-    charts_py.fleet  objects       validity  bytes and paths    findings   differences  renames
+`charts_py.synth` reads the fleet files, builds each region's objects with `charts_py.resources` and cdk8s,
+and then passes them through these steps:
 
-1. `charts_py.synth` reads the fleet files, has `resources` make the objects of each region, and hands them
-   on.
-2. `canonical` writes an object so that the same one always gives the same bytes, and a diff shows what
-   changed. `file_names` gives each its file.
-3. `schemas` compares each object with the schema of its kind, as the API server would.
-4. `checks` looks at all objects of a cluster together: does every reference lead somewhere, may this pod
-   reach that one, can the quorum survive a roll-out? A finding stops the run, unless the fleet file waives
-   it. `checks/registry` lists them.
-5. `publish` compares the published folders with the new ones and writes what differs, file by file, under a
-   lock. An index in each folder says which files are ours; others are never touched.
+1. `canonical.py` serializes each object to deterministic YAML, so that a diff shows only real changes.
+2. `file_names.py` assigns each object its own file.
+3. `schemas/` validates each object against the schema of its kind, as the API server would.
+4. `checks/` validates all objects of a cluster together: references, network policies, quorum and more.
+5. `write_plan.py` compares the result with the files on disk, and `writer.py` writes the differences.
+
+A finding with severity error stops the run unless the fleet file waives it. Files are written one by one
+under a lock (`run_lock.py`). An index in each output directory lists the generated files; other files are
+never touched.
+
+Start with `checks/registry.py` for validation, or with `writer.py` for output.
 """

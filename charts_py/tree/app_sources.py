@@ -30,7 +30,7 @@ class AppSource:
     object: ObjectId
     action: Action
     field: str
-    """The patched field, spelled as in findings. Empty if the action applies to the whole object."""
+    """The patched field, in the notation of findings. Empty if the action applies to the whole object."""
     file: str
     """Relative to the root of the repository."""
     line: int
@@ -81,6 +81,6 @@ def source_of(sources: Iterable[AppSource], identity: ObjectId, field: str = "")
 
 
 def overlaps(first: str, second: str) -> bool:
-    """Whether two dotted paths are equal, or one lies inside the other."""
+    """Return whether two dotted paths are equal, or one contains the other."""
     outer, inner = sorted((first, second), key=len)
     return inner.startswith(outer) and inner[len(outer) : len(outer) + 1] in ("", ".", "[")

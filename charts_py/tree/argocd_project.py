@@ -1,7 +1,8 @@
-"""What a project of Argo CD lets its Applications deliver and see.
+"""Evaluate which objects an Argo CD AppProject allows its Applications to sync and see.
 
-An object that its project doesn't allow is invisible to Argo CD: it is neither compared nor pruned. Projects
-allow what the tree holds, so the last object of a kind takes the permission to remove it along.
+An object that its project does not allow is invisible to Argo CD: it is neither compared nor pruned.
+Generated projects allow only the kinds in the generated manifests, so removing the last object of a kind also
+removes the permission to prune it.
 """
 
 from __future__ import annotations
@@ -15,8 +16,13 @@ from charts_py.tree.checks.accessors import mappings, text, value_at
 
 
 def is_visible(project: Mapping[str, Any], cluster: str, identity: ObjectId) -> bool:
-    """Whether Applications of the project see an object of a cluster, which `cluster` names or which is
-    Argo CD's own. project: its spec."""
+    """Return whether the project's Applications can see an object in a cluster.
+
+    Args:
+        project: The spec of the AppProject.
+        cluster: The cluster's name. A destination with `server` (Argo CD's own cluster) matches any name.
+        identity: The object.
+    """
     return allows(project, identity) and (
         not identity.namespace
         or any(
@@ -28,7 +34,7 @@ def is_visible(project: Mapping[str, Any], cluster: str, identity: ObjectId) -> 
 
 
 def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
-    """Whether the project allows the object's kind."""
+    """Return whether the project allows the object's kind."""
     scope = "namespace" if identity.namespace else "cluster"
     if any(entry_matches(entry, identity) for entry in mappings(project, f"{scope}ResourceBlacklist")):
         return False
@@ -38,7 +44,7 @@ def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
 
 
 def entry_matches(entry: Mapping[str, Any], identity: ObjectId) -> bool:
-    """Whether an entry of a project, or of ignoreDifferences, means the object."""
+    """Return whether an entry of a project's resource list, or of ignoreDifferences, matches the object."""
     return (
         fnmatchcase(identity.group, text(entry, "group"))
         and fnmatchcase(identity.kind, text(entry, "kind"))

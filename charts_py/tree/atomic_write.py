@@ -1,4 +1,4 @@
-"""Files that are there whole or not at all, whatever ends a run."""
+"""Write a file atomically, so that an interrupted run never leaves partial content."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from pathlib import Path
 
 
 def replace_file(path: Path, data: bytes) -> None:
-    """Put a file in place of the one that is there, if any. Its folders are made."""
+    """Create or replace a file atomically, and create its parent directories if necessary."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    # The name ends in no suffix that anybody looks for: what an interrupted run leaves is never read.
+    # The name ends in the PID, not in a known suffix, so nothing reads a file that an interrupted run left.
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         temporary.write_bytes(data)

@@ -1,8 +1,8 @@
-"""The one spelling of a manifest: the same object gives the same bytes on any machine, in any run.
+"""Serialize manifests to canonical YAML: the same object always produces the same bytes, on any computer.
 
-The style is the one that `kubectl get -o yaml` prints: insertion order, two spaces, lists not indented under
-their key, long lines left whole, texts of several lines as literal blocks, double quotes round a string that
-some YAML reader would take for a number, a date, a truth value or null.
+The style is that of `kubectl get -o yaml`. Keys keep their insertion order, the indent is two spaces, and
+lists are not indented under their key. Long lines are not wrapped, and multiline strings are literal blocks.
+A string is double-quoted if any YAML parser would read it as a number, date, boolean or null.
 """
 
 from __future__ import annotations
@@ -20,23 +20,30 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.yaml_scalar import is_unambiguous_string
 
 MAX_DEPTH = 200
-"""Most levels of nesting. The deepest CRD schemas have about 60; a value that holds itself has no end."""
+"""Maximum nesting depth, which catches self-referential values.
+
+The deepest CRD schemas have about 60 levels.
+"""
 
 _MAX_SIMPLE_KEY_LENGTH = 128
-"""Characters. YAML wants a `?` before a longer key, because readers look for the colon only so far."""
+"""In characters.
+
+YAML requires `?` before a longer key, because parsers limit their lookahead for the colon.
+"""
 
 
 @cache
 def provenance_header(source: str) -> str:
-    """The header for files made from `source` (a file or folder, relative to the fleet's repository)."""
+    """Return the header for files generated from `source`, a file or directory relative to the repository."""
     return f"Made by novacron from {source}. Do not edit: change it there, then run `novacron synth`."
 
 
 def to_yaml(manifest: Manifest, header: str) -> bytes:
-    """`manifest` as UTF-8 YAML, its first line being the comment `# header`.
+    """Serialize `manifest` to UTF-8 YAML, with the comment `# header` as the first line.
 
-    Raises UserError for a key that is not a string, a value that JSON does not have (NaN, infinity,
-    tuple, enum, ...), a lone surrogate, or nesting deeper than MAX_DEPTH.
+    Raises:
+        UserError: The manifest has a non-string key, a value that JSON cannot represent (such as NaN,
+            infinity, a tuple or an enum), an unpaired surrogate, or more than MAX_DEPTH levels.
     """
     if not header.isprintable():
         raise ValueError(f"a header is one printable line, got {header!r}")
@@ -53,7 +60,7 @@ def to_yaml(manifest: Manifest, header: str) -> bytes:
 
 
 def _write_mapping(value: dict[str, Any], first_prefix: str, indent: str, out: list[str], depth: int) -> None:
-    """Append the lines of a mapping: the first begins with `first`, the others with `indent`."""
+    """Append the lines of a mapping. The first starts with `first_prefix`, the others with `indent`."""
     prefix = first_prefix
     for key, item in value.items():
         if type(key) is not str:
@@ -72,7 +79,7 @@ def _write_mapping(value: dict[str, Any], first_prefix: str, indent: str, out: l
 
 
 def _write_entry(item: object, head: str, indent: str, out: list[str], depth: int) -> None:
-    """Append a key's value; `head` is the line up to the colon, `indent` where the key stands."""
+    """Append a key and its value. `head` is the line through the colon, and `indent` is the key's indent."""
     if type(item) is dict and item:
         out.append(f"{head}\n")
         child_indent = f"{indent}  "
@@ -85,8 +92,10 @@ def _write_entry(item: object, head: str, indent: str, out: list[str], depth: in
 
 
 def _write_list(value: list[Any], first_prefix: str, indent: str, out: list[str], depth: int) -> None:
-    """Append the lines of a list; `first` and `indent` as of a mapping. Items that hold something begin on
-    the line of their dash."""
+    """Append the lines of a list. The first starts with `first_prefix`, the others with `indent`.
+
+    A nested mapping or list starts on the same line as its dash.
+    """
     prefix, child_indent = first_prefix, f"{indent}  "
     for index, item in enumerate(value):
         try:
@@ -103,7 +112,7 @@ def _write_list(value: list[Any], first_prefix: str, indent: str, out: list[str]
 
 
 def _format_inline(value: object, indent: str) -> str:
-    """What stands behind a colon or a dash at `indent`: a scalar, or an empty mapping or list."""
+    """Format a scalar, empty mapping or empty list that follows a colon or a dash at `indent`."""
     if type(value) is str:
         return format_multiline_string(value, indent) if "\n" in value else format_string(value)
     if type(value) is dict:
@@ -120,7 +129,7 @@ def _descend(depth: int) -> int:
 
 
 def _describe_object(manifest: object) -> str:
-    """Enough to find the object, even when it is malformed."""
+    """Return the object's kind and name for an error message, even if the object is malformed."""
     if not isinstance(manifest, dict):
         return "manifest"
     metadata = manifest.get("metadata")
@@ -130,19 +139,22 @@ def _describe_object(manifest: object) -> str:
 
 _STRING_TAG = "tag:yaml.org,2002:str"
 _STRING_CACHE_SIZE = 1 << 15
-"""As many as two large regions hold; they take about 5 MB."""
+"""Enough for the strings of two large regions, which take about 5 MB."""
 
-# Only one of the YAML versions takes these characters for line breaks. Escapes mean the same in both.
+# YAML 1.1 and 1.2 disagree on whether these characters are line breaks. Escapes mean the same in both.
 _AMBIGUOUS_LINE_BREAK = re.compile("[\r\x85\u2028\u2029]")
 
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
-# Text that needs no quotes at any place.
+# A string of this form needs no quotes in any position.
 _PLAIN_STRING = re.compile(r"[A-Za-z0-9/][A-Za-z0-9/._-]*")
 
 
 class NotSerializableError(Exception):
-    """A value that JSON, and so Kubernetes, cannot hold. `steps` is the path to it, from the end."""
+    """A value cannot be represented in JSON, and therefore not in Kubernetes.
+
+    `reversed_path` is the path to the value, innermost segment first.
+    """
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)
@@ -152,7 +164,11 @@ class NotSerializableError(Exception):
 
 @lru_cache(maxsize=_STRING_CACHE_SIZE)
 def format_string(text: str) -> str:
-    """`text` on one line, which suits a key as well as a value. MisfitError for a lone surrogate."""
+    """Format `text` on one line, for use as a key or a value.
+
+    Raises:
+        NotSerializableError: The text contains an unpaired surrogate.
+    """
     if _SURROGATE.search(text):
         raise NotSerializableError(f"{text!r} contains an unpaired surrogate, which UTF-8 cannot encode")
     quoted = _needs_quotes(text) or text[-1].isspace() or "\n" in text
@@ -162,9 +178,12 @@ def format_string(text: str) -> str:
 
 
 def format_multiline_string(text: str, indent: str) -> str:
-    """`text`, which holds a line break, as the literal block below a key or an item that stands at `indent`.
+    """Format `text`, which contains a line break, as a literal block under a key or list item at `indent`.
 
-    It is written on one line where a block can't hold it. MisfitError as of `line`.
+    Text that a literal block cannot represent is formatted on one line instead.
+
+    Raises:
+        NotSerializableError: The text contains an unpaired surrogate.
     """
     if _needs_quotes(text) or _SURROGATE.search(text):
         return format_string(text)
@@ -176,8 +195,11 @@ def _needs_quotes(text: str) -> bool:
 
 
 def format_non_string(value: object) -> str:
-    """A scalar that is no string. MisfitError if it is nothing that JSON has."""
-    # Exact types only: an enum or a subclass of str has a spelling of its own, which a version may change.
+    """Format null, a boolean or a number.
+
+    Raise NotSerializableError for any value that JSON does not have.
+    """
+    # Accept exact types only. An enum or a str subclass formats itself, and that may change between versions.
     if value is None:
         return "null"
     if type(value) is bool:
@@ -188,7 +210,7 @@ def format_non_string(value: object) -> str:
         if not math.isfinite(value):
             raise NotSerializableError(f"{value!r} is not a valid JSON number")
         digits, exponent, power = repr(value).partition("e")
-        # YAML 1.1 takes `1e+16` for a string: a float needs its dot.
+        # YAML 1.1 reads `1e+16` as a string, because a float must contain a dot.
         return f"{digits if '.' in digits else digits + '.0'}{exponent}{power}"
     raise NotSerializableError(
         f"{value!r} is of type {type(value).__name__}; expected dict, list, str, int, float, bool or None"
@@ -196,7 +218,7 @@ def format_non_string(value: object) -> str:
 
 
 def _dump_with_libyaml(text: str, style: str | None) -> str:
-    """What libyaml writes for `text` behind a key at the left margin, the last line break left out."""
+    """Return libyaml's output for `text` as the value of a top-level key, without the final line break."""
     key, value = yaml.ScalarNode(_STRING_TAG, "k"), yaml.ScalarNode(_STRING_TAG, text, style=style)
     out = io.BytesIO()
     dumper = yaml.CSafeDumper(out, width=-1, allow_unicode=True, encoding="utf-8")
@@ -207,5 +229,5 @@ def _dump_with_libyaml(text: str, style: str | None) -> str:
     finally:
         dumper.dispose()
     dumped = out.getvalue().decode().removeprefix("k: ")
-    # libyaml closes a document that held a `|+` block by `...`, which no reader needs at the end of a file.
+    # libyaml ends a document that has a `|+` block with `...`, which no parser needs at the end of a file.
     return dumped.removesuffix("...\n" if dumped.endswith("\n...\n") else "").removesuffix("\n")

@@ -12,7 +12,7 @@ from charts_py.tree.canonical import to_yaml
 
 
 class _Core12Loader(yaml.SafeLoader):
-    """Reads plain scalars by the core schema of YAML 1.2 instead of YAML 1.1."""
+    """A loader that resolves plain scalars with the YAML 1.2 core schema instead of YAML 1.1."""
 
 
 _Core12Loader.yaml_implicit_resolvers = {
@@ -62,7 +62,7 @@ def test_any_json_value_round_trips_in_yaml_1_1_and_1_2_after_one_header_line(
     content = to_yaml(manifest, "header")
 
     for loader in (yaml.CSafeLoader, yaml.SafeLoader, _Core12Loader):
-        # `repr` tells 1 from 1.0 and from True, and minds the order of keys.
+        # `repr` distinguishes 1 from 1.0 and True, and is sensitive to key order.
         assert repr(yaml.load(content, loader)) == repr(manifest)
 
     first, rest = content.split(b"\n", 1)

@@ -1,4 +1,4 @@
-"""The file name of an object. No two objects share one, so that nothing is ever lost."""
+"""Derive a unique file name for each object, so that no manifest overwrites another."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 
 MAX_NAME_BYTES = 255
-"""What ext4, XFS, APFS and NTFS allow for one name."""
+"""The file name limit of ext4, XFS, APFS and NTFS."""
 
 _KIND = re.compile(r"[A-Za-z][A-Za-z0-9]*")
 _SAFE_CHARACTERS = re.compile(r"[A-Za-z0-9.-]*")
@@ -18,7 +18,7 @@ _SUFFIX = ".yaml"
 
 
 class PlacementError(UserError):
-    """The object at `index` cannot be given a file."""
+    """The object at `index` cannot be assigned a file."""
 
     def __init__(self, message: str, index: int) -> None:
         super().__init__(message)
@@ -27,9 +27,10 @@ class PlacementError(UserError):
 
 @lru_cache(maxsize=1 << 12)
 def file_name(identity: ObjectId) -> str:
-    """`<Kind>.<group>_<namespace>_<name>.yaml`, without the parts that the object does not have.
+    """Return `<Kind>.<group>_<namespace>_<name>.yaml`, omitting an empty group or namespace.
 
-    A byte other than letters, digits, `.` and `-` is written `%XX`: RBAC names may hold `:`.
+    Bytes other than letters, digits, `.` and `-` are encoded as `%XX`. For example, RBAC names may contain
+    `:`.
     """
     if not _KIND.fullmatch(identity.kind):
         raise UserError(
@@ -54,10 +55,11 @@ def directory_name(construct_id: str) -> str:
 
 
 def assign_paths(objects: Iterable[tuple[str, Manifest]]) -> dict[str, Manifest]:
-    """The path of every object, from pairs of folder (relative, `/` between parts) and manifest.
+    """Return the manifests by file path, given pairs of relative POSIX directory and manifest.
 
-    Raises UserError when two objects would share a file: the same identity twice in one folder, or paths
-    that differ in upper and lower case only, which are one file on macOS and Windows.
+    Raises:
+        UserError: Two objects would share a file. Either one directory has the same identity twice, or two
+            paths differ only in case, which makes them the same file on macOS and Windows.
     """
     by_path: dict[str, Manifest] = {}
     for index, (directory, manifest) in enumerate(objects):
@@ -74,7 +76,7 @@ def assign_paths(objects: Iterable[tuple[str, Manifest]]) -> dict[str, Manifest]
 
 
 def check_case(paths: Iterable[str]) -> None:
-    """Raise UserError if two files or folders differ in upper and lower case only."""
+    """Raise UserError if the paths of two files or directories differ only in case."""
     by_casefold: dict[str, str] = {}
     for path in paths:
         end = len(path)

@@ -1,4 +1,4 @@
-"""What a check says about an object of the tree."""
+"""The result of validation: a finding about an object, and the source location that caused it."""
 
 from __future__ import annotations
 
@@ -10,16 +10,18 @@ from charts_py.contract.settings.checks import Level
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Cause:
-    """The place in the fleet that decides what a finding is about."""
+    """The location in the fleet's source files that determines the value that a finding is about."""
 
     file: str
     line: int
-    """From 1, like `column`."""
+    """Starts at 1, as does `column`."""
     column: int
     path: str = field(compare=False)
-    """As errors of fleet files spell it: `regions[0].api.minReplicas`. In a manifest that the fleet brings
-    along, the field; "" for the whole object. Values that regions share by an anchor have several, and one
-    place."""
+    """The path of the value, in the notation of fleet file errors: `regions[0].api.minReplicas`.
+
+    In a user's manifest, this is the field, or empty for the whole object. It is excluded from comparison,
+    because a value that regions share through a YAML anchor has several paths but one location.
+    """
 
     def __str__(self) -> str:
         return f"{self.file}:{self.line}:{self.column}: {self.path}".removesuffix(": ")

@@ -1,6 +1,6 @@
-"""The published manifests as a Helm chart, for people who install by Helm.
+"""Package the generated manifests as a Helm chart.
 
-The chart holds each region's files, with an annotation on the objects that `helm uninstall` must keep. Its
+The chart contains each region's files, with an annotation on the objects that `helm uninstall` must keep. Its
 only template prints the files of the region that the values select, so Helm never interprets braces in them.
 CRDs are in `crds/`, because Helm must install them before any custom resource.
 """
@@ -21,20 +21,19 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.tree.canonical import to_yaml
 
 CRD_FILE_PREFIX: Final = "CustomResourceDefinition."
-"""Begins the names of their files."""
 
 CHART_FILE: Final = "Chart.yaml"
 
 _KEEP_ON_UNINSTALL_KINDS: Final = frozenset(
     {
         *("Namespace", "PersistentVolumeClaim", "PersistentVolume"),
-        # These own their claims, so deleting them deletes the data.
+        # These own their PVCs, so deleting them deletes the data.
         *("Cluster.postgresql.cnpg.io", "VirtualMachine.kubevirt.io", "DataVolume.cdi.kubevirt.io"),
         # Without its archive, a PostgreSQL that keeps running would fill its volumes with WAL.
         "ObjectStore.barmancloud.cnpg.io",
     }
 )
-"""Kinds that Helm must not delete, spelled as at the start of a generated file's name."""
+"""Kinds that Helm must not delete, in the form that starts a generated file's name."""
 
 _TEMPLATE: Final = """\
 {{- $ignored := omit .Values "environment" "region" -}}
@@ -60,16 +59,21 @@ _TEMPLATE: Final = """\
 
 
 _MAX_SECRET_BYTES: Final = 2**20
-"""Kubernetes refuses a larger Secret. Helm keeps a release in one, with the whole chart."""
+"""The Kubernetes size limit for a Secret. Helm stores each release, with the whole chart, in one Secret."""
 _RESERVED_BYTES: Final = 16 * 2**10
-"""For what people add: their values, and a description."""
+"""Space for the values and the description that users add to a release."""
 
 
 def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dict[str, bytes]:
-    """The files of a chart. regions: published files by `ENVIRONMENT/REGION` and path, in fleet order.
+    """Return the files of a Helm chart by their paths.
 
-    UserError for regions whose definitions of custom resources differ, since Helm installs one set, and for
-    more regions than Helm can keep.
+    Args:
+        regions: The generated files by `ENVIRONMENT/REGION` and path, in the order of the fleet files.
+        version: The chart version and app version.
+
+    Raises:
+        UserError: A region is in a federation, the regions' CRDs differ (Helm installs only one set), or the
+            chart is too large for Helm's release Secret.
     """
     files: dict[str, bytes] = {}
     crds: dict[str, tuple[str, bytes]] = {}
@@ -115,7 +119,7 @@ def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dic
         chart_files, max((b"".join(each.values()) for each in regions.values()), key=len)
     )
     if size > _MAX_SECRET_BYTES - _RESERVED_BYTES:
-        # One less than by their share: what Helm keeps beside the regions is about as large as one of them.
+        # Subtract one, because the rest of what Helm stores is about as large as one region.
         limit = max(1, (_MAX_SECRET_BYTES - _RESERVED_BYTES) * len(regions) // size - 1)
         raise UserError(
             f"a chart with {len(regions)} regions cannot be installed: Helm's release Secret would be "
@@ -127,7 +131,7 @@ def build_chart(regions: Mapping[str, Mapping[str, bytes]], version: str) -> dic
 
 
 def is_unmodified(files: Mapping[str, bytes]) -> bool:
-    """Whether `files` are exactly a chart that `chart` returned, so that replacing them loses nothing."""
+    """Return whether `files` are the exact output of `build_chart`, and so can be replaced safely."""
     lines = files.get(CHART_FILE, b"").splitlines(keepends=True)
     return bool(lines) and lines[-1] == _checksum_line({**files, CHART_FILE: b"".join(lines[:-1])})
 
@@ -138,7 +142,7 @@ def _checksum_line(files: Mapping[str, bytes]) -> bytes:
 
 
 def _with_keep_policy(name: str, content: bytes) -> bytes:
-    """The file `name`, annotated so that Helm keeps its object if deleting that would delete data."""
+    """Return the file's content, annotated so that Helm keeps the object if deleting it would delete data."""
     if name.partition("_")[0] not in _KEEP_ON_UNINSTALL_KINDS:
         return content
     try:
@@ -151,19 +155,22 @@ def _with_keep_policy(name: str, content: bytes) -> bytes:
 
 
 def in_federation(region_files: Iterable[str]) -> bool:
-    """Whether a region with these files gets its API from Karmada, and so can't be installed by Helm."""
+    """Return whether Karmada deploys the API of the region with these files.
+
+    Helm cannot install such a region.
+    """
     return any(path.startswith(f"{names.FEDERATION}/") for path in region_files)
 
 
 def _release_secret_bytes(files: Mapping[str, bytes], rendered: bytes) -> int:
-    """How large the Secret of a release is: as Helm writes it, in JSON, packed, and as text."""
+    """Estimate the size of the release Secret, which Helm stores as base64-encoded, gzipped JSON."""
     encoded = [{"name": path, "data": base64.b64encode(content).decode()} for path, content in files.items()]
     release = json.dumps({"chart": {"files": encoded}, "manifest": rendered.decode()}).encode()
     return len(base64.b64encode(gzip.compress(release)))
 
 
 def _without_header(content: bytes) -> bytes:
-    """The first line names the region's own fleet file."""
+    """Remove the header comment, which names the region's fleet file and so differs between regions."""
     comment, _, rest = content.partition(b"\n")
     return rest if comment.startswith(b"#") else content
 

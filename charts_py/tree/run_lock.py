@@ -1,4 +1,4 @@
-"""One run at a time: a second one waits, and says which process it waits for."""
+"""A file lock that serializes runs. A second run waits, and reports which process holds the lock."""
 
 from __future__ import annotations
 
@@ -24,11 +24,14 @@ def run_lock(
     now: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[None]:
-    """Hold `path` (made if need be, `.novacron/lock` of the repository) for the time of the block.
+    """Hold an exclusive lock on `path`, such as the repository's `.novacron/lock`, while the block runs.
 
-    The kernel drops the lock when its holder dies, by `kill -9` too, and child processes do not inherit it.
-    While another run holds it, `say` gets one line, once. Raises UserError after `wait_seconds`, or when the
-    file can't be opened.
+    The file is created if necessary. The kernel releases the lock when its holder dies, even from `kill -9`,
+    and child processes do not inherit it. If another run holds the lock, `report` is called once with a
+    message.
+
+    Raises:
+        UserError: The lock is still held after `timeout_seconds`, or the file cannot be opened or locked.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -56,7 +59,7 @@ def run_lock(
         os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         yield
     finally:
-        # Closing alone would not free it while a child process is between its start and its own program.
+        # Closing the file would not release the lock while a child process is between fork and exec.
         fcntl.flock(descriptor, fcntl.LOCK_UN)
         os.close(descriptor)
 
@@ -72,6 +75,6 @@ def _try_lock(descriptor: int, path: Path) -> bool:
 
 
 def _describe_holder(descriptor: int) -> str:
-    # The pid is written just after the lock is taken: for an instant there may be none, or the last one's.
+    # The PID is written just after the lock is acquired, so it may briefly be missing or stale.
     pid = os.pread(descriptor, 20, 0).strip()
     return f"another novacron run (pid {pid.decode()})" if pid.isdigit() else "another novacron run"

@@ -28,7 +28,7 @@ def lock(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def holder(lock: Path) -> Iterator[subprocess.Popen[str]]:
-    """Another process that holds the lock until its input ends."""
+    """Start another process that holds the lock until its stdin is closed."""
     with subprocess.Popen(
         [sys.executable, "-c", _HOLDER, str(lock)],
         cwd=Path(module.__file__).parents[2],

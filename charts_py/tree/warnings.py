@@ -23,7 +23,7 @@ _EXTERNAL_SERVICE_TYPES: Final = ("LoadBalancer", "NodePort")
 
 
 def network_policy_warnings(regions: Iterable[Region]) -> list[str]:
-    """A line for each such object, however many regions have it."""
+    """Return one warning for each object whose traffic is blocked, however many regions have it."""
     regions_by_line: dict[str, list[str]] = {}
     for region in regions:
         for line in (*_isolated_pod_warnings(region), *_blocked_api_warnings(region)):
@@ -53,7 +53,7 @@ def _selects(policy: Mapping[str, Any], namespace: str, pod_labels: Mapping[str,
 
 
 def _blocked_api_warnings(region: Region) -> Iterator[str]:
-    """Services by which somebody outside of the cluster would reach the API."""
+    """Yield a warning for each Service that exposes the API to clients that network policies block."""
     if region.network.api_cidrs:
         return
     api = ObjectId(group="", kind="Service", namespace=names.NAMESPACE, name=names.API)
@@ -80,13 +80,13 @@ _PINNED: Final = "@sha256:"
 
 
 def find_images(files: Iterable[bytes]) -> list[str]:
-    """All that the manifests name, sorted."""
+    """Return all container images that the manifests refer to, sorted."""
     references = {image for file in files if b"image" in file for image in _IMAGE.findall(file)}
     return sorted(image.decode() for image in references)
 
 
 def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str]:
-    """One warning for images without a registry, and one for other images without a digest."""
+    """Return one warning for images without a registry, and one for other images without a digest."""
     unpinned = [name for name in names if _PINNED not in name]
     unqualified = [name for name in unpinned if not _has_registry(name)]
     fleet_file = fleet_files[0] if len(fleet_files) == 1 else "fleet/*.yaml"
@@ -112,7 +112,10 @@ def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str
 
 
 def _has_registry(name: str) -> bool:
-    """As container engines read names: a host has a dot or a port, or is localhost."""
+    """Return whether the name starts with a registry host: one with a dot or a port, or localhost.
+
+    Container engines use the same test.
+    """
     host, slash, _ = name.partition("/")
     return bool(slash) and (host == "localhost" or "." in host or ":" in host)
 

@@ -1,4 +1,8 @@
-"""Decides what publishing a unit has to do, before any file is touched."""
+"""Plan which files to create, update and delete in an output directory. No I/O.
+
+An output directory is a region's directory under `generated/`, or `argocd/`. Its index file lists the files
+that NovaCron generated and may therefore delete.
+"""
 
 from __future__ import annotations
 
@@ -13,32 +17,38 @@ from charts_py.tree.file_names import check_case
 
 @dataclass(frozen=True, kw_only=True)
 class OutputDirState:
-    """A unit as it is on disk. Paths are relative to the unit, with `/` between parts."""
+    """The state of an output directory on disk. Paths are relative to it and use `/` as the separator."""
 
     output_dir: str
     contents: Mapping[str, bytes | None]
-    """Every regular file except the index. None for a file whose content doesn't matter, and for an
-    executable one, which is never ours. Of listed files the content says whether they still are ours."""
+    """The content of every regular file except the index.
+
+    The value is None if the content is irrelevant, or if the file is executable, which NovaCron never
+    generates. For a file in the index, the content shows whether the user has replaced it.
+    """
     index: bytes | None
     directories: frozenset[str] = frozenset()
-    """Also the unit itself, as "", if it exists."""
+    """Includes the output directory itself, as an empty string, if it exists."""
     special_files: Mapping[str, str] = field(default_factory=dict)
-    """What is neither file nor folder, such as a link, with the word for it."""
+    """Entries that are neither files nor directories, with a description such as "a symbolic link"."""
     temporary: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
 class Difference:
-    """One path on which the disk and the fleet disagree."""
+    """A path at which the files on disk differ from the generated manifests."""
 
     path: str
-    """Relative to the root of the published tree."""
+    """Relative to the directory that contains `generated/` and `argocd/`."""
     kind: Literal["missing", "changed", "left-over"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class WritePlan:
-    """The steps that make a unit what it should be. Paths are relative to the unit."""
+    """The changes that bring an output directory to its desired state.
+
+    Paths are relative to that directory.
+    """
 
     output_dir: str
     desired: Mapping[str, bytes]
@@ -46,17 +56,22 @@ class WritePlan:
     update: Mapping[str, bytes]
     delete: tuple[str, ...]
     foreign: tuple[str, ...]
-    """What lies there without being ours: kept, and worth telling the user."""
+    """Files that NovaCron did not generate. They are kept and reported to the user."""
     temporary: tuple[str, ...]
-    """Left by a killed run; removed."""
+    """Temporary files that a killed run left behind. They are deleted."""
     empty_dirs: tuple[str, ...]
-    """Folders that nothing would be left in, deepest first; removed, as Git has no empty folders."""
+    """Directories that would become empty, deepest first.
+
+    They are removed, because Git does not track them.
+    """
     current_index: bytes | None
     interim_index: bytes | None
-    """The names of old and new files. It is written before the first new file, so that every file of ours is
-    listed at any moment. None where the index needn't change before."""
+    """An index of both old and new files, or None if the current index already lists every new file.
+
+    It is written before the first new file, so that every generated file is listed at all times.
+    """
     final_index: bytes | None
-    """None where the unit is to vanish: then the index is deleted last."""
+    """None if the output directory is to be removed, in which case the index is deleted last."""
 
     @property
     def is_noop(self) -> bool:
@@ -65,7 +80,7 @@ class WritePlan:
 
     @property
     def differences(self) -> tuple[Difference, ...]:
-        """What `synth --check` lists: committed paths that are not what the fleet says, sorted."""
+        """The out-of-date paths that `synth --check` lists, sorted."""
         kinds: dict[str, Literal["missing", "changed", "left-over"]] = {
             **dict.fromkeys(self.create, "missing"),
             **dict.fromkeys(self.update, "changed"),
@@ -79,11 +94,14 @@ class WritePlan:
 
 
 def plan_output_dir(state: OutputDirState, desired: Mapping[str, bytes]) -> WritePlan:
-    """The way from `state` to `desired` (path in the unit -> content; empty: the unit is to vanish).
+    """Return the plan that turns `state` into `desired` (content by relative path).
 
-    A file that is there with the right content is adopted even if no index lists it. Raises UserError for
-    an index that can't be read, and, with all obstacles in one text, when a foreign file, a folder, a link or
-    a special file is where one of ours has to be.
+    An empty `desired` removes the output directory. An existing file with the desired content is adopted even
+    if the index does not list it.
+
+    Raises:
+        UserError: The index is invalid, or a user's file, a directory, a symbolic link or a special file is
+            in the way of a generated path. One message lists all such conflicts.
     """
     for path in desired:
         if not is_valid_path(path) or path == INDEX_NAME:
@@ -161,10 +179,12 @@ def _parent_dirs(paths: Iterable[str]) -> set[str]:
 
 
 INDEX_NAME = ".novacron-index"
-"""A committed list of our files in a unit (a region's folder, or `argocd`). No other file is ever deleted. It
-holds no hashes, so that a changed file doesn't change it, and Git can merge two branches that both add files.
+"""The committed list of generated files in an output directory. No other file is ever deleted.
 
-Without `.yaml`, so that `kubectl apply -f FOLDER` and Argo CD don't take the index for a manifest."""
+The index has no hashes, so it stays the same when a file's content changes, and Git can merge two branches
+that both add files. The name does not end in `.yaml`, so `kubectl apply -f DIRECTORY` and Argo CD do not read
+it as a manifest.
+"""
 
 _HEADER = "# The files in this folder that novacron made and may delete. Made by novacron: do not edit.\n"
 _CONFLICT_MARKER = re.compile(r"<{7}( |$)|={7}$|>{7}( |$)|\|{7}( |$)")
@@ -173,7 +193,7 @@ _PATH = re.compile(rf"{_PART}(/{_PART})*")
 
 
 def format_index(paths: Iterable[str]) -> bytes:
-    """The list of `paths` (relative to the unit, `/` between parts) as bytes, sorted."""
+    """Return the content of an index that lists `paths` (relative, with `/` separators) in sorted order."""
     lines = sorted(set(paths))
     for line in lines:
         if not is_valid_path(line):
@@ -182,10 +202,13 @@ def format_index(paths: Iterable[str]) -> bytes:
 
 
 def parse_index(content: bytes, file_name: str) -> frozenset[str]:
-    """The paths in `content`; `where` is the file's name in errors.
+    """Return the paths in an index. `file_name` is used in error messages.
 
-    Order and repetition don't matter, so that a union merge is a good index. Raises UserError for
-    a line that could not be ours: what is listed may be deleted, so nothing is guessed.
+    Order and duplicates do not matter, so a union merge produces a valid index.
+
+    Raises:
+        UserError: A line is not a valid path for a generated file. Listed files may be deleted, so the parser
+            never guesses.
     """
     paths = set()
     for number, raw in enumerate(content.split(b"\n"), start=1):
@@ -208,17 +231,17 @@ def parse_index(content: bytes, file_name: str) -> frozenset[str]:
 
 
 GENERATED_MARKER: Final = b"Made by novacron"
-"""In the first line of all that is published, since the first release."""
+"""Appears in the first line of every generated file, and has since the first release."""
 
 
 def is_generated(content: bytes | None) -> bool:
-    """Whether a listed file is still what novacron made. People may have put one of their own in its place.
+    """Return whether a file in the index is still generated, rather than replaced by a user's own file.
 
-    An empty file is what a power cut left of ours.
+    An empty file counts as generated, because a power failure can leave one behind.
     """
     return not content or GENERATED_MARKER in content
 
 
 def is_valid_path(path: str) -> bool:
-    """Whether `path` could be a published file: relative, inside the unit, no part hidden."""
+    """Return whether `path` is relative, stays inside the output directory and has no hidden component."""
     return _PATH.fullmatch(path) is not None

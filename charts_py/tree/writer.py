@@ -1,12 +1,15 @@
-"""Carrying out plans: each file is old or new at any moment, and a refusal leaves the tree as it was.
+"""Write the generated manifests to disk, replacing each file atomically.
 
-All new contents are first written beside their targets under temporary names, for all units; only when that
-has worked are they renamed into place. A full disk or a read-only folder therefore shows before the first
-visible change. Per unit the order is: index of old and new files, files, deletions, final index. So every
-file of ours is listed at every moment, and a run killed anywhere is finished by the next one.
+An output directory is a region's directory under `generated/`, or `argocd/`. The new contents of all output
+directories are first written to temporary files next to their targets, and are renamed into place only if all
+of those writes succeed. A full disk or a read-only directory therefore fails before the first visible change.
 
-The run doesn't wait until the disk has written the files. After `kill -9` the kernel still writes them; after
-a power cut some may be empty or old. The next run compares all contents, and writes such files again.
+Each output directory is committed in this order: an index of both old and new files, the files, the
+deletions, and the final index. Every generated file is thus listed at all times, and the next run completes a
+run that was killed at any point.
+
+Files are not fsynced. After `kill -9` the kernel still writes them, but after a power failure some may be
+empty or outdated. The next run compares all contents and rewrites those files.
 """
 
 from __future__ import annotations
@@ -35,18 +38,22 @@ _ADVICE = {
 
 
 def plan_writes(root: Path, output_dir: str, desired: Mapping[str, bytes]) -> WritePlan:
-    """The plan that makes `unit` hold `desired` (path in the unit -> content). Reads only.
+    """Return the plan that makes `output_dir` contain `desired` (content by relative path).
 
-    Raises UserError: see `read_output_dir` and `plan_output_dir`.
+    Nothing is written.
+
+    Raises:
+        UserError: See `read_output_dir` and `plan_output_dir`.
     """
     return plan_output_dir(read_output_dir(root, output_dir, desired), desired)
 
 
 def apply_plans(root: Path, plans: Sequence[WritePlan]) -> None:
-    """Carry out `plans`, made just before and under the run lock; `root` must exist.
+    """Execute `plans`, which must have just been computed under the run lock. `root` must exist.
 
-    Raises UserError if the file system refuses something. The tree is then as before, unless it refused to
-    rename a finished file: then the next run does the rest.
+    Raises:
+        UserError: A file system operation failed. Nothing has changed, unless the failure occurred while
+            staged files were being committed. In that case, the next run completes the work.
     """
     pending = [plan for plan in plans if not plan.is_noop]
     staged: list[_StagedOutputDir] = []
@@ -64,6 +71,8 @@ def apply_plans(root: Path, plans: Sequence[WritePlan]) -> None:
 
 
 class _StagedOutputDir:
+    """The two-phase write of one output directory: stage temporary files, then commit or discard them."""
+
     def __init__(self, root: Path, plan: WritePlan) -> None:
         self._plan = plan
         self._root = root
@@ -74,14 +83,14 @@ class _StagedOutputDir:
         self._last_rename: list[tuple[Path, Path]] = []
         self._known_dirs = {root}
         self._dir_cache: dict[str, Path] = {}
-        """Those that files were written into, by their path in the unit."""
+        """The directories that files were written to, by their path in the output directory."""
         self._created_dirs: list[Path] = []
 
     def stage(self) -> None:
-        """Write everything beside its target; nothing published changes."""
+        """Write every file to a temporary file next to its target. No existing manifest changes."""
         plan = self._plan
         index = plan.current_index
-        # A new unit is found again by what lies in its top folder, so the index is its first file there.
+        # Write the index first: after a crash, a new output directory is recognized by its top-level files.
         if plan.interim_index is not None:
             self._write(self._renames, INDEX_NAME, plan.interim_index)
             index = plan.interim_index
@@ -91,7 +100,7 @@ class _StagedOutputDir:
             self._write(self._last_rename, INDEX_NAME, plan.final_index)
 
     def commit(self) -> None:
-        """Rename and delete: index of old and new, files, deletions, final index."""
+        """Rename and delete files in this order: interim index, manifests, deletions, final index."""
         plan = self._plan
         for temporary, target in self._renames:
             temporary.replace(target)
@@ -101,7 +110,7 @@ class _StagedOutputDir:
             _remove_if_empty(self._directory / path)
         for temporary, target in self._last_rename:
             temporary.replace(target)
-        # In the top folder these mark the unit as ours, so they go after everything else that is left over.
+        # Top-level temporary files mark the directory as generated, so delete them after all other leftovers.
         for stale in self._stale:
             stale.unlink(missing_ok=True)
         if plan.final_index is None:
@@ -110,7 +119,10 @@ class _StagedOutputDir:
             completed.clear()
 
     def discard(self) -> None:
-        """Remove what was staged and not committed. Never raises: the next run would remove it as well."""
+        """Remove files that were staged but not committed.
+
+        Errors are ignored, because the next run cleans up.
+        """
         for temporary, _ in (*self._renames, *self._last_rename):
             with contextlib.suppress(OSError):
                 temporary.unlink()
@@ -169,7 +181,7 @@ def _remove_if_empty(directory: Path) -> bool:
 
 @contextlib.contextmanager
 def _as_user_error(outcome: str) -> Iterator[None]:
-    """Turn an OSError into a UserError that says `outcome` and what to do."""
+    """Convert an OSError to a UserError that states `outcome` and a remedy."""
     try:
         yield
     except OSError as error:
@@ -181,16 +193,17 @@ def _as_user_error(outcome: str) -> Iterator[None]:
 
 
 TEMPORARY_PREFIX = ".novacron-tmp-"
-"""Begins the names of files that are being written. A killed run may leave some; the next run removes
-them."""
+"""The name prefix of files that are being written. The next run removes any that a killed run left behind."""
 
 
 def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) -> OutputDirState:
-    """`unit` (a path under `root`, as `generated/production/us-east-1`) as it is on disk, if it is there.
+    """Scan an output directory, which need not exist, without following symbolic links.
 
-    It has the contents of the files that are `desired` or listed by the index. No link is followed.
+    `output_dir` is relative to `root`, such as `generated/production/us-east-1`. Only the files that are in
+    `desired` or in the index are read.
 
-    Raises UserError when the unit or a folder above it is a link or a file, or cannot be read.
+    Raises:
+        UserError: The directory or one of its parents is a symbolic link or a file, or cannot be read.
     """
     files: dict[str, int] = {}
     directories: list[str] = []
@@ -218,7 +231,7 @@ def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) 
     with _as_user_error("no manifests were written"):
         index = (base / INDEX_NAME).read_bytes() if files.pop(INDEX_NAME, None) is not None else None
         relevant = {*desired, *(index or b"").decode(errors="replace").splitlines()}
-        # Git would show an executable file as a change.
+        # Treat an executable file as changed, because Git would show its mode as a change.
         contents = {
             path: _read(f"{base}/{path}") if path in relevant and not mode & 0o111 else None
             for path, mode in files.items()
@@ -243,9 +256,9 @@ def _read(path: str) -> bytes:
 
 
 def find_output_dirs(root: Path, directory: str) -> tuple[str, ...]:
-    """The units that an earlier run, finished or killed, made directly under `folder`, sorted.
+    """Return the sorted output directories that earlier runs, even killed ones, created in `directory`.
 
-    With `generated/production` for `folder` these are the regions of production, removed ones included.
+    For `generated/production`, these are the regions of that environment, including removed regions.
     """
     if not _directory_exists(root, directory):
         return ()
@@ -261,8 +274,8 @@ def find_output_dirs(root: Path, directory: str) -> tuple[str, ...]:
 
 
 def _is_output_dir(directory: str) -> bool:
-    # A new unit's first file is the temporary form of its index; a run killed before the first or after the
-    # last file leaves folders that hold nothing.
+    # The first file in a new output directory is its temporary index. A run that is killed before it writes
+    # the first file, or after it deletes the last one, leaves only empty directories.
     with os.scandir(directory) as entries:
         names = [entry.name for entry in entries]
     is_generated = any(name == INDEX_NAME or name.startswith(TEMPORARY_PREFIX) for name in names)
@@ -270,12 +283,15 @@ def _is_output_dir(directory: str) -> bool:
 
 
 def _directory_exists(root: Path, output_dir: str) -> bool:
-    """Whether the unit exists. Raises UserError unless it and everything between is a real folder."""
+    """Return whether the output directory exists.
+
+    Raise UserError if it or a parent is not a real directory.
+    """
     path = str(root)
     for part in ("", *output_dir.split("/")):
         path = f"{path}/{part}" if part else path
         try:
-            # The root itself may be a link: that is the user's choice of a place.
+            # The root itself may be a symbolic link, because the user chose that location.
             mode = (os.lstat if part else os.stat)(path).st_mode
         except FileNotFoundError:
             return False

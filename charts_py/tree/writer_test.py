@@ -14,7 +14,7 @@ from charts_py.tree.write_plan import GENERATED_MARKER, INDEX_NAME
 from charts_py.tree.writer import TEMPORARY_PREFIX, find_output_dirs, read_output_dir
 
 DesiredFiles = Mapping[str, Mapping[str, bytes]]
-"""Unit -> path in it -> content."""
+"""File contents by output directory and relative path."""
 
 _REGION = "generated/production"
 _OLD: DesiredFiles = {
@@ -186,7 +186,7 @@ def test_interrupt_before_the_first_rename_changes_nothing(
 
 
 def _assert_no_partial_files(root: Path) -> None:
-    """Every file is the old or the new one, in whole; every foreign file is as it was."""
+    """Assert that every generated file is entirely old or entirely new, and no user file has changed."""
     files = _read_files(root)
     assert {path: files.get(path) for path in _FOREIGN} == _FOREIGN
     old, new = _files(_OLD), _files(_NEW)
@@ -198,7 +198,7 @@ def _assert_no_partial_files(root: Path) -> None:
 
 
 def _kill_self_at_step(number: int) -> None:
-    """Arrange for `kill -9` just before the `number`-th change to the file system (0: the first)."""
+    """Send SIGKILL to this process just before file system change `number`, counting from 0."""
     remaining = number
 
     def count(event: str, arguments: tuple[object, ...]) -> None:
@@ -223,7 +223,8 @@ def test_run_killed_at_any_step_is_completed_by_the_next_run(tmp_path: Path) -> 
     steps = 0
     killed = True
     while killed:
-        # A second run dies in the mess of the first, on its way to the other state; the third one finishes.
+        # Kill a second run, toward the other state, on top of the first one's leftovers. A third run
+        # completes.
         for outputs, step in ((_NEW, steps), (_OLD, steps * 7 % 30)):
             if not (child := os.fork()):
                 try:

@@ -1,4 +1,7 @@
-"""Read a manifest without trusting its shape: the schema check reports a wrong type, the rules skip it."""
+"""Read fields from a manifest that may be malformed, without raising exceptions.
+
+A value of the wrong type is treated as absent. The schema check reports it, and the rules skip it.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from charts_py.contract.manifest import ObjectId, identity_of
 
 
 def value_at(value: object, *path: str) -> Any:
-    """What lies at `path` inside nested mappings, None when it is absent or the way there isn't a mapping."""
+    """Return the value at `path` in nested mappings, or None if it is absent or a parent is not a mapping."""
     for key in path:
         if not isinstance(value, dict):
             return None
@@ -21,14 +24,16 @@ def value_at(value: object, *path: str) -> Any:
 
 
 _Segment = tuple[tuple[str, ...], str]
-"""Keys that lead down to a list (`[]`) or a mapping (`*`), whose entries all lead on, or to the end ("")."""
+"""Keys to descend through, and a suffix: `[]` for each list entry, `*` for each map entry, or none."""
 
 
 def walk(value: object, path: str, field: str = "") -> Iterator[tuple[str, Any]]:
-    """Everything at `path`, each with its field; `field` is that of `value` itself.
+    """Yield the field path and value of everything that `path` matches.
 
-    `a[]` is each entry of a list, `a*` each of a mapping, and `a|b` either key. What an entry lacks is None.
-    There may be several paths, with spaces between them.
+    `field` is the path of `value` itself.
+
+    In `path`, `a[]` matches each entry of a list, `a*` each entry of a mapping, and `a|b` either key.
+    Separate multiple paths with spaces. A missing key yields the value None.
     """
     for segments in _parse_paths(path):
         yield from _walk(value, segments, 0, field)
@@ -79,45 +84,47 @@ def _walk(
 
 
 def mapping(value: object, *path: str) -> Mapping[str, Any]:
+    """Return the mapping at `path`, or an empty one."""
     result = value_at(value, *path)
     return result if isinstance(result, dict) else {}
 
 
 def entries(value: object, path: str, field: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """The mappings among what `walk` finds."""
+    """Yield the results of `walk` whose values are mappings."""
     return (entry for entry in walk(value, path, field) if isinstance(entry[1], dict))
 
 
 def mappings(value: object, *path: str) -> list[Mapping[str, Any]]:
-    """Those in the list at `path`."""
+    """Return the mappings in the list at `path`."""
     result = value_at(value, *path)
     return [item for item in result if isinstance(item, dict)] if isinstance(result, list) else []
 
 
 def texts(value: object, *path: str) -> list[str]:
-    """The strings in the list at `path`."""
+    """Return the strings in the list at `path`."""
     result = value_at(value, *path)
     return [item for item in result if isinstance(item, str)] if isinstance(result, list) else []
 
 
 def text(value: object, *path: str) -> str:
-    """The string at `path`, "" when there is none."""
+    """Return the string at `path`, or an empty string."""
     result = value_at(value, *path)
     return result if isinstance(result, str) else ""
 
 
 def number(value: object, *path: str) -> int | None:
-    """The integer at `path`, None when there is none (true and false are not integers here)."""
+    """Return the integer at `path`, or None. Booleans do not count as integers."""
     result = value_at(value, *path)
     return result if isinstance(result, int) and not isinstance(result, bool) else None
 
 
 def string_map(value: object, *path: str) -> dict[str, str]:
+    """Return the entries of the mapping at `path` whose values are strings."""
     return {key: item for key, item in mapping(value, *path).items() if isinstance(item, str)}
 
 
 def identify(manifest: object) -> ObjectId | None:
-    """The identity of `manifest`, None when apiVersion, kind or metadata.name is missing or no text."""
+    """Return the identity, or None if apiVersion, kind or metadata.name is missing or not a string."""
     required = (text(manifest, "apiVersion"), text(manifest, "kind"), text(manifest, "metadata", "name"))
     if not isinstance(manifest, dict) or not all(required):
         return None

@@ -1,4 +1,4 @@
-"""One index over all objects of a cluster, built once and asked by every rule."""
+"""An index of all objects of a cluster, which is built once and queried by every rule."""
 
 from __future__ import annotations
 
@@ -22,18 +22,19 @@ BUILT_IN: Final = frozenset(
     | {("ClusterRole.rbac.authorization.k8s.io", name) for name in ("cluster-admin", "admin", "edit", "view")}
     | {("ServiceAccount", "default"), ("ConfigMap", "kube-root-ca.crt")}
 )
-"""What every API server makes at its start, and in each namespace."""
+"""The objects that Kubernetes creates at startup and in each namespace."""
 
 POD: Final = "PodSpec"
-"""Stands for the pods of every workload where kinds are asked for."""
+"""A pseudo-kind for `ClusterView.fields` that matches the pod spec of every workload."""
 
 POD_NAME_LABEL: Final = "statefulset.kubernetes.io/pod-name"
 
 
 class ClusterView:
-    """The objects of one cluster by identity, kind and pod labels.
+    """The objects of one cluster, indexed by identity, kind and pod labels.
 
-    The view remembers which externals were asked for, so that one that nobody needs can be reported.
+    An external object is one that exists in the cluster but is not among the manifests. The view records
+    which external objects the rules look up, so that unreferenced ones can be reported.
     """
 
     def __init__(
@@ -60,11 +61,14 @@ class ClusterView:
                 self._external_pods.setdefault(item.namespace, []).append(item)
 
     def of_kinds(self, kinds: str) -> list[tuple[ObjectId, Manifest]]:
-        """The objects of some kinds, which are written as for kubectl: `Service Deployment.apps`."""
+        """Return the objects of space-separated kinds in kubectl notation: `Service Deployment.apps`."""
         return [entry for kind in kinds.split() for entry in self._by_kind.get(kind, ())]
 
     def fields(self, kinds: str, path: str) -> Iterator[tuple[ObjectId, str, Any]]:
-        """Object, field and value of all that lies at `path` (see `walk`), for POD from the pods' spec on."""
+        """Yield the object, field and value of everything that `path` matches (see `walk`).
+
+        For the kind POD, `path` is relative to the pod spec.
+        """
         for kind in kinds.split():
             if kind == POD:
                 for pod in self.pods:
@@ -75,7 +79,7 @@ class ClusterView:
                     yield identity, field, value
 
     def texts(self, kinds: str, path: str) -> Iterator[tuple[ObjectId, str, str]]:
-        """Those of `fields` that are text."""
+        """Yield the results of `fields` whose values are strings."""
         return (entry for entry in self.fields(kinds, path) if isinstance(entry[-1], str))
 
     def containers(self) -> Iterator[tuple[PodTemplate, Container]]:
@@ -85,7 +89,7 @@ class ClusterView:
         return self.by_id.get(object_id(kind, namespace, name))
 
     def exists(self, identity: ObjectId) -> bool:
-        """Whether the tree, an external or Kubernetes itself provides the object."""
+        """Return whether the object is among the manifests, is external, or is built into Kubernetes."""
         if identity in self.by_id or _is_built_in(identity):
             return True
         if identity in self.external:
@@ -94,8 +98,8 @@ class ClusterView:
         return False
 
     def suggestion(self, target: ObjectId) -> str:
-        """What to write instead of a name that doesn't exist, for the end of a message."""
-        # Said to be there, with another group or namespace.
+        """Suggest alternatives to an object that does not exist, as a suffix for a message."""
+        # Prefer an external object that differs only in its group or namespace.
         for item in self.external:
             if (item.kind, item.name) == (target.kind, target.name):
                 return f" (available: {item})"
@@ -109,7 +113,7 @@ class ClusterView:
         return suggest(target.name, sorted(available))
 
     def reference_problem(self, kind: str, namespace: str, name: str) -> str:
-        """What is wrong with a reference to the object of that identity; "" where it exists."""
+        """Return an error message if the referenced object does not exist, or an empty string if it does."""
         target = object_id(kind, namespace, name)
         is_created = kind == "Secret" and (namespace, name) in self.secrets
         return "" if is_created or self.exists(target) else self.missing_message(target)
@@ -132,19 +136,19 @@ class ClusterView:
 
     @cached_property
     def secrets(self) -> Mapping[tuple[str, str], frozenset[str] | None]:
-        """Secrets that exist or will be made, by namespace and name, with their keys (None: unknown)."""
+        """The keys (None if unknown) of each Secret that exists or will be created, by namespace and name."""
         return {secret: keys for secret, _, _, keys in secret_producers(self.objects)}
 
     def check_reference(
         self, owner: ObjectId, field: str, kind: str, namespace: str, name: str
     ) -> Iterator[Problem]:
-        """The problem with what `field` of `owner` names, if that doesn't exist."""
+        """Yield a problem if the object that `field` of `owner` refers to does not exist."""
         if message := self.reference_problem(kind, namespace, name):
             yield owner, field, message
 
     @cached_property
     def namespace_labels(self) -> Mapping[str, Mapping[str, str]]:
-        """Labels of every namespace that exists, with the one that the API server adds."""
+        """The labels of every namespace that exists, including the name label that the API server adds."""
         by_name: dict[str, dict[str, str]] = {name: {} for name in BUILT_IN_NAMESPACES}
         for identity, item in self.external.items():
             if (identity.group, identity.kind) == ("", "Namespace"):
@@ -157,13 +161,13 @@ class ClusterView:
 
     @cached_property
     def _declared_namespaces(self) -> frozenset[str]:
-        """Those that a fleet file says to be there. They may have any labels."""
+        """The namespaces that the fleet file declares as existing. They may have any labels."""
         return frozenset(
             item.name for item in self.external.values() if item.kind == "Namespace" and not item.needed
         )
 
     def namespaces_matching(self, selector: Selector) -> list[str]:
-        """Names of the existing namespaces whose labels satisfy `selector`."""
+        """Return the names of the existing namespaces whose labels satisfy `selector`."""
         by_name = selectors.restrict_to_key(selector, labels.NAMESPACE_NAME)
         matching = [
             name
@@ -177,7 +181,7 @@ class ClusterView:
     def matching_pods(
         self, selector: Selector, namespaces: Collection[str] | None = None
     ) -> list[PodTemplate]:
-        """The tree's pod templates that `selector` selects, in `namespaces` or (None) everywhere."""
+        """Return the manifests' pod templates that `selector` matches in `namespaces` (None for all)."""
         scope = self._pods_by_namespace if namespaces is None else namespaces
         candidates = (pod for namespace in scope for pod in self._pods_by_namespace.get(namespace, ()))
         return [pod for pod in candidates if pod_matches(selector, pod)]
@@ -185,7 +189,7 @@ class ClusterView:
     def external_pods(
         self, selector: Selector, namespaces: Collection[str] | None = None
     ) -> list[ExternalObject]:
-        """The externals that run pods which `selector` selects. One that tells no labels may run any pod."""
+        """Return the external workloads that `selector` matches. One without labels matches any selector."""
         matching: list[ExternalObject] = []
         for namespace in self._external_pods if namespaces is None else namespaces:
             for item in self._external_pods.get(namespace, ()):
@@ -195,7 +199,7 @@ class ClusterView:
         return matching
 
     def selects(self, selector: Selector, namespaces: Collection[str] | None = None) -> bool:
-        """Whether any pod, the tree's or an external's, is selected."""
+        """Return whether `selector` matches any pod, of a manifest or of an external workload."""
         return bool(self.matching_pods(selector, namespaces)) or bool(
             self.external_pods(selector, namespaces)
         )
@@ -211,7 +215,7 @@ def qualified_kind(group: str, kind: str) -> str:
 
 
 def object_id(kind: str, namespace: str, name: str) -> ObjectId:
-    """The identity of an object whose kind is spelt as `qualified_kind` does."""
+    """Return the identity of an object whose kind is in the form that `qualified_kind` returns."""
     kind, _, group = kind.partition(".")
     return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
 
@@ -223,7 +227,7 @@ def _is_built_in(identity: ObjectId) -> bool:
 
 
 def pod_matches(selector: Selector, pod: PodTemplate) -> bool:
-    """Whether `selector` selects pods of the template, whose StatefulSet may add each pod's own name."""
+    """Return whether `selector` matches the template's pods, including by a StatefulSet's pod name label."""
     pod_labels = pod.labels
     pod_name = mapping(selector, "matchLabels").get(POD_NAME_LABEL)
     if isinstance(pod_name, str) and pod.owner.kind == "StatefulSet":
@@ -243,7 +247,11 @@ KEYSTORES: Final[Mapping[str, tuple[str, ...]]] = {
 def secret_producers(
     objects: Sequence[tuple[ObjectId, Manifest]],
 ) -> Iterator[tuple[tuple[str, str], ObjectId, str, frozenset[str] | None]]:
-    """Every object that makes a Secret: (namespace, name), the maker, its field, the keys (None: unknown)."""
+    """Yield every object that creates a Secret.
+
+    Each result is the Secret's (namespace, name), the object that creates it, the field that names it, and
+    its keys (None if unknown).
+    """
     for identity, manifest in objects:
         kind = (identity.group, identity.kind)
         if kind == ("", "Secret"):

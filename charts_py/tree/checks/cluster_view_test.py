@@ -51,7 +51,7 @@ def test_external_workload_without_labels_matches_any_selector() -> None:
 
 
 def secret_keys(kind: str, group: str = "", **fields: object) -> object:
-    """The Secrets that one object makes, with their keys."""
+    """Return the Secrets that one object creates, with their keys."""
     api_version = f"{group}/v1" if group else "v1"
     metadata = {"name": "own", "namespace": "n"}
     return view({"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}).secrets

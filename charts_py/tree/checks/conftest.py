@@ -1,4 +1,4 @@
-"""A clean cluster for the tests of the rules: each breaks something in it."""
+"""A cluster without findings. Each rule test modifies it to trigger one rule."""
 
 import copy
 import re
@@ -16,11 +16,11 @@ from charts_py.tree.finding import Finding
 
 CLUSTER = "test/us-east-1"
 DELETE = object()
-"""Takes away what is there."""
+"""Pass this as the value to delete a field."""
 
 
 def external(text: str, owner: str = "platform team", **overrides: Any) -> ExternalObject:
-    """An external by its spelling."""
+    """Return an External for an object ID in its string form."""
     item = ObjectId.read(text)
     assert item is not None
     return ExternalObject(
@@ -49,7 +49,7 @@ def _load_baseline() -> list[Manifest]:
 
 
 def set_field(manifest: Manifest, field: str, value: object) -> None:
-    """Give a field another value, or take it away with GONE. What lies above it is made if need be."""
+    """Set a field, or delete it if `value` is DELETE. Missing parent mappings are created."""
     *steps, last = (
         int(index) if index.isdecimal() else name or index
         for name, index in re.findall(r"([^.[\]]+)|\[([^]]+)\]", field)
@@ -66,7 +66,7 @@ def set_field(manifest: Manifest, field: str, value: object) -> None:
 
 
 class Baseline:
-    """The objects of a cluster in which no rule finds anything, called as findings call them."""
+    """The objects of a cluster that passes every rule, addressed by their IDs as findings print them."""
 
     def __init__(self) -> None:
         self.objects = copy.deepcopy(_load_baseline())
@@ -77,18 +77,18 @@ class Baseline:
         return manifest
 
     def put(self, item: str, field: str, value: object) -> None:
-        """Change a field, or with GONE take it away; the whole object for the field ""."""
+        """Set a field, or delete it if `value` is DELETE. An empty `field` removes the whole object."""
         if field:
             set_field(self.get(item), field, value)
         else:
             self.objects.remove(self.get(item))
 
     def add(self, text: str) -> None:
-        """Add the object that `text` is the YAML of."""
+        """Add an object, given as YAML."""
         self.objects.append(yaml.safe_load(text))
 
     def copy(self, item: str, name: str = "second") -> Manifest:
-        """Add an object like another one."""
+        """Add a copy of an object under another name, and return the copy."""
         duplicate = copy.deepcopy(self.get(item))
         duplicate["metadata"]["name"] = name
         self.objects.append(duplicate)
@@ -98,16 +98,16 @@ class Baseline:
         return run(CLUSTER, self.objects, self.external)
 
     def locations(self, rule: str) -> list[tuple[str, str]]:
-        """Object and field of each finding of a rule."""
+        """Return the object and field of each finding of a rule."""
         return [(str(each.object), each.field) for each in self.findings() if each.rule == rule]
 
     def message(self, rule: str) -> str:
-        """Of the only finding of a rule."""
+        """Return the message of a rule's only finding."""
         (finding,) = (each for each in self.findings() if each.rule == rule)
         return finding.message
 
 
 @pytest.fixture
 def baseline() -> Baseline:
-    """A clean cluster of the test's own."""
+    """Return a fresh cluster without findings, which the test may modify."""
     return Baseline()

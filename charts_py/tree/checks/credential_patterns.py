@@ -14,7 +14,7 @@ CREDENTIAL_WORDS: Final = (
     r"secret[_-]?key|private[_-]?key|client[_-]?secret|dsn)"
 )
 CREDENTIAL_NAME: Final = re.compile(rf"(?:.*[_.-])?{CREDENTIAL_WORDS}", re.IGNORECASE)
-"""A name that ends in one of the words, as a whole word: DB_PASSWORD, not TOKEN_TTL or PASSWORD_FILE."""
+"""A name that ends in a whole credential word: DB_PASSWORD, but not TOKEN_TTL or PASSWORD_FILE."""
 
 ASSIGNMENT: Final = re.compile(
     rf"""^[ \t]*(?:-[ \t]+)?(?:--)?["']?(?:[\w.-]*[_.-])?{CREDENTIAL_WORDS}["']?[ \t]*[:=][ \t]*(\S.*?)[ \t]*,?$""",
@@ -47,7 +47,7 @@ def reveals_credential(value: str) -> bool:
 
 @functools.lru_cache(maxsize=1 << 15)
 def _line_reveals_credential(line: str) -> bool:
-    """Regions name each other in their configuration: most of their lines are those of others."""
+    """Check one line. Cached, because regions list each other in their configuration and share most lines."""
     if CREDENTIAL_VALUE.search(line):
         return True
     return any(not HARMLESS_VALUE.fullmatch(match[1]) for match in ASSIGNMENT.finditer(line))
@@ -72,12 +72,12 @@ _SECRET_REFERENCE: Final = frozenset(["existingSecret", "name", "remoteRef", "se
 
 
 def has_credential(value: str) -> bool:
-    """Whether the text contains a credential, whatever key it is stored under."""
+    """Return whether the text contains a credential, regardless of the key that it is stored under."""
     return CREDENTIAL_VALUE.search(value) is not None or _URL_CREDENTIAL.search(value) is not None
 
 
 def credential_fields(manifest: Mapping[str, Any]) -> Iterator[str]:
-    """The fields with a credential among the repository URLs and Helm values of an Argo CD or Flux object."""
+    """Yield the repository URL and Helm value fields of an Argo CD or Flux object that hold a credential."""
     for field, value in walk(manifest, _SOURCE_FIELDS):
         yield from _find_credentials(value, field, "", {})
 
@@ -98,7 +98,8 @@ _SOURCE_FIELDS: Final = " ".join(
 def _find_credentials(value: object, field: str, key: str, siblings: Mapping[str, Any]) -> Iterator[str]:
     if isinstance(value, dict):
         for name, entry in value.items():
-            # In `{name: DB_PASSWORD, value: ...}` and in the body of a Secret, the key itself says nothing.
+            # In `{name: DB_PASSWORD, value: ...}` and in the body of a Secret, the key itself is no
+            # indication.
             effective_key = key if key in _SECRET_BODIES else text(value, "name") if name == "value" else name
             yield from _find_credentials(entry, f"{field}.{name}", effective_key, value)
     elif isinstance(value, list):
@@ -127,7 +128,7 @@ _LINE: Final = re.compile(r"""^[ \t-]*["']?([\w.-]+)["']?[ \t]*[:=][ \t]*(\S.*?)
 
 
 def _has_assignment(value: str) -> bool:
-    """Whether a file or a block of Helm values that is embedded as text sets a credential."""
+    """Return whether an embedded file or block of Helm values assigns a credential."""
     lines = dict(_LINE.findall(value))
     return any(
         _names_credential(key, lines) and not HARMLESS_VALUE.fullmatch(entry) and entry not in ("{}", "[]")

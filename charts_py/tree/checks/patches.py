@@ -1,4 +1,4 @@
-"""Patch keys that match no object, or more objects than their author may expect."""
+"""Report patch keys in the fleet file that match no object, or more objects than their author may expect."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ DOCS: Final = {
 def patch_findings(
     cluster: str, patches: Collection[str], objects: Collection[ObjectId]
 ) -> Iterator[Finding]:
-    """objects: all objects of the region, including those that a patch deletes."""
+    """Yield a finding for each unmatched or ambiguous patch key.
+
+    `objects` must contain all objects of the region, including those that a patch deletes.
+    """
     matches: dict[str, list[ObjectId]] = {key: [] for key in patches}
     for target in sorted(set(objects)) if patches else ():
         for key in patch_keys(patches, target):

@@ -1,4 +1,4 @@
-"""The pods that a cluster's workloads will make, with everything that rules ask of them."""
+"""Extract the pod templates, containers and ports of workloads for the validation rules."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TEMPLATE_FIELDS: Final[dict[tuple[str, str], tuple[str, ...]]] = {
     ("batch", "CronJob"): ("spec", "jobTemplate", "spec", "template"),
     ("argoproj.io", "Rollout"): ("spec", "template"),
 }
-"""Where each kind that makes pods keeps the template."""
+"""The path of the pod template in each kind that creates pods."""
 
 Role = Literal["main", "sidecar", "init", "ephemeral"]
 _ROLES: Final[Mapping[str, Role]] = {
@@ -31,22 +31,24 @@ _ROLES: Final[Mapping[str, Role]] = {
     "ephemeralContainers": "ephemeral",
 }
 CONTAINERS: Final = f"{'|'.join(_ROLES)}[]"
-"""The path to all of a pod's containers (see `walk`)."""
+"""The path to all containers of a pod, in the syntax of `walk`."""
 
 LONG_RUNNING: Final = {"Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Rollout"}
 
 
 @dataclass(frozen=True, kw_only=True)
 class Container:
+    """One container of a pod template."""
+
     field: str
-    """Its path inside the object that holds the template."""
+    """The container's path in the workload."""
     name: str
     spec: Mapping[str, Any]
     role: Role
 
     @cached_property
     def ports(self) -> tuple[tuple[str, int, str], ...]:
-        """Declared ports as (name or "", number, protocol)."""
+        """The declared ports as (name, number, protocol). An unnamed port has an empty name."""
         return tuple(
             (text(port, "name"), number(port, "containerPort") or 0, text(port, "protocol") or "TCP")
             for port in mappings(self.spec, "ports")
@@ -55,6 +57,8 @@ class Container:
 
 @dataclass(frozen=True, kw_only=True)
 class PodTemplate:
+    """The pod template of a workload, or a bare Pod."""
+
     owner: ObjectId
     """The workload."""
     field: str
@@ -74,7 +78,7 @@ class PodTemplate:
 
     @property
     def long_running(self) -> bool:
-        """Whether the pods are meant to stay: a workload other than a Job or a bare Pod."""
+        """Whether the pods run indefinitely, unlike those of a Job or a bare Pod."""
         return self.owner.kind in LONG_RUNNING
 
     @cached_property
@@ -83,20 +87,20 @@ class PodTemplate:
 
     @cached_property
     def ports(self) -> tuple[tuple[str, int, str], ...]:
-        """Ports of all containers that run as long as the pod does."""
+        """The ports of all containers except init containers. Sidecars are included."""
         return tuple(
             port for container in self.containers if container.role != "init" for port in container.ports
         )
 
     def has_port(self, port: str | int, protocol: str | None = None) -> bool:
-        """Whether a container declares `port`, by name or by number."""
+        """Return whether a container declares `port`, by name or by number."""
         return any(
             port == (name if isinstance(port, str) else number_) and protocol in (None, port_protocol)
             for name, number_, port_protocol in self.ports
         )
 
     def container_problem(self, name: str) -> str:
-        """What is wrong with a reference to the container `name`; "" if nothing."""
+        """Return an error message if the pod has no container called `name`, or an empty string if it has."""
         available = [container.name for container in self.containers]
         if name in available:
             return ""
@@ -107,7 +111,7 @@ class PodTemplate:
 
 
 def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:
-    """The pods that `manifest` makes, None for a kind that makes none."""
+    """Return the pod template of `manifest`, or None if the object creates no pods."""
     path = TEMPLATE_FIELDS.get((owner.group, owner.kind))
     template = {} if path is None else mapping(manifest, *path)
     if path is None or not (spec := mapping(template, "spec")):

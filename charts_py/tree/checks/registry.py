@@ -1,4 +1,4 @@
-"""All rules, and the runs that apply them to a cluster and to each Argo CD."""
+"""The list of all validation rules, and the functions that run them on a cluster or on Argo CD objects."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ RULES: Final = (
     *_rules_in(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
     *references.RULES,
     *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
-    # Only now is it known which externals were needed.
+    # This rule must run last, because the other rules record which external objects are referenced.
     external_unused,
 )
 ARGOCD_RULES: Final = tuple(_rules_in(argocd))
@@ -93,13 +93,14 @@ RULE_DOCS: Final = {
     **patches.DOCS,
     **waivers.DOCS,
 }
-"""What must hold, by the ids of all findings that can be waived or come from waivers."""
+"""The description of every rule by its ID, including the rules about waivers."""
 
 
 def run(cluster: str, objects: Sequence[Manifest], external: Sequence[ExternalObject] = ()) -> list[Finding]:
-    """Check all objects of one cluster, named `<environment>/<region>`; the findings are sorted.
+    """Validate all objects of one cluster, named `<environment>/<region>`, and return sorted findings.
 
-    Wrong shapes never raise: the schema check reports them, the rules skip what they can't read.
+    A malformed object never raises an exception. The schema check reports it, and the rules skip the fields
+    that they cannot read.
     """
     identified: list[tuple[ObjectId, Manifest]] = []
     findings: list[Finding] = []
@@ -119,9 +120,9 @@ def run(cluster: str, objects: Sequence[Manifest], external: Sequence[ExternalOb
 
 
 def run_region(region: Region, objects: Sequence[Manifest], omitted: Collection[ObjectId]) -> list[Finding]:
-    """Check the objects in a region's cluster, and the region's `patches` and `checks`.
+    """Validate the objects in a region's cluster, and the region's `patches` and `checks` settings.
 
-    omitted: the objects that a patch deletes or that `existing` replaces.
+    `omitted` lists the objects that a patch deletes or that an `existing` entry replaces.
     """
     targets = [*map(ObjectId.of, objects), *omitted] if region.patches else []
     return [
@@ -138,10 +139,12 @@ def _apply_rules(cluster: str, rules: Sequence[Rule], view: Any) -> Iterator[Fin
 def run_argocd(
     files: Files, path_prefixes: Collection[str] = (), foreign_projects: Collection[str] = ()
 ) -> list[Finding]:
-    """Check every Argo CD's objects (under `argocd/`) against all `files` of the fleet's folder by path.
+    """Validate the objects of every Argo CD instance (under `argocd/`) against the files that they sync.
 
-    folders: what Argo CD calls that folder, which lies below the top of its Git repository.
-    foreign_projects: AppProjects that people keep.
+    Args:
+        files: All files, by their path relative to the fleet's directory.
+        path_prefixes: The paths by which Argo CD refers to that directory, if it is not the Git root.
+        foreign_projects: The names of AppProjects that the user manages.
     """
     findings: list[Finding] = []
     for name, argocd_files in argocd_instances(files).items():
@@ -151,7 +154,10 @@ def run_argocd(
 
 
 def argocd_instances(files: Files) -> Mapping[str, Files]:
-    """The files of each Argo CD by the name that findings use: `argocd` for the hub, else the region."""
+    """Group files by Argo CD instance.
+
+    As in findings, the key is `argocd` for the hub, or else the region.
+    """
     by_instance: dict[str, dict[str, Sequence[Manifest]]] = {}
     for path, manifests in files.items():
         parts = path.split("/")
@@ -162,9 +168,9 @@ def argocd_instances(files: Files) -> Mapping[str, Files]:
 
 
 def check_file_count(cluster: str, objects: int, files: Sequence[str]) -> list[Finding]:
-    """Compare the objects that went in with the files that came out, as one finding or none.
+    """Return one finding if the number of distinct files differs from the number of objects, or else none.
 
-    Names that differ only in case are one file on some file systems, and count as one.
+    Names that differ only in case count as one, because they are the same file on some file systems.
     """
     counts = Counter(name.casefold() for name in files)
     if objects == len(files) == len(counts):

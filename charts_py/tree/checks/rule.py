@@ -1,4 +1,4 @@
-"""What a rule is: an id, one line of documentation, and a function that finds problems."""
+"""The definition of a validation rule: an ID, a one-line description, and a function that finds problems."""
 
 from __future__ import annotations
 
@@ -10,22 +10,25 @@ from typing import Any
 from charts_py.contract.manifest import ObjectId
 
 Problem = tuple[ObjectId, str, str]
-"""An object, its field, and what is wrong with it."""
+"""The object, the field and the error message."""
 Check = Callable[[Any], Iterable[Problem]]
-"""Looks at a ClusterView or an ArgoView."""
+"""A function that inspects a ClusterView or an ArgoView."""
 
 
 @dataclass(frozen=True)
 class Rule:
     id: str
-    """Never changes: waivers and people refer to it."""
+    """Must never change, because waivers and users refer to it."""
     doc: str
-    """What must hold, in one line."""
+    """The condition that the rule enforces, in one line."""
     check: Check
 
 
 def rule(rule_id: str) -> Callable[[Check], Rule]:
-    """Makes a rule of a function, whose docstring's first paragraph says what must hold."""
+    """Turn a function into a Rule.
+
+    The first paragraph of its docstring becomes the user-visible description.
+    """
 
     def decorate(check: Check) -> Rule:
         return Rule(rule_id, " ".join((check.__doc__ or "").split("\n\n")[0].split()), check)
@@ -34,6 +37,6 @@ def rule(rule_id: str) -> Callable[[Check], Rule]:
 
 
 def suggest(name: str, available: Sequence[str]) -> str:
-    """` (there is ...)` with the closest names first, "" when there is nothing to offer."""
+    """Return ` (available: ...)` with the closest names first, or an empty string if there are no names."""
     closest = difflib.get_close_matches(name, available, n=3, cutoff=0.5) or list(available[:5])
     return f" (available: {', '.join(closest)})" if closest else ""

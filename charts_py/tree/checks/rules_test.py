@@ -1,4 +1,4 @@
-"""Each rule finds what breaks it, where it stands, and nothing else."""
+"""Tests that each rule reports a violation at the right object and field, and reports nothing else."""
 
 import json
 
@@ -92,7 +92,7 @@ def dashboard(expression):
 
 
 VIOLATIONS = [
-    # What identifies objects and entries of lists
+    # Identity of objects and list entries
     ("list-entry-repeated", API, f"{CONTAINER}.env[3]", {"name": "LOG_LEVEL", "value": "debug"}),
     (
         "list-entry-repeated",
@@ -136,7 +136,7 @@ VIOLATIONS = [
     ("secret-store-missing", SECRET, "spec.secretStoreRef.kind", "SecretStore", "spec.secretStoreRef"),
     ("injected-certificate-missing", CRD, INJECTED, "novacron/gone"),
     ("injected-certificate-missing", CRD, INJECTED, "novacron-api"),
-    # What a workload needs to start
+    # Dependencies of workloads
     ("service-account-missing", API, f"{POD}.serviceAccountName", "nobody"),
     ("priority-class-missing", IMPORTANT, "", DELETE, f"{POD}.priorityClassName", API),
     ("runtime-class-missing", JOB, f"{JOB_POD}.spec.runtimeClassName", "other"),
@@ -156,7 +156,7 @@ VIOLATIONS = [
     ("volume-snapshot-class-missing", SNAPSHOT, "spec.volumeSnapshotClassName", "other"),
     ("port-not-of-house", API, f"{CONTAINER}.ports[2]", {"name": "debug", "containerPort": 6060}),
     ("port-of-house-missing", API, f"{CONTAINER}.ports[1].protocol", "UDP", f"{POD}.containers"),
-    # What keeps it well
+    # Workload health
     ("liveness-probe-missing", API, f"{CONTAINER}.livenessProbe", DELETE),
     ("readiness-probe-missing", API, f"{CONTAINER}.readinessProbe", DELETE),
     ("image-untagged", API, f"{CONTAINER}.image", "registry.example:5000/novacron/api"),
@@ -334,7 +334,7 @@ VIOLATIONS = [
     ("pod-security-level-missing", "Namespace legacy", ENFORCE, None),
     ("pod-security-level-invalid", "Namespace legacy", ENFORCE, "strict"),
 ]
-"""Rule, object, field and its new value; then field and object of the finding, where those are others."""
+"""The rule, object, field and new value, followed by the finding's field and object if they differ."""
 
 VALID_CHANGES = [
     ("list-entry-repeated", SERVICE, "spec.ports[2]", {"name": "quic", "port": 80, "protocol": "UDP"}),
@@ -391,7 +391,7 @@ HINTS = [
     ),
     ("pod-security-restricted", API, ESCALATION, True, "namespace novacron enforces the restricted"),
 ]
-"""The same, and what the message names."""
+"""The rule, object, field and new value, followed by text that the message must contain."""
 
 
 def parametrize_cases(cases):

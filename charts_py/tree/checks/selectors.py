@@ -1,4 +1,4 @@
-"""Label selectors, as the API server evaluates them."""
+"""Evaluate label selectors as the API server does."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import Any
 from charts_py.tree.checks.accessors import mappings, string_map, text, texts
 
 Selector = Mapping[str, Any]
-"""`{"matchLabels": ..., "matchExpressions": ...}`; a plain label map is wrapped by `from_labels`."""
+"""A mapping with `matchLabels` and `matchExpressions`. Convert a plain label map with `from_labels`."""
 
 
 def from_labels(labels: Mapping[str, Any]) -> Selector:
-    """The selector that a plain label map, as in `Service.spec.selector`, stands for."""
+    """Convert a plain label map, as in `Service.spec.selector`, to a selector."""
     return {"matchLabels": dict(labels)}
 
 
 def matches(selector: Selector, labels: Mapping[str, str]) -> bool:
-    """Whether `labels` satisfy every requirement. An empty selector matches everything."""
+    """Return whether `labels` satisfy every requirement. An empty selector matches everything."""
     match_labels = selector.get("matchLabels")
     if isinstance(match_labels, Mapping) and any(
         labels.get(key) != value for key, value in match_labels.items() if isinstance(value, str)
@@ -38,6 +38,7 @@ def matches(selector: Selector, labels: Mapping[str, str]) -> bool:
 
 
 def restrict_to_key(selector: Selector, key: str) -> Selector:
+    """Return a selector with only the requirements on the label `key`."""
     return {
         "matchLabels": {
             name: value for name, value in string_map(selector, "matchLabels").items() if name == key
@@ -49,12 +50,12 @@ def restrict_to_key(selector: Selector, key: str) -> Selector:
 
 
 def is_empty(selector: Selector) -> bool:
-    """Whether `selector` selects everything in its reach."""
+    """Return whether `selector` has no requirements, and therefore selects everything in its scope."""
     return not selector.get("matchLabels") and not selector.get("matchExpressions")
 
 
 def render(selector: Selector) -> str:
-    """The selector as `kubectl get -l` takes it."""
+    """Format the selector for a message, in the style of `kubectl get -l`."""
     parts = [f"{key}={value}" for key, value in string_map(selector, "matchLabels").items()]
     for requirement in mappings(selector, "matchExpressions"):
         values = ",".join(value for value in texts(requirement, "values"))

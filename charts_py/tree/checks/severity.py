@@ -1,4 +1,4 @@
-"""Which findings block a run. Every finding about one of NovaCron's own objects does."""
+"""Decide which findings block a run. A finding about one of NovaCron's own objects always does."""
 
 from __future__ import annotations
 
@@ -48,21 +48,24 @@ STYLE: Final = frozenset((_PRACTICES + _REFERENCES).split())
 _HEURISTICS: Final = frozenset(
     ["credential-in-container", "credential-in-config-map", "credential-in-helm-values"]
 )
-"""Errors by default, because a committed credential cannot be taken back. They can be false positives."""
+"""These can be false positives, but are errors by default because a committed credential stays in Git."""
 
 CONFIGURABLE: Final = STYLE | _HEURISTICS | {PATCH_AMBIGUOUS}
 """The rule IDs that `checks.rules` accepts."""
 
 
 def default_level(rule: str) -> Level:
-    """The severity of a finding about a user's object if the fleet file does not set `checks`."""
+    """Return the severity of a finding about a user's object if the fleet file does not set `checks`."""
     return _level(rule, Checks())
 
 
 def assign_severity(
     findings: Iterable[Finding], checks: Checks, user_objects: Collection[ObjectId]
 ) -> list[Finding]:
-    """`findings` with their severity. Ignored ones stay in the list, so that waivers still match them."""
+    """Return `findings` with their severity set.
+
+    Ignored findings are kept, so that waivers still match them.
+    """
     return [
         replace(finding, severity=_level(finding.rule, checks))
         if finding.object in user_objects or finding.rule == PATCH_AMBIGUOUS
@@ -82,7 +85,7 @@ def _level(rule: str, checks: Checks) -> Level:
 
 
 def invalid_settings(cluster: str, checks: Checks, rule_ids: Collection[str]) -> Iterator[Finding]:
-    """A finding for each key of `checks.rules` that would have no effect. known: the IDs of all rules."""
+    """Yield a finding for each key of `checks.rules` that would have no effect."""
     for rule in sorted(checks.rules.keys() - CONFIGURABLE):
         if rule in rule_ids:
             message = (
@@ -99,7 +102,7 @@ def invalid_settings(cluster: str, checks: Checks, rule_ids: Collection[str]) ->
 
 
 def warning_lines(findings: Iterable[Finding]) -> list[str]:
-    """One line for each distinct finding, however many regions have it, followed by a hint."""
+    """Return one line for each distinct finding, however many regions have it, followed by a hint."""
     clusters: dict[str, list[str]] = {}
     for finding in sorted(findings, key=lambda each: (each.cause is None, each.cause, each)):
         location = f"{finding.cause.file}:{finding.cause.line}: " if finding.cause else ""

@@ -1,4 +1,7 @@
-"""Waivers: findings that the fleet file accepts, with a reason, until a day."""
+"""Apply the fleet file's waivers.
+
+A waiver suppresses a finding, for a stated reason, until an expiry date.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +25,13 @@ DOCS: Final = {
 UNWAIVABLE: Final = frozenset(
     ["duplicate-object", "object-unidentified", "object-count-mismatch", EXPIRED, UNUSED]
 )
-"""Findings without which the tree can't be written or believed."""
+"""With a finding of one of these rules, the generated manifests cannot be written or trusted."""
 
 RELAXED: Final = frozenset(["hpa-bounds-of-house"])
-"""Rules that find less than they did in a released version. A waiver from then may have nothing to waive."""
+"""Rules that were stricter in an earlier release.
+
+A waiver from that release may no longer match a finding.
+"""
 
 EXPIRY_NOTICE: Final = datetime.timedelta(days=14)
 
@@ -33,10 +39,10 @@ EXPIRY_NOTICE: Final = datetime.timedelta(days=14)
 def unwaived_findings(
     environments: Sequence[Environment], by_cluster: Mapping[str, Sequence[Finding]], today: datetime.date
 ) -> list[Finding]:
-    """The errors and warnings that no waiver covers.
+    """Return the errors and warnings that no waiver covers.
 
-    found: the findings by `<environment>/<region>`, and those about Argo CD's objects under `argocd`. The
-    waivers of every environment apply to the latter.
+    `by_cluster` has the findings of each `<environment>/<region>`, and those about Argo CD objects under the
+    key `argocd`. The waivers of every environment apply to the Argo CD findings.
     """
     result: list[Finding] = []
     shared = set(by_cluster[ARGOCD])
@@ -52,16 +58,16 @@ def unwaived_findings(
 def apply(
     findings: Sequence[Finding], waivers: Sequence[Waiver], *, today: datetime.date, cluster: str
 ) -> list[Finding]:
-    """What remains of `findings` after `waivers`, with a finding for each waiver that is expired or unused.
+    """Return the findings that `waivers` do not cover, plus one for each expired or unused waiver.
 
-    `cluster` names where the waivers stand: the environment. A waiver matches by rule and by the object's
-    spelling (`str(ObjectId)`), in every cluster of `findings`. One holds through its last day.
+    A waiver matches by rule and object (`str(ObjectId)`) in every cluster, and is valid through its expiry
+    date. `cluster` is the environment that defines the waivers, and is used for the new findings.
     """
     remaining = list(findings)
     reported: list[Finding] = []
     for waiver in waivers:
         if waiver.rule in RISK_DOCS:
-            continue  # it is about what a merge does, not about the tree
+            continue  # This waiver applies to a risk of a change, not to a finding.
         matching = [
             item for item in findings if (item.rule, str(item.object)) == (waiver.rule, waiver.object)
         ]
@@ -80,7 +86,7 @@ def apply(
 
 
 def expiry_warnings(environment: Environment, today: datetime.date) -> list[str]:
-    """A line for each waiver that is in its last two weeks: after its last day nothing is published."""
+    """Return a warning for each waiver in its last two weeks. After it expires, synth writes nothing."""
     return [
         (
             f"fleet/{environment.name}.yaml: the waiver of {waiver.rule} for {waiver.object} expires on "
@@ -133,5 +139,5 @@ def _finding(cluster: str, rule: str, waiver: Waiver, message: str) -> Finding:
 
 
 def parse_object_id(text: str) -> ObjectId:
-    """The ObjectId that `spelling` stands for; what is no spelling becomes the name of an unknown kind."""
+    """Parse an object ID. Invalid text becomes the name of an object of unknown kind."""
     return ObjectId.read(text) or ObjectId(group="", kind="?", namespace="", name=text)

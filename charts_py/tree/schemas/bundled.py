@@ -1,6 +1,6 @@
-"""The schemas that the package brings to a repository that has none of its own.
+"""Locate the schemas that ship with the package, for repositories that have none of their own.
 
-Where it runs from a checkout, they lie in that.
+When NovaCron runs from a source checkout, these are the checkout's `schemas/`.
 """
 
 from __future__ import annotations

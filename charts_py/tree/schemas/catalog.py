@@ -1,7 +1,8 @@
-"""The schema of every kind.
+"""Look up the schema of a kind.
 
-The first source that knows a kind is used: the CRDs among the generated manifests, CRD files in the
-repository's `schemas/`, JSON Schemas there, those that the package bundles, and Kubernetes.
+The first source that defines the kind is used: the CRDs among the generated manifests, CRD files in the
+repository's `schemas/`, JSON Schemas in that directory, the schemas bundled with the package, and the
+built-in Kubernetes schemas.
 """
 
 from __future__ import annotations
@@ -26,16 +27,18 @@ class Catalog:
     def __init__(
         self, kubernetes: str, third_party: Path, supplied: Mapping[GroupVersionKind, Schema] | None = None
     ) -> None:
-        """supplied: the schemas of the CRD files in `third_party`."""
+        """`supplied` has the schemas of the CRD files in the directory `third_party`."""
         self._supplied = supplied or {}
         self._core = CoreSchemas.load(kubernetes)
         self._directories = (third_party, bundled.SCHEMAS)
 
     def schema(self, gvk: GroupVersionKind, installed: Mapping[GroupVersionKind, Schema]) -> Schema | None:
-        """The strict schema of `gvk`, None if no source knows it.
+        """Return the strict schema of `gvk`, or None if no source defines it.
 
-        `installed` is what the definitions of the tree give. Raises SchemaError for a source that can't be
-        read.
+        `installed` has the schemas of the CRDs among the generated manifests.
+
+        Raises:
+            SchemaError: A source cannot be read.
         """
         if gvk in installed:
             return self._with_object_meta(gvk, installed[gvk])
@@ -47,7 +50,7 @@ class Catalog:
         return self._core.schema(gvk) if gvk in self._core else None
 
     def _with_object_meta(self, gvk: GroupVersionKind, schema: Schema) -> Schema:
-        """`schema` with the API server's own rules for `metadata`, which a custom kind can only narrow."""
+        """Return `schema` with the API server's schema for `metadata`, which a CRD can only narrow."""
         properties = schema.get("properties", {})
         narrowed = properties.get("metadata", {"type": "object"})
         meta = reference(OBJECT_META)
@@ -63,7 +66,10 @@ class Catalog:
 
 
 def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersionKind, Schema]:
-    """The schemas of CRDs, each given with its file. Raises UserError for a CRD that cannot be used."""
+    """Return the schemas of CRDs, each given with its file.
+
+    Raise UserError for an invalid or conflicting CRD.
+    """
     schemas: dict[GroupVersionKind, Schema] = {}
     files: dict[GroupVersionKind, Path] = {}
     for file, crd in crds:
@@ -94,8 +100,10 @@ def _read_schema(file: Path) -> Schema:
 
 
 KUBERNETES_SCHEMA_DIR: Final = "schemas/kubernetes"
-"""Where the repository of NovaCron has a file for each minor version of Kubernetes. `make schemas` renews
-them."""
+"""The directory in NovaCron's repository with one file per Kubernetes minor version.
+
+`make schemas` updates it.
+"""
 
 SUFFIX: Final = ".json.zst"
 
@@ -104,7 +112,7 @@ _LOCAL_REF: Final = "#/definitions/"
 
 
 def minor_version(kubernetes: str) -> str:
-    """`1.37` for `1.37.0`, `v1.37` and `1.37`; SchemaError for anything else."""
+    """Return `1.37` for `1.37.0`, `v1.37` or `1.37`. Raise SchemaError for any other format."""
     parts = kubernetes.removeprefix("v").split(".")
     if len(parts) not in (2, 3) or not all(part.isdigit() for part in parts):
         raise SchemaError(
@@ -114,20 +122,22 @@ def minor_version(kubernetes: str) -> str:
 
 
 class CoreSchemas:
-    """The schemas of one minor version of Kubernetes. Keep the instance: loading takes some milliseconds.
+    """The built-in schemas of one Kubernetes minor version.
 
-    A kind's schema holds the definitions that it reaches. They can't be inlined: that of
-    CustomResourceDefinition contains itself.
+    Reuse the instance: loading takes milliseconds.
+
+    A kind's schema includes the definitions that it refers to. They cannot be inlined, because the schema of
+    CustomResourceDefinition is recursive.
     """
 
     def __init__(self, kinds: Mapping[str, str], definitions: Mapping[str, Schema]) -> None:
-        """`kinds` has the name of the definition of each kind, such as `apps/v1 Deployment`."""
+        """`kinds` maps each kind, such as `apps/v1 Deployment`, to the name of its definition."""
         self.kinds = kinds
         self.definitions = definitions
 
     @classmethod
     def load(cls, kubernetes: str) -> CoreSchemas:
-        """Those of the version `kubernetes`; SchemaError names the known versions if it isn't one of them."""
+        """Load the schemas of a Kubernetes version. For an unknown one, SchemaError lists those available."""
         directory = bundled.SCHEMAS / "kubernetes"
         file = directory / f"{minor_version(kubernetes)}{SUFFIX}"
         if not file.is_file():
@@ -142,8 +152,11 @@ class CoreSchemas:
         return str(gvk) in self.kinds
 
     def schema(self, gvk: GroupVersionKind) -> Schema:
-        """A self-contained strict schema; KeyError if Kubernetes serves no such kind, SchemaError for a
-        reference that leads nowhere.
+        """Return a self-contained, strict schema for `gvk`.
+
+        Raises:
+            KeyError: Kubernetes does not serve this kind.
+            SchemaError: The schema has a dangling reference.
         """
         name = self.kinds[str(gvk)]
         schema = add_constraints(name, self.definitions[name])
@@ -160,7 +173,7 @@ class CoreSchemas:
         }
 
     def reachable_definitions(self, schema: Schema, *, required_by: str) -> dict[str, Schema]:
-        """The definitions that `schema` refers to, directly or through others."""
+        """Return the definitions that `schema` refers to, directly or transitively."""
         reachable: dict[str, Schema] = {}
         pending = sorted(set(_references(schema)), reverse=True)
         while pending:

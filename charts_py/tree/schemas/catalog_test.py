@@ -29,7 +29,10 @@ def test_repository_schemas_contain_no_documentation_keywords():
 
 
 def schema_nodes(node, *, branches=True):
-    """branches: those of `anyOf` and the like too, which leave it to the others to refuse a key."""
+    """Yield `node` and all of its subschemas.
+
+    `branches` includes the branches of `anyOf` and similar keywords, which do not reject unknown keys.
+    """
     yield node
     fields = {**node.get("properties", {}), **node.get("definitions", {})}.values()
     single = [node[key] for key in ("items", "additionalProperties") if isinstance(node.get(key), dict)]

@@ -1,4 +1,7 @@
-"""The schema check: every object of the tree against the schema of its kind, none skipped, none unknown."""
+"""Validate every object against the schema of its kind.
+
+A kind without a schema is reported, never skipped.
+"""
 
 from __future__ import annotations
 
@@ -29,23 +32,29 @@ CRD_KIND: Final = "CustomResourceDefinition"
 
 
 class SchemaCheck:
-    """Checks the clusters of a fleet one by one. What equals something checked before isn't checked again."""
+    """Validates a fleet's clusters one at a time.
+
+    Results are cached, so identical objects are checked once.
+    """
 
     def __init__(self, third_party: Path) -> None:
         self._third_party = third_party
         crds = list(read_crds(third_party))
         self._supplied = catalog.supplied_schemas(crds)
         self.cluster_scoped: Final = cluster_scoped_kinds(crd for _, crd in crds)
-        """Group and kind of the cluster-scoped custom resources whose CRDs are in `schemas/`."""
+        """The group and kind of each cluster-scoped custom resource whose CRD is in `schemas/`."""
         self._catalogs: dict[str, Catalog] = {}
         self._crd_cache: dict[bytes, tuple[Mapping[GroupVersionKind, Schema], str]] = {}
         self._validators: dict[tuple[str, GroupVersionKind, int], Validator | None] = {}
         self._problems: dict[tuple[bytes, int], tuple[tuple[str, str], ...]] = {}
 
     def run(self, cluster: str, kubernetes: str, manifests: Iterable[Manifest]) -> list[Finding]:
-        """Check the objects of `cluster`, `<env>/<region>` or `argocd`. Its version is like 1.37 or 1.37.2.
+        """Validate the objects of `cluster`, which is `<environment>/<region>` or `argocd`.
 
-        Raises SchemaError for schemas that can't be read, never for a bad object.
+        `kubernetes` is the cluster's version, such as 1.37 or 1.37.2.
+
+        Raises:
+            SchemaError: A schema cannot be read. An invalid object never raises an exception.
         """
         objects = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
         installed, crd_errors = self._installed_schemas(manifest for _, manifest, _ in objects)
@@ -67,9 +76,9 @@ class SchemaCheck:
     def drop_unset_nulls(
         self, kubernetes: str, manifests: Iterable[Mapping[str, Any]]
     ) -> tuple[Manifest, ...]:
-        """The user's objects of one cluster, without the nulls that only mean "unset". See `nulls`.
+        """Return the user's objects of one cluster without the nulls that only mean "unset".
 
-        An object whose kind has no schema keeps all of its nulls.
+        An object whose kind has no schema keeps all of its nulls. See `nulls.py`.
         """
         result = [dict(each) for each in manifests]
         positions = [position for position, manifest in enumerate(result) if nulls.has_null(manifest)]
@@ -85,7 +94,7 @@ class SchemaCheck:
     def _installed_schemas(
         self, manifests: Iterable[Manifest]
     ) -> tuple[dict[GroupVersionKind, Schema], list[tuple[Manifest, str]]]:
-        """The schemas of the CRDs among `manifests`, and the CRDs that are invalid, each with the reason."""
+        """Return the schemas of the CRDs among `manifests`, and each invalid CRD with the reason."""
         installed: dict[GroupVersionKind, Schema] = {}
         crd_errors = []
         for manifest in manifests:
@@ -120,7 +129,7 @@ def _translate_crd(crd: Manifest) -> tuple[Mapping[GroupVersionKind, Schema], st
 
 
 def _decrypted_shape(gvk: GroupVersionKind, manifest: Manifest) -> Manifest:
-    """What the API server would see of a SOPS-encrypted object: no SOPS metadata, and base64 in `data`."""
+    """Return a SOPS object as the API server would see it: no SOPS metadata, and base64 in `data`."""
     if not is_built_in(gvk.group) or not is_sops_encrypted(manifest):
         return manifest
     result = {key: value for key, value in manifest.items() if key != "sops"}
@@ -132,7 +141,7 @@ def _decrypted_shape(gvk: GroupVersionKind, manifest: Manifest) -> Manifest:
 
 @functools.cache
 def _kind(api_version: str, kind: str) -> GroupVersionKind:
-    """A tree of thousands of objects has a few dozen kinds."""
+    """Parse a kind. Cached, because thousands of objects share a few dozen kinds."""
     return GroupVersionKind.from_manifest({"apiVersion": api_version, "kind": kind})
 
 
@@ -150,13 +159,13 @@ def _finding(cluster: str, manifest: Manifest, rule: str, field: str, message: s
 
 
 _FLAGS: Final = re.compile(r"\(\?([ims]+)\)(.*)", re.DOTALL)
-"""Go's way to set flags for the rest of an expression. JSON Schema only knows them for a group."""
+"""Go's syntax for setting flags for the rest of a regex. JSON Schema supports flags only on a group."""
 
 _DURATION: Final = re.compile(
     r"\d+\s*(ns|[uµμ]s|ms|s|m|hr?|d|wk?|(nano|micro|milli|sec|min|hour|day|week)[a-z]*)(?![a-zµ])|[+-]?0$",
     re.ASCII | re.IGNORECASE,
 )
-"""What the API server takes for one: `1h30m`, also `90 minutes`, wherever in the text."""
+"""The durations that the API server accepts, such as `1h30m` or `90 minutes`, anywhere in the text."""
 
 _DRAFT: Final = "http://json-schema.org/draft-04/schema#"
 
@@ -164,7 +173,7 @@ _TYPES: Final = ((bool, "boolean"), (str, "string"), (int, "integer"), (float, "
 
 
 class Validator:
-    """Checks objects against one schema of draft 4."""
+    """Validates objects against one JSON Schema (draft 4)."""
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
@@ -178,7 +187,7 @@ class Validator:
                 raise SchemaError(f"is not a valid JSON Schema at /{location}: {error.message}") from error
 
     def problems(self, manifest: Manifest) -> tuple[tuple[str, str], ...]:
-        """What is wrong, as pairs of field and message; () for a valid object."""
+        """Return the errors as pairs of field and message, or an empty tuple for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
         problems = (
@@ -189,7 +198,7 @@ class Validator:
 
 
 def field_name(path: Sequence[str | int]) -> str:
-    """`spec.ports[0].name`; a key that is no word is quoted: `data["a.b"]`."""
+    """Format a path such as `spec.ports[0].name`. A key with special characters is quoted: `data["a.b"]`."""
     name = ""
     for step in path:
         if isinstance(step, int):
@@ -206,15 +215,17 @@ def _compile_schema(schema: Schema) -> jsonschema_rs.Draft4Validator:
         schema,
         validate_formats=True,
         formats={"duration": lambda text: _DURATION.search(text) is not None},
-        # Kubernetes reads expressions by Go's engine, which is as this one is: in linear time.
+        # Use a linear-time regex engine, like the Go engine that Kubernetes uses.
         pattern_options=jsonschema_rs.RegexOptions(),
         offline=True,
     )
 
 
 def _with_supported_patterns(node: Any) -> Any:
-    """`node` with its expressions as JSON Schema spells them. One that has no such form is left out: the API
-    server will check it."""
+    """Return `node` with its regexes converted to JSON Schema syntax.
+
+    A regex that cannot be converted is dropped. The API server still enforces it.
+    """
     if isinstance(node, list):
         return [_with_supported_patterns(item) for item in node]
     if not isinstance(node, dict):
@@ -253,7 +264,7 @@ def _error_message(error: jsonschema_rs.ValidationError) -> str:
 
 
 def _describe_value(value: object) -> str:
-    """The value with its type where it is short."""
+    """Return the value's JSON type, followed by the value if it is short."""
     name = next((name for python_type, name in _TYPES if isinstance(value, python_type)), None)
     if name is None:
         return "null" if value is None else "object"
@@ -262,7 +273,7 @@ def _describe_value(value: object) -> str:
 
 
 def _exclusive_fields_message(value: Mapping[str, object]) -> str:
-    """Which of the fields exclude each other: a schema only counts them."""
+    """Name the mutually exclusive fields that are set, because the schema error only counts them."""
     for group in EXCLUSIVE_GROUPS.values():
         if len(present := group.fields & value.keys()) > 1:
             return _mutually_exclusive_message(present)

@@ -1,8 +1,7 @@
-"""What Kubernetes' own validation refuses and its OpenAPI doesn't tell: words, numbers, and fields that
-exclude each other.
+"""Constraints that Kubernetes enforces but omits from its OpenAPI: enums, ranges and exclusive fields.
 
-From the types that are marked `+enum` (k8s.io/api) and from pkg/apis/*/validation, of Kubernetes 1.37.
-Definitions are named without `io.k8s.api.`.
+They come from Kubernetes 1.37: the types marked `+enum` in k8s.io/api, and pkg/apis/*/validation. Definition
+names omit the prefix `io.k8s.api.`.
 """
 
 from __future__ import annotations
@@ -19,11 +18,11 @@ _PREFIX: Final = "io.k8s.api."
 
 @dataclass(frozen=True, kw_only=True)
 class _ExclusiveGroup:
-    """Fields of which an object may have one."""
+    """A set of mutually exclusive fields."""
 
     fields: frozenset[str]
     required: bool = True
-    """Whether it must have one."""
+    """Whether one of the fields must be set."""
 
 
 def _one_of(*fields: str) -> _ExclusiveGroup:
@@ -52,7 +51,7 @@ ONE_SOURCE: Final[Mapping[str, frozenset[str]]] = {
     "core.v1.Volume": frozenset(["name"]),
     "core.v1.VolumeProjection": frozenset(),
 }
-"""Definitions of which an object may have one field beside these. A volume without any is an empty folder."""
+"""Definitions that allow at most one field in addition to those listed. A volume with none is an emptyDir."""
 
 ENUM_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "Allow Deny": ("admissionregistration.v1.ParamRef.parameterNotFoundAction",),
@@ -145,7 +144,7 @@ ENUM_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
         "networking.v1.NetworkPolicyPort.protocol",
     ),
 }
-"""The words of fields, for lists those of their entries. An empty one is as good as none."""
+"""Maps allowed values to the fields (or list entries) that take them. An empty string counts as unset."""
 
 _PORT: Final = {"minimum": 1, "maximum": 65535}
 _PORT_OR_NONE: Final = {"minimum": 0, "maximum": 65535}
@@ -221,7 +220,10 @@ FIELD_CONSTRAINTS: Final[Mapping[str, Mapping[str, Any]]] = {
     "policy.v1.PodDisruptionBudgetSpec.maxUnavailable": _COUNT_OR_PERCENT,
     "policy.v1.PodDisruptionBudgetSpec.minAvailable": _COUNT_OR_PERCENT,
 }
-"""More of the schema of a field; all of it where a type is given. `"80"` is no port, and `"1"` no count."""
+"""Additions to a field's schema. An entry with a type replaces the whole schema.
+
+For example, the string `"80"` is not a valid port, and `"1"` is not a valid count.
+"""
 
 
 def _by_definition(
@@ -243,7 +245,7 @@ _FIELDS: Final = _by_definition(
 
 
 def add_constraints(name: str, schema: dict[str, Any]) -> dict[str, Any]:
-    """The schema of the definition `name` with what Kubernetes validates beside it."""
+    """Return the schema of the definition `name` with the additional constraints that Kubernetes enforces."""
     short_name = name.removeprefix(_PREFIX).removeprefix("io.k8s.")
     properties = dict(schema.get("properties", {}))
     for field, constraints in _FIELDS.get(short_name, {}).items():

@@ -1,4 +1,4 @@
-"""Mutations of whole objects that Kubernetes refuses, past its OpenAPI."""
+"""Tests with mutated objects that pass the Kubernetes OpenAPI schema but that the API server rejects."""
 
 import copy
 from pathlib import Path
@@ -107,7 +107,7 @@ REJECTED = [
 
 
 def mutated_object(number):
-    """The object of a case, called by its number."""
+    """Return the mutated object of a test case, named after the case's number."""
     name, path, value, _ = REJECTED[number]
     manifest = copy.deepcopy(OBJECTS[name])
     manifest["metadata"]["name"] = f"case-{number}"
@@ -121,7 +121,7 @@ def mutated_object(number):
 
 @pytest.fixture(scope="module")
 def findings():
-    """What one run finds, by the name of the object."""
+    """Validate all objects in one run, and return the findings by object name."""
     manifests = [*OBJECTS.values(), *map(mutated_object, range(len(REJECTED)))]
     by_name = {}
     for finding in SchemaCheck(ROOT / "schemas").run("a/b", "1.37", manifests):

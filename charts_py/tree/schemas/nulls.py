@@ -1,7 +1,8 @@
-"""Which nulls of a custom resource the API server would store.
+"""Remove the nulls from a custom resource that the API server would not store.
 
-A null in a field that the schema declares means "unset", and server-side apply rejects it. Below a field with
-`x-kubernetes-preserve-unknown-fields`, a null is data: in Helm values it deletes a default of the chart.
+A null in a field that the schema declares means "unset", and server-side apply rejects it. Under a field with
+`x-kubernetes-preserve-unknown-fields`, a null is data: in Helm values, it deletes one of the chart's
+defaults.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ def has_null(value: object) -> bool:
 
 
 def drop_unset_nulls(value: Any, node: Schema, definitions: Mapping[str, Schema]) -> Any:
-    """`value` without the nulls that only mean "unset" according to its schema, `node`."""
+    """Return `value` without the nulls that only mean "unset" according to its schema, `node`."""
     node = _resolve_ref(node, definitions)
     if isinstance(value, list):
         return [drop_unset_nulls(item, node.get("items", {}), definitions) for item in value]

@@ -1,4 +1,4 @@
-"""The releases that our schemas come from: `schemas/lock.yaml` pins them, a project or a mirror has them."""
+"""Fetch the third-party CRD releases that `schemas/lock.yaml` pins, from the upstream project or a mirror."""
 
 from __future__ import annotations
 
@@ -20,21 +20,23 @@ LOCK_FILE = "lock.yaml"
 
 
 class Upstream(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """One entry of the lock file: a release of a project, and the kinds that NovaCron takes from it."""
+
     project: Annotated[str, Meta(pattern=r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?$")]
     release: Annotated[str, Meta(pattern=r"^[A-Za-z0-9][A-Za-z0-9._+-]*$")]
-    """In quotes: as a number, 1.10 would be read as 1.1."""
+    """Must be quoted in YAML, because the number 1.10 would be read as 1.1."""
     url: Annotated[str, Meta(pattern=r"^https://[^\s?#]+$")]
-    """Folder of `files`; may contain `{release}`."""
+    """The base URL of `files`. It may contain `{release}`."""
     files: Annotated[
         tuple[Annotated[str, Meta(pattern=r"^\w[\w.-]*(/\w[\w.-]*)*$")], ...], Meta(min_length=1)
     ]
-    """In the order in which the mirror file joins them."""
+    """In the order in which they are concatenated in the mirror file."""
     sha256: Annotated[str, Meta(pattern="^[0-9a-f]{64}$")]
-    """Of the mirror file: the files in one, as `joined` makes it."""
+    """The digest of the mirror file, which is the output of `join_documents` for all files."""
     kinds: Annotated[
         tuple[Annotated[str, Meta(pattern=r"^([^\s/]+/)?[^\s/]+ \S+$")], ...], Meta(min_length=1)
     ]
-    """As `apps/v1 Deployment`."""
+    """In the form `apps/v1 Deployment`."""
 
     @property
     def urls(self) -> tuple[str, ...]:
@@ -52,7 +54,10 @@ class _Lock(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read_lock(directory: Path) -> tuple[Upstream, ...]:
-    """The entries of a folder's lock file. UserError names the one that can't be used."""
+    """Return the entries of the lock file in `directory`.
+
+    Raise UserError for an unreadable or invalid file.
+    """
     path = directory / LOCK_FILE
     try:
         upstreams = msgspec.convert(yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader), _Lock).upstreams
@@ -69,11 +74,11 @@ def read_lock(directory: Path) -> tuple[Upstream, ...]:
 
 DOWNLOAD_TIMEOUT_SECONDS = 30
 MAX_DOWNLOAD_BYTES = 64 * 1024 * 1024
-"""Most bytes of a downloaded file: ten times the largest release."""
+"""The size limit of a downloaded file: ten times the largest release."""
 
 
 class _CrdLoader(yaml.CSafeLoader):
-    """YAML as Kubernetes reads it: `=` (an enum value of the Prometheus operator) and dates are strings."""
+    """A loader that reads `=` (a Prometheus operator enum value) and dates as strings, as Kubernetes does."""
 
 
 _CrdLoader.yaml_implicit_resolvers = {
@@ -87,9 +92,10 @@ _CrdLoader.yaml_implicit_resolvers = {
 
 
 def fetch(upstream: Upstream, mirror: Path | None) -> bytes:
-    """The bytes of `upstream`, proven by its sha256. Downloads them if `mirror` is None.
+    """Return the content of a release, verified by its SHA-256 digest. Download it if `mirror` is None.
 
-    Raises UserError for a file or URL that can't be read, and for other bytes than the lock's.
+    Raises:
+        UserError: The file or URL cannot be read, or the digest differs from the lock file.
     """
     if mirror is None:
         content, origin = join_documents([_download(url) for url in upstream.urls]), " + ".join(upstream.urls)
@@ -113,7 +119,7 @@ def fetch(upstream: Upstream, mirror: Path | None) -> bytes:
 
 
 def join_documents(files: Sequence[bytes]) -> bytes:
-    """One file as it is; several as one YAML stream, each after a `---` line."""
+    """Return a single file unchanged, or several files as one YAML stream with a `---` line before each."""
     return files[0] if len(files) == 1 else b"".join(b"---\n" + file for file in files)
 
 
@@ -137,9 +143,9 @@ def _download(url: str) -> bytes:
 
 
 def parse_crds(content: bytes, *, project: str) -> list[dict[str, Any]]:
-    """The CustomResourceDefinitions among the YAML documents of `content`. UserError if it is no YAML."""
+    """Return the CRDs among the YAML documents in `content`. Raise UserError if it is not valid YAML."""
     try:
-        # The loader only differs from CSafeLoader in what it leaves a string.
+        # This loader is as safe as CSafeLoader. It only leaves more scalars as strings.
         documents = list(yaml.load_all(content, Loader=_CrdLoader))
     except (yaml.YAMLError, ValueError) as error:
         raise UserError(f"{project}: not valid YAML: {error}") from error

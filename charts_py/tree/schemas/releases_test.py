@@ -138,7 +138,7 @@ def test_http_404_error_names_the_url(server):
 
 def test_unreachable_server_error_suggests_a_mirror():
     with socket.socket() as not_listening:
-        not_listening.bind(("127.0.0.1", 0))  # It is ours and doesn't listen.
+        not_listening.bind(("127.0.0.1", 0))  # Reserve a port, but do not listen on it.
         with pytest.raises(UserError, match="--mirror"):
             fetch(upstream(f"http://127.0.0.1:{not_listening.getsockname()[1]}"), None)
 

@@ -1,8 +1,8 @@
-"""From the OpenAPI schema of a CustomResourceDefinition to a strict JSON Schema of its structure.
+"""Translate the OpenAPI schema of a CRD into a strict JSON Schema.
 
-What the API server would prune is refused here, what it would ignore is left out, and prose is dropped. CEL
-rules have no JSON Schema form; the API server of `make e2e` runs them. The result is read as draft 4,
-whose `exclusiveMinimum` OpenAPI 3.0 shares.
+The result rejects fields that the API server would prune, and omits documentation and keywords that the API
+server would ignore. CEL rules have no JSON Schema equivalent; the API server in `make e2e` evaluates them.
+The result is draft 4, which has the same `exclusiveMinimum` semantics as OpenAPI 3.0.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from charts_py.contract.program.user_error import MissingToolError
 Schema = dict[str, Any]
 
 CHECKED_FORMATS = frozenset({"date-time", "duration", "email", "hostname", "ipv4", "ipv6", "uri"})
-"""Formats that are checked as Kubernetes does it. Others are left out: nothing would check them."""
+"""The formats that are validated as Kubernetes validates them.
+
+Others are omitted, as nothing would check them.
+"""
 
 _CONSTRAINTS = frozenset(
     {
@@ -46,13 +49,14 @@ _EMBEDDED: Schema = {
 
 
 class SchemaError(MissingToolError):
-    """A schema that can't be translated or found. The message says which, where and what to do."""
+    """A schema cannot be translated or found. The message names the schema, the location and the remedy."""
 
 
 def schemas_from_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
-    """One strict schema for each served version of `crd`, an apiextensions.k8s.io/v1 definition.
+    """Return a strict schema for each served version of an apiextensions.k8s.io/v1 CRD.
 
-    Raises SchemaError for another API version, a version without a schema, and a keyword without translation.
+    Raises:
+        SchemaError: The CRD has another API version, a version without a schema, or an unsupported keyword.
     """
     metadata = crd.get("metadata")
     name = metadata.get("name", "?") if isinstance(metadata, Mapping) else "?"
@@ -78,7 +82,7 @@ def _root_schema(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
     properties = dict(source.get("properties") or {})
     metadata = properties.pop("metadata", {"type": "object"})
     if "status" in (version.get("subresources") or {}):
-        # The main endpoint drops status when the subresource exists, so that one in Git never takes effect.
+        # With a status subresource, the main endpoint drops status, so a status in Git would have no effect.
         properties.pop("status", None)
     source["properties"] = {
         name: node for name, node in properties.items() if name not in ("apiVersion", "kind")
@@ -96,7 +100,7 @@ def _root_schema(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
 
 
 def to_strict_schema(node: Mapping[str, Any], *, path: str) -> Schema:
-    """Translate one structural schema; `where` is the path that errors name."""
+    """Translate one structural schema. `path` identifies it in error messages."""
     return _translate(node, path, structural=True)
 
 
@@ -114,8 +118,8 @@ def _translate(node: Mapping[str, Any], path: str, *, structural: bool) -> Schem
         elif key == "not":
             out[key] = _translate(value, f"{path}.not", structural=False)
         elif key in _COMBINATORS:
-            # The branches of `anyOf` and the like are not made strict: each would refuse the fields that
-            # another branch or the node itself declares.
+            # The branches of `anyOf` and similar keywords are not made strict, because each would reject the
+            # fields that another branch or the node itself declares.
             branches = [
                 _translate(item, f"{path}.{key}[{i}]", structural=False) for i, item in enumerate(value)
             ]
@@ -135,7 +139,10 @@ def _set_if(out: Schema, key: str, value: object) -> None:
 
 
 def _required_fields(node: Mapping[str, Any]) -> list[str]:
-    """The API server fills defaults in before it validates: a field that has one may be left out."""
+    """Return the required fields that have no default.
+
+    The API server applies defaults before it validates.
+    """
     properties = node.get("properties") or {}
     return [name for name in node["required"] if "default" not in (properties.get(name) or {})]
 
@@ -145,7 +152,10 @@ def _is_int_or_string(node: Mapping[str, Any]) -> bool:
 
 
 def _without_int_or_string(key: str, branches: list[Schema]) -> list[Schema]:
-    """Drop the `anyOf: [integer, string]` that such nodes carry: `type` says it with a clearer error."""
+    """Drop the redundant `anyOf: [integer, string]` of an int-or-string node.
+
+    `type` gives a clearer error.
+    """
     if key == "anyOf":
         return [] if sorted(str(b.get("type")) for b in branches) == ["integer", "string"] else branches
     simplified = [{**b, "anyOf": _without_int_or_string("anyOf", b.get("anyOf", []))} for b in branches]
@@ -175,7 +185,7 @@ def _add_fields(out: Schema, node: Mapping[str, Any], path: str, *, structural: 
             out["additionalProperties"] = True
     elif node.get("type") == "object" or properties or embedded:
         out["additionalProperties"] = False
-        # `properties` even if empty: whoever reads an object schema finds the two side by side.
+        # Set `properties` even if it is empty, so that consumers of an object schema can rely on both keys.
         out.setdefault("properties", {})
 
 
@@ -192,7 +202,7 @@ def _add_type(out: Schema, node: Mapping[str, Any]) -> None:
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class GroupVersionKind:
-    """`group` is "" for the core group."""
+    """An API group, version and kind. `group` is empty for the core group."""
 
     group: str
     version: str
@@ -200,13 +210,13 @@ class GroupVersionKind:
 
     @classmethod
     def from_manifest(cls, manifest: Mapping[str, Any]) -> GroupVersionKind:
-        """The kind of `manifest`, which must have apiVersion and kind (KeyError if not)."""
+        """Return the kind of `manifest`. Raise KeyError if it has no apiVersion or kind."""
         group, _, version = str(manifest["apiVersion"]).rpartition("/")
         return cls(group=group, version=version, kind=str(manifest["kind"]))
 
     @classmethod
     def parse(cls, text: str) -> GroupVersionKind:
-        """Read `apps/v1 Deployment` or `v1 Pod`; ValueError for anything else."""
+        """Parse text such as `apps/v1 Deployment` or `v1 Pod`. Raise ValueError for any other format."""
         parts = text.split()
         if len(parts) != 2 or parts[0].count("/") > 1 or not all(parts[0].split("/")):
             raise ValueError(f"{text!r} is not a valid kind; use the format `group/version Kind`")
@@ -218,7 +228,7 @@ class GroupVersionKind:
 
     @property
     def schema_path(self) -> str:
-        """Where the schema of this kind lies below a folder of schemas."""
+        """The path of this kind's schema, relative to a schema directory."""
         return f"{self.group or self.version}/{self.kind.lower()}_{self.version}.json"
 
     def __str__(self) -> str:

@@ -27,7 +27,7 @@ def crd(root, kind="Widget", **version):
 
 
 def crd_with_spec(node, kind="Widget"):
-    """node: the schema of `spec`."""
+    """Return a CRD whose `spec` has the schema `node`."""
     return crd({"type": "object", "properties": {"spec": node}}, kind)
 
 

@@ -1,4 +1,4 @@
-"""`novacron schemas update`: make `schemas/` what its lock file says."""
+"""Implement `novacron schemas update`, which regenerates `schemas/` from its lock file."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from charts_py.tree.write_plan import INDEX_NAME, format_index, parse_index
 
 @dataclass(frozen=True, kw_only=True)
 class SchemaChanges:
-    """What differs between `schemas/` and its lock file. Paths are relative to `schemas/`, sorted."""
+    """The differences between `schemas/` and its lock file. Paths are sorted and relative to `schemas/`."""
 
     added: tuple[str, ...]
     changed: tuple[str, ...]
     removed: tuple[str, ...]
     total: int
-    """Schemas that the lock file gives."""
+    """The number of schemas that the lock file specifies."""
 
     def __bool__(self) -> bool:
         return bool(self.added or self.changed or self.removed)
@@ -39,12 +39,20 @@ def update(
     check: bool = False,
     progress: Callable[[str], None] = lambda line: None,
 ) -> SchemaChanges:
-    """Write the schema of every kind in `folder`/lock.yaml and delete those of ours that it no longer names.
+    """Write the schemas that the lock file lists, and delete generated ones that it no longer lists.
 
-    Schemas that people put there for kinds of their own stay: the folder's index says which are ours.
-    A folder without a lock file gets the one in the folder `lock`. Nothing is written before every release
-    has been read and every schema made; each file is then replaced as a whole. With `check` nothing is
-    written at all. Raises UserError.
+    Schemas that users added are kept; the directory's index lists the generated ones. Nothing is written
+    until every release has been fetched and translated. Each file is then replaced atomically.
+
+    Args:
+        directory: The schema directory.
+        lock: A directory from which to copy the lock file if the schema directory has none.
+        mirror: A directory from which to read the releases instead of downloading them.
+        check: Only return the differences, and write nothing.
+        progress: Called with one line for each release.
+
+    Raises:
+        UserError: The lock file or a release is unusable, or a user's schema would be overwritten.
     """
     desired: dict[str, str] = {}
     lock_dir = directory if lock is None or (directory / LOCK_FILE).exists() else lock
@@ -85,6 +93,7 @@ def update(
 
 
 def release_schemas(upstream: Upstream, content: bytes) -> dict[GroupVersionKind, Schema]:
+    """Return the schemas of the kinds that the lock file lists for `upstream`, from the release's content."""
     locked = [GroupVersionKind.parse(kind) for kind in upstream.kinds]
     kinds = {(gvk.group, gvk.kind) for gvk in locked}
     schemas: dict[GroupVersionKind, Schema] = {}
@@ -112,13 +121,12 @@ def release_schemas(upstream: Upstream, content: bytes) -> dict[GroupVersionKind
 
 
 MAX_LINE_WIDTH = 110
-"""Columns."""
 
 
 def compact_json(value: object, *, width: int = MAX_LINE_WIDTH) -> str:
-    """`value` with sorted keys; whatever fits on one line of `width` columns stands on one line.
+    """Serialize `value` with sorted keys, putting each element on one line if it fits in `width` columns.
 
-    The same value gives the same text on every machine. Ends with a newline.
+    The output is deterministic and ends with a newline.
     """
     return "".join(_render(value, 0, "", width)) + "\n"
 
@@ -142,26 +150,26 @@ def _render(value: object, depth: int, label: str, width: int) -> list[str]:
 
 
 MIN_SHARED_CHARACTERS = 200
-"""Subschemas of less JSON than that are easier to read where they are used."""
+"""Subschemas with less JSON than this are easier to read inline."""
 
 _SCHEMA_LIST_KEYWORDS = ("allOf", "anyOf", "oneOf")
 _SUBSCHEMA_KEYWORDS = ("additionalProperties", "items", "not")
 
 
 def deduplicate(schema: Schema) -> Schema:
-    """`schema` with each repeated subschema moved into `definitions`; it accepts exactly the same documents.
+    """Return an equivalent schema in which each repeated subschema is moved to `definitions`.
 
-    Definitions of kinds have no references: a type is written out wherever it is used, in ApplicationSet some
-    thirty times. Once is much smaller, and compiled in much less time.
+    CRDs have no references, so a type is repeated wherever it is used: about thirty times in ApplicationSet.
+    A single copy is much smaller and compiles much faster.
 
-    `schema` must not have references or definitions yet. The result is the same on every machine.
+    `schema` must not already have references or definitions. The result is deterministic.
     """
     uses: Counter[str] = Counter()
     paths: dict[str, tuple[str, ...]] = {}
     pending: list[tuple[Schema, tuple[str, ...]]] = [(schema, ())]
     while pending:
         node, path = pending.pop()
-        # A subschema inside a repeated one is seen once: only uses that sharing would leave over count.
+        # Visit the children of a repeated subschema once, to count only the uses left after deduplication.
         for name, child in _children(node):
             text = _canonical_json(child)
             uses[text] += 1
@@ -179,7 +187,7 @@ def deduplicate(schema: Schema) -> Schema:
 
 
 def _unique_name(preferred: str, taken: Collection[str]) -> str:
-    """`wish`, spelt so that it needs no escaping in a reference, with a number if it is taken."""
+    """Return `preferred` in a form that needs no escaping in a reference, numbered if it is taken."""
     base = re.sub(r"[^A-Za-z0-9.]", "-", preferred)
     candidates = (base if number == 1 else f"{base}-{number}" for number in itertools.count(1))
     return next(name for name in candidates if name not in taken)
@@ -201,7 +209,7 @@ def _children(node: Schema) -> Iterator[tuple[str, Schema]]:
 
 
 def _with_references(node: Schema, names: Mapping[str, str]) -> Schema:
-    """`node` with its children, but never itself, replaced by references."""
+    """Return `node` with its repeated descendants, but never the node itself, replaced by references."""
 
     def replace_child(child: Schema) -> Schema:
         name = names.get(_canonical_json(child))

@@ -14,7 +14,7 @@ from charts_py.tree.write_plan import INDEX_NAME
 
 
 class Upstreams:
-    """A schema folder with its lock file, and a mirror."""
+    """A schema directory with its lock file, and a mirror."""
 
     def __init__(self, root):
         self.schemas, self.mirror = root / "schemas", root / "mirror"

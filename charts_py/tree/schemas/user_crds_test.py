@@ -1,4 +1,4 @@
-"""CRD files in `schemas/`."""
+"""Tests for validation against the CRD files that users put in `schemas/`."""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""Namespaces, custom resource definitions and admission: what the API server itself looks up."""
+"""Rules for references that the API server resolves: namespaces, CRDs, webhooks and admission policies."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def namespace_missing(view: ClusterView) -> Iterator[Problem]:
 def namespace_not_given(view: ClusterView) -> Iterator[Problem]:
     """Every object of a namespaced kind has a namespace."""
     crd_groups = {text(group) for _, _, group in view.fields(CRD, "spec.group")}
-    # Nothing here knows the scope of other projects' kinds, but objects of the same kind tell it.
+    # The scope of third-party kinds is unknown here, so infer it from other objects of the same kind.
     namespaced_kinds = {
         (each.group, each.kind) for each, _ in view.objects if each.namespace and "." in each.group
     }
@@ -101,7 +101,7 @@ WEBHOOKS: Final = (
     (CRD, "spec.conversion.webhook.clientConfig.service"),
     ("APIService.apiregistration.k8s.io", "spec.service"),
 )
-"""What the API server asks, and where it says which Service answers."""
+"""The kinds that make the API server call a Service, each with the path of the Service reference."""
 
 
 @rule("admission-policy-missing")

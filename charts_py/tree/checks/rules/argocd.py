@@ -1,4 +1,4 @@
-"""Argo CD's own objects against the tree that they deliver."""
+"""Rules that check Argo CD projects and Applications against the manifests that they sync."""
 
 from __future__ import annotations
 
@@ -193,7 +193,10 @@ def _project_grants(
     *,
     has_charts: bool,
 ) -> Iterator[tuple[str, Mapping[str, Any], bool]]:
-    """Everything that a project allows, and whether something needs it. A chart's kinds are unknown."""
+    """Yield the field and entry of everything that a project allows, and whether an Application needs it.
+
+    The kinds in a Helm chart are unknown, so every kind counts as needed if the project has a chart.
+    """
     for whitelist, namespaced in (("clusterResourceWhitelist", False), ("namespaceResourceWhitelist", True)):
         for field, entry in entries(project, f"{whitelist}[]"):
             needed = any(bool(item.namespace) is namespaced and entry_matches(entry, item) for item in synced)
@@ -206,7 +209,7 @@ def _project_grants(
     }
     for field, entry in entries(project, "destinations[]"):
         exact = {(kind, text(entry, kind), text(entry, "namespace")) for kind in ("name", "server")}
-        # Some charts put a role there, with which they ask the API server for its settings.
+        # Some charts create a RoleBinding in kube-system, with which they read the API server's settings.
         needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
         yield field, entry, needed_by_chart or not destinations.isdisjoint(exact)
     repos = {text(source, "repoURL") for application in applications for _, source in application.sources()}
@@ -216,7 +219,7 @@ def _project_grants(
 
 
 def _project_key(item: ObjectId) -> ObjectId:
-    """The part of an identity that a project looks at: the name only matters for cluster-scoped objects."""
+    """Reduce an identity to what a project checks. The name matters only for cluster-scoped objects."""
     if not item.namespace:
         return item
     return ObjectId(group=item.group, kind=item.kind, namespace="*", name="*")
@@ -245,7 +248,7 @@ def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
     matched: set[tuple[ObjectId, str]] = set()
     for application in view.applications:
         if any("chart" in source for _, source in application.sources()):
-            continue  # what a chart brings isn't in the tree
+            continue  # A chart's objects are not among the manifests.
         synced = [item for _, item, _ in view.synced_objects(application)]
         for field, entry in entries(application.spec, "ignoreDifferences[]", application.field):
             if any(

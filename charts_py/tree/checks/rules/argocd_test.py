@@ -150,7 +150,7 @@ def test_consistent_hub_has_no_findings(files):
     ],
 )
 def test_violation_is_reported_at_the_right_object_and_field(files, case):
-    """Rule, document, field and its new value; then who is told of it, and at which fields."""
+    """A case is the rule, document, field and new value, followed by the reported object and its fields."""
     rule, (file, index), field, value, name, *expected_fields = case
     set_field(files[file][index], field, value)
     assert_findings(files, rule, *((name, each) for each in expected_fields))
@@ -210,7 +210,7 @@ def test_unsynced_object_is_reported_only_in_a_synced_environment(files):
 
 @pytest.fixture
 def rollout_files(files):
-    """The same hub, with regions that wait for each other."""
+    """Return the same hub, with an ordered rollout in which each region waits for the previous one."""
     spec = files[SET[0]][0]["spec"]
     del spec["strategy"]
     spec["generators"] = [{"list": {"elements": [{"path": "argocd/rollouts/production/core"}]}}]

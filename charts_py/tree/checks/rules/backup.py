@@ -1,4 +1,4 @@
-"""Velero's Schedules against locations, namespaces, labels and the containers of their hooks."""
+"""Rules for Velero Schedules and Backups: namespaces, label selectors, hooks and start times."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from charts_py.tree.checks.cluster_view import ClusterView
 from charts_py.tree.checks.rule import Problem, rule
 
 BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "spec"}
-"""Where each kind says what a backup holds."""
+"""The path of the backup spec in each kind."""
 
 
 def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
-    """Each with the field that says what it holds."""
+    """Yield the identity, spec path and spec of each Schedule and Backup."""
     return (backup for kind, field in BACKUPS.items() for backup in view.fields(kind, field))
 
 
@@ -70,7 +70,7 @@ _EXCLUDE_MEMBERS: Final = f"{APP} notin ({names.CONSENSUS})"
 
 
 def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]:
-    """Labels of the members' claims: those of the template, and those that its StatefulSet adds."""
+    """Yield the labels of the consensus PVCs: those of the template, and those that the StatefulSet adds."""
     for identity, manifest in view.of_kinds("StatefulSet.apps"):
         if identity.name == names.CONSENSUS:
             selector_labels = string_map(manifest, "spec", "selector", "matchLabels")
@@ -98,7 +98,7 @@ def _includes_pvc(spec: Mapping[str, Any], labels: Mapping[str, str], namespace:
 
 
 _PVC_RESOURCE_NAMES: Final = frozenset({"persistentvolumeclaims", "persistentvolumeclaim", "pvc"})
-"""What Velero takes for their kind."""
+"""The names that Velero accepts for the PVC resource."""
 
 
 @rule("backup-hook-selects-nothing")
@@ -143,7 +143,7 @@ def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
 
 
 def start_times(schedule: str) -> frozenset[tuple[int, int]]:
-    """(hour, minute) pairs at which a five-field cron schedule may start; empty for anything else."""
+    """Return the (hour, minute) start times of a five-field cron schedule, or none for any other format."""
     fields = schedule.split()
     if len(fields) != 5:
         return frozenset()
@@ -170,7 +170,7 @@ def _parse_cron_field(field: str, size: int) -> set[int]:
 
 
 def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any], list[str] | None]]:
-    """Each hook with its owner and field, and the namespaces in which it runs."""
+    """Yield each hook's owner, field and spec, and the namespaces in which the hook runs."""
     for identity, base, spec in _backups(view):
         for field, hook in walk(spec, "hooks.resources[]", base):
             yield identity, field, mapping(hook), _included_namespaces(hook) or _included_namespaces(spec)

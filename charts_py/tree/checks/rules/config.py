@@ -1,4 +1,4 @@
-"""ConfigMaps and Secrets: who reads them, which keys, and who makes them."""
+"""Rules for ConfigMaps and Secrets: the objects and keys that pods read, and the objects that create them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from charts_py.tree.checks.rule import Problem, rule, suggest
 
 @dataclass(frozen=True, kw_only=True)
 class ConfigReference:
-    """A pod's need of a ConfigMap or Secret, of one key or (key "") of the whole."""
+    """A pod's reference to one key of a ConfigMap or Secret, or to the whole object if `key` is empty."""
 
     kind: str
     name: str
@@ -35,11 +35,11 @@ REFERENCE_PATHS: Final = (
     ("Secret", "volumes[].projected.sources[].secret", ""),
     ("Secret", "imagePullSecrets[]", ""),
 )
-"""What pods refer to, where people are told of it, and the key below that holds the reference."""
+"""The referenced kind, the path that findings report, and the key under it that holds the reference."""
 
 
 def required_references(pod: PodTemplate) -> Iterator[ConfigReference]:
-    """Everything that a pod reads, unless it is optional."""
+    """Yield the pod's references to ConfigMaps and Secrets, except for optional ones."""
     for kind, path, key in REFERENCE_PATHS:
         for field, value in walk(pod.spec, path, pod.spec_field):
             reference = mapping(value, key) if key else mapping(value)
@@ -97,7 +97,7 @@ def secret_key_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 CERT_MANAGER_NAMESPACE: Final = "cert-manager"
-"""Where a ClusterIssuer looks for its Secrets: cert-manager's cluster resource namespace."""
+"""cert-manager's cluster resource namespace, from which a ClusterIssuer reads its Secrets."""
 
 INJECT_CA_ANNOTATION: Final = "cert-manager.io/inject-ca-from"
 

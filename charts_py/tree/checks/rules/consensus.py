@@ -1,4 +1,4 @@
-"""Quorum arithmetic of the consensus group: floor(n/2) + 1 of n voters must agree (Raft, section 5.1)."""
+"""Rules that protect the etcd quorum: floor(n/2) + 1 of n voters must agree (Raft, section 5.1)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ SIZES: Final = ", ".join(str(size) for size in CONSENSUS_SIZES)
 
 
 def consensus_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, dict[str, object]]]:
-    """Every `dwcp.acp` of the cluster's NovaCronCluster and NovaCronRegion objects, per region too."""
+    """Yield the `dwcp.acp` settings of every NovaCronCluster and NovaCronRegion, also per region."""
     kinds = f"NovaCronCluster.{names.API_GROUP} {REGION}"
     for path in ("spec.dwcp.acp", "spec.regions[].acp"):
         for identity, field, settings in view.fields(kinds, path):
@@ -59,7 +59,7 @@ def quorum_size_wrong(view: ClusterView) -> Iterator[Problem]:
 
 
 def voter_count(view: ClusterView) -> int | None:
-    """How many voters the cluster's NovaCronRegion asks for, None without one."""
+    """Return the desired number of voters from the cluster's NovaCronRegion, or None if it is not set."""
     counts = (number(nodes) for _, _, nodes in view.fields(REGION, "spec.dwcp.acp.nodes"))
     return next((nodes for nodes in counts if nodes is not None), None)
 
@@ -123,7 +123,7 @@ def _consensus_pdb_limits(view: ClusterView) -> Iterator[tuple[ObjectId, str, ob
 
 
 def _pod_count(value: object, total: int) -> int | None:
-    """The pods that `value` means; the disruption controller rounds a percentage up."""
+    """Convert a count or percentage to a number of pods, rounding up as the disruption controller does."""
     if isinstance(value, int):
         return value
     percentage = re.fullmatch(r"(\d{1,3})%", value) if isinstance(value, str) else None

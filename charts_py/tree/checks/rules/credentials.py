@@ -1,4 +1,7 @@
-"""Secrets in plain text: in Git they are public to everyone who can read it, for ever."""
+"""Rules that report plain-text credentials.
+
+Once committed, they stay visible to everyone who can read Git.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +87,7 @@ _GITOPS_KINDS: Final = (
 
 
 def source_credential_message(field: str) -> str:
-    """The message for a credential in a repository URL or in Helm values. It never repeats the value."""
+    """Return the message for a credential in a repository URL or Helm value. It never includes the value."""
     if field.endswith(("repoURL", "spec.url")) or field.startswith("spec.sourceRepos"):
         return (
             "the repository URL contains a credential, which would be committed to Git. Remove it from the "

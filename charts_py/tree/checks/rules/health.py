@@ -1,4 +1,4 @@
-"""What keeps a workload well: probes, updates, shutdown, requests, limits and quotas."""
+"""Rules for workload health: probes, image tags, updates, shutdown, requests, limits and quotas."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from charts_py.tree.checks.rules.network import service_selector
 from charts_py.tree.checks.rules.scaling import HPA, scale_target, template_owner
 
 DEFAULT_GRACE_SECONDS: Final = 30
-"""How long Kubernetes waits between SIGTERM and SIGKILL if the pod doesn't say it."""
+"""The default time that Kubernetes waits between SIGTERM and SIGKILL."""
 
 SLEEP: Final = re.compile(r"\bsleep\s+(\d{1,6})\b")
 
@@ -27,7 +27,7 @@ SLEEP: Final = re.compile(r"\bsleep\s+(\d{1,6})\b")
 def _missing_probes(view: ClusterView, probe: str, impact: str) -> Iterator[Problem]:
     for pod in view.pods:
         if text(pod.spec, "priorityClassName") == names.SPARE_ROOM:
-            # It does nothing that could hang or be asked.
+            # A headroom placeholder pod does no work that could hang, and it serves no requests.
             continue
         for container in pod.containers if pod.long_running else ():
             if container.role == "main" and not mapping(container.spec, probe):
@@ -48,7 +48,10 @@ def readiness_probe_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 def image_tag(image: str) -> str:
-    """The tag of an image reference, "" for none; a registry's port is no tag."""
+    """Return the tag of an image reference, or an empty string.
+
+    A registry's port is not mistaken for a tag.
+    """
     return image.partition("@")[0].rpartition("/")[2].partition(":")[2]
 
 
@@ -126,7 +129,7 @@ def _is_behind_service(pod: PodTemplate, service_selectors: list[tuple[str, sele
 
 
 def pre_stop_seconds(container: Container) -> int | None:
-    """How long a preStop hook sleeps, None when there is none or it doesn't say."""
+    """Return how long the preStop hook sleeps, or None if there is no hook or its duration is unknown."""
     hook = mapping(container.spec, "lifecycle", "preStop")
     native = number(hook, "sleep", "seconds")
     if native is not None:
@@ -256,7 +259,7 @@ def _pod_demand(pod: PodTemplate, section: str, resource: str) -> int:
 
 
 def _parse_nano(value: object) -> int | None:
-    """The amount in billionths, None if it is no quantity."""
+    """Return a Kubernetes quantity in billionths of its unit, or None if the value is not a quantity."""
     try:
         return quantity.parse(str(value)).nano
     except ValueError:

@@ -1,4 +1,4 @@
-"""Pods that the tree's own image policy would refuse: people learn of them before a roll-out hangs."""
+"""Report container images that the generated image policy would reject, before they stall a rollout."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def image_not_allowed(view: ClusterView) -> Iterator[Problem]:
 
 
 _ImageReference = tuple[ObjectId, str, str, str]
-"""The object and its field that name an image, the image, and how it gets a digest."""
+"""The object and field that name an image, the image, and advice on how to pin it by digest."""
 
 
 def _pod_images(view: ClusterView) -> Iterator[_ImageReference]:
@@ -60,7 +60,7 @@ def _pod_images(view: ClusterView) -> Iterator[_ImageReference]:
 
 
 def _operator_images(view: ClusterView) -> Iterator[_ImageReference]:
-    """Of the pods that operators make of the tree's objects. Without an image they take one of their own."""
+    """Yield the images of the pods that third-party operators create. An unset image means their default."""
     redis = "RedisCluster.redis.redis.opstreelabs.in"
     for kind, path, pin in (
         ("Cluster.postgresql.cnpg.io", "spec.imageName", "postgresql.image"),
@@ -74,7 +74,7 @@ def _operator_images(view: ClusterView) -> Iterator[_ImageReference]:
 
 
 def _allowed_registries(view: ClusterView) -> list[str] | None:
-    """What the policy in the tree allows; None without one."""
+    """Return the registries that the generated policy allows, or None if there is no policy."""
     policy = view.get("ValidatingAdmissionPolicy.admissionregistration.k8s.io", "", names.IMAGE_POLICY)
     for variable in mappings(policy, "spec", "variables"):
         if variable.get("name") == "registries":
@@ -83,7 +83,7 @@ def _allowed_registries(view: ClusterView) -> list[str] | None:
 
 
 def _parse_cel_list(expression: str) -> list[str] | None:
-    """A list of CEL that is JSON, too. None for what a patch of the fleet made of it."""
+    """Parse a CEL list that is also valid JSON. Return None if a patch changed it to anything else."""
     try:
         value = json.loads(expression)
     except ValueError:

@@ -22,7 +22,7 @@ def lab(registries, **settings):
 
 
 def messages(*, images, registries, patched_expression=None):
-    """Of this rule, for a region that has only an API and its policy."""
+    """Return the image-not-allowed messages for a region that has only the API and the image policy."""
     region = lab(registries, images=images)
     manifests = [*api.manifests(region), *image_policy.manifests(region)]
     if patched_expression is not None:
@@ -88,6 +88,6 @@ def test_unpinned_images_of_third_party_operators_are_reported():
 
 
 def test_docs_name_both_images_that_istio_injects():
-    # The sidecar, and before it the container that checks the redirection of the CNI plugin.
+    # The sidecar, and the init container that validates the CNI plugin's traffic redirection.
     page = (Path(__file__).parents[4] / "docs/concepts/security-model.md").read_text()
     assert {"`global.proxy.image`", "`global.proxy_init.image`"} <= set(re.findall(r"`[^`\n]+`", page))

@@ -1,4 +1,4 @@
-"""Istio's objects against the Services, Gateways, subsets and pods that they mean."""
+"""Rules that check Istio objects against the Services, Gateways, subsets and pods that they refer to."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ WORKLOAD_SELECTOR_PATHS: Final = {
     DESTINATION_RULE: "spec.workloadSelector.matchLabels",
     "ServiceEntry.networking.istio.io": "spec.workloadSelector.labels",
 }
-"""Where each kind keeps the labels of the pods that it is about."""
+"""The path of the pod labels that each kind selects."""
 
 MESH: Final = "mesh"
 """The reserved gateway name that means every sidecar."""
@@ -52,7 +52,7 @@ MESH: Final = "mesh"
 def _workload_selectors(
     view: ClusterView, *kinds: str
 ) -> Iterator[tuple[ObjectId, str, selectors.Selector, list[str] | None]]:
-    """Who selects workloads, at which field, by which labels, and in which namespaces (None: in all)."""
+    """Yield the owner, field, selector and namespaces (None for all) of each workload selector."""
     for kind in kinds:
         for identity, field, value in view.fields(kind, WORKLOAD_SELECTOR_PATHS[kind]):
             if match_labels := string_map(value):
@@ -60,7 +60,10 @@ def _workload_selectors(
 
 
 def _selector_scope(identity: ObjectId) -> list[str] | None:
-    """Where an object looks for workloads. None: everywhere, as a Gateway or the root namespace does."""
+    """Return the namespaces in which an object selects workloads.
+
+    None means all namespaces, which applies to a Gateway and to any object in the root namespace.
+    """
     everywhere = identity.kind == "Gateway" or identity.namespace == names.ISTIO_NAMESPACE
     return None if everywhere else [identity.namespace]
 
@@ -185,7 +188,7 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
         in_mesh = resolve_host(view, host, identity.namespace) is not None
         if not in_mesh and (not bound or bound == [MESH]):
             yield identity, field, unresolved_host_message(host, identity.namespace)
-        # What a Gateway of others serves is not known here.
+        # The hosts of an external Gateway are unknown.
         defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
         hosts = [each for gateway in defined for _, each in walk(gateway, "spec.servers[].hosts[]")]
         served = sorted({text(each).rpartition("/")[2] for each in hosts})
@@ -202,7 +205,7 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
 
 @dataclass(frozen=True, kw_only=True)
 class _Destination:
-    """Where a VirtualService sends requests."""
+    """A destination to which a VirtualService routes or mirrors requests."""
 
     owner: ObjectId
     field: str
@@ -329,15 +332,17 @@ CLUSTER_DOMAIN: Final = "svc.cluster.local"
 
 @dataclass(frozen=True, kw_only=True)
 class ResolvedHost:
-    """What a host stands for. `service` is its namespace and name, None for a ServiceEntry or wildcard."""
+    """The target of a host name. `service` is (namespace, name), or None for a ServiceEntry or wildcard."""
 
     service: tuple[str, str] | None
 
 
 def resolve_host(view: ClusterView, host: str, namespace: str) -> ResolvedHost | None:
-    """What `host`, written in an object of `namespace`, stands for; None for nothing in this cluster.
+    """Resolve `host` as written in an object in `namespace`.
 
-    Istio completes a short name by its namespace, and takes one with a dot as it is.
+    Return None if nothing in this cluster matches.
+
+    Istio expands a short name with the object's namespace, and uses a name that contains a dot as is.
     """
     for _, _, entry_host in view.texts("ServiceEntry.networking.istio.io", "spec.hosts[]"):
         if host_matches(entry_host, host):
@@ -358,7 +363,7 @@ def resolve_host(view: ClusterView, host: str, namespace: str) -> ResolvedHost |
 
 
 def host_matches(pattern: str, host: str) -> bool:
-    """Whether a gateway's or entry's host `pattern` (`*`, `*.example.com`, or a full name) serves `host`."""
+    """Return whether a Gateway or ServiceEntry host (`*`, `*.example.com` or a full name) matches `host`."""
     if pattern in ("*", host):
         return True
     return pattern.startswith("*.") and host.removeprefix("*").endswith(pattern[1:])

@@ -1,4 +1,4 @@
-"""Monitors against what they scrape, and dashboards against the metrics that somebody tells."""
+"""Rules that check Prometheus monitors against their targets, and dashboards against exported metrics."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def _matching_services(
 KNOWN_SERIES: Final = frozenset(series for metric in METRICS for series in metric.series).union(
     *EXPORTERS.values()
 )
-"""Every series of the platform's own processes, and those of others that are read."""
+"""Every series that NovaCron's processes export, and the series of third-party exporters that it queries."""
 
 
 @rule("dashboard-metric-unknown")
@@ -118,7 +118,7 @@ def _parse_json(content: str) -> Any:
 
 
 _STRINGS_AND_COMMENTS: Final = re.compile(
-    r'"(?:[^"\\]|\\.)*"'  # texts, which may hold every other sign
+    r'"(?:[^"\\]|\\.)*"'  # Strings may contain any other syntax.
     r"|'(?:[^'\\]|\\.)*'"
     r"|`[^`]*`"
     r"|#.*"
@@ -134,6 +134,6 @@ _PROMQL_KEYWORDS: Final = frozenset(
 
 
 def metric_names(expression: str) -> frozenset[str]:
-    """Names of metrics, as they are written: a histogram's with `_bucket`."""
+    """Return the metric names in a PromQL expression as written, including a suffix such as `_bucket`."""
     stripped = _LABELS_AND_RANGES.sub(" ", _STRINGS_AND_COMMENTS.sub('""', expression))
     return frozenset(name for name in _METRIC_NAME.findall(stripped) if name.lower() not in _PROMQL_KEYWORDS)

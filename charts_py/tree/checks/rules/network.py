@@ -1,4 +1,4 @@
-"""Services, disruption budgets, network policies and Ingresses against the pods that they mean."""
+"""Rules that check Services, PodDisruptionBudgets, NetworkPolicies and Ingresses against their pods."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from charts_py.tree.checks.rule import Problem, rule, suggest
 
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
 SIDECAR_PORTS: Final = range(15000, 15100)
-"""Ports that Istio's sidecar opens beside the container's own; the sidecar is injected after synth."""
+"""Ports that the Istio sidecar opens. No manifest declares them, because the sidecar is injected later."""
 
 
 def service_selector(service: Mapping[str, Any]) -> selectors.Selector:
-    """A Service's selector; empty for one whose endpoints are made by hand."""
+    """Return a Service's selector, which is empty if its endpoints are managed manually."""
     return selectors.from_labels(mapping(service, "spec", "selector"))
 
 
@@ -146,7 +146,10 @@ def ingress_backend_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 def service_port_problem(view: ClusterView, namespace: str, name: str, port: object) -> str:
-    """What is wrong with a reference to `port` (name, number or None for any) of a Service; "" if nothing."""
+    """Return an error message if the Service or its port does not exist, or an empty string if both do.
+
+    `port` is a name, a number, or None for any port.
+    """
     service = view.get("Service", namespace, name)
     if service is None or port is None:
         return view.reference_problem("Service", namespace, name)

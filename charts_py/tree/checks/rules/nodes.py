@@ -1,4 +1,4 @@
-"""Who adds and removes the cluster's nodes, and which of them consensus may get."""
+"""Rules for node autoscalers, and for the nodes on which consensus members may be scheduled."""
 
 from __future__ import annotations
 
@@ -56,7 +56,10 @@ def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
 
 
 def _may_be_spot(node: Mapping[str, Any]) -> bool:
-    """Whether a pool's nodes may be spot: those that say nothing may."""
+    """Return whether a NodePool can provision spot nodes.
+
+    It can if it does not restrict the capacity type.
+    """
     for requirement in mappings(node, "requirements"):
         if text(requirement, "key") == KARPENTER_SPOT.key and requirement.get("operator") == "In":
             return KARPENTER_SPOT.value in texts(requirement, "values")
@@ -77,7 +80,10 @@ def _affinity_excludes_spot(pod: PodTemplate) -> bool:
 
 
 def _has_untolerated_taint(pod: PodTemplate, node: Mapping[str, Any]) -> bool:
-    """Whether a taint of the nodes keeps the pod away. A toleration of the same key is taken to fit."""
+    """Return whether a taint keeps the pod off the nodes.
+
+    Any toleration with the same key is assumed to match.
+    """
     tolerated = [text(each, "key") for each in mappings(pod.spec, "tolerations")]
     return "" not in tolerated and any(
         text(taint, "effect") in ("NoSchedule", "NoExecute") and text(taint, "key") not in tolerated

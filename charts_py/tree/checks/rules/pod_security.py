@@ -1,4 +1,4 @@
-"""Pods against the Pod Security Standard that their namespace enforces, as Kubernetes 1.35 to 1.37 do."""
+"""Rules that check pods against their namespace's Pod Security Standard, as Kubernetes 1.35 to 1.37 do."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _problems(view: ClusterView, level: Level) -> Iterator[Problem]:
 
 
 def enforced_minor(namespace: Mapping[str, str]) -> int:
-    """The minor version that a namespace's labels pin the standards to; the latest for none or "latest"."""
+    """Return the minor version that a namespace's labels pin the standard to. The default is LATEST."""
     version = namespace.get(VERSION, "").removeprefix("v1.")
     return int(version) if version.isdecimal() else LATEST
 
@@ -56,7 +56,7 @@ def pod_security_restricted(view: ClusterView) -> Iterator[Problem]:
 def pod_security_level_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Namespace in which the manifests run pods sets the Pod Security level that it enforces.
 
-    If only other people's pods run in a namespace, the level is theirs to choose.
+    If a namespace runs only pods that are not among the manifests, their owners choose its level.
     """
     occupied = {pod.namespace for pod in view.pods}
     for identity, manifest in view.of_kinds("Namespace"):
@@ -84,7 +84,7 @@ LEVELS: Final[tuple[Level, ...]] = ("privileged", "baseline", "restricted")
 
 
 Violation = tuple[str, str]
-"""A field, from the pod spec or `metadata.annotations` on, and what is wrong with it."""
+"""A field (relative to the pod spec, or starting with `metadata.annotations`) and the error message."""
 
 BASELINE_CAPABILITIES: Final = (
     *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE"),
@@ -111,18 +111,20 @@ APPARMOR_ANNOTATION: Final = "container.apparmor.security.beta.kubernetes.io/"
 
 @dataclass(frozen=True)
 class Control:
+    """One restriction of a Pod Security Standard."""
+
     fields: str
-    """Paths from the pod spec on (see `walk`)."""
+    """Paths relative to the pod spec, in the syntax of `walk`."""
     is_violation: Callable[[Any], bool]
-    """Whether a field may not have this value; None is one that isn't there."""
+    """Returns whether a field's value is forbidden. An absent field is passed as None."""
     message: str
     exemption: str = ""
-    """Pods that it doesn't concern: of WINDOWS, or with a USER_NAMESPACE."""
+    """The pods that are exempt from this control, if any: WINDOWS or USER_NAMESPACE."""
 
 
 WINDOWS: Final = "windows"
 USER_NAMESPACE: Final = "user namespace"
-"""Root in the pod is another user on the node."""
+"""In a user namespace, root in the pod maps to a different user on the node."""
 
 
 def _security_context_paths(field: str) -> str:
@@ -156,7 +158,7 @@ COMMON_CONTROLS: Final = (
     Control(_security_context_paths("windowsOptions.hostProcess"), _is_true, "must not be true"),
     Control(f"{CONTAINERS}.securityContext.privileged", _is_true, "must not be true"),
     Control(f"{CONTAINERS}.ports[].hostPort", lambda port: bool(number(port)), "must be unset or 0"),
-    # Probes and lifecycle handlers ask the pod itself, never another host.
+    # Probes and lifecycle handlers may connect only to the pod itself, never to another host.
     Control(
         f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe.{_HANDLERS}",
         _is_nonempty_string,
@@ -204,7 +206,7 @@ RESTRICTED_CONTROLS: Final = (
 def violations(
     spec: Mapping[str, Any], annotations: Mapping[str, str], level: Level, *, minor: int = LATEST
 ) -> Iterator[Violation]:
-    """minor: the minor version of Kubernetes 1 whose standards the namespace enforces."""
+    """Yield a pod's violations of the standard `level`, as defined in Kubernetes version 1.`minor`."""
     if level == "privileged":
         return
     exemptions = set()
@@ -244,7 +246,7 @@ def _restricted_volumes(spec: Mapping[str, Any]) -> Iterator[Violation]:
 
 
 def _run_as_non_root(spec: Mapping[str, Any]) -> Iterator[Violation]:
-    """Containers run as a user other than root, by their own word or the pod's."""
+    """Require runAsNonRoot for every container, set either on the container or on the pod."""
     pod_value = value_at(spec, "securityContext", "runAsNonRoot")
     if pod_value is False:
         yield "securityContext.runAsNonRoot", "must be true"

@@ -36,7 +36,7 @@ def test_privileged_level_forbids_nothing():
 
 
 def nested(path: str, value: Any) -> dict[str, Any]:
-    """An object with a value at a path like `a.b[0].c`."""
+    """Return an object that has `value` at a path such as `a.b[0].c`."""
     for step in reversed(path.replace("[0]", ".0").split(".")):
         value = [value] if step == "0" else {step: value}
     return value

@@ -1,4 +1,4 @@
-"""RBAC: who is bound to which role, and rights that lead to more."""
+"""RBAC rules: the subjects of role bindings, and privilege escalation through pod exec."""
 
 from __future__ import annotations
 
@@ -38,16 +38,19 @@ _SERVICE_ACCOUNT: Final = "ServiceAccount"
 
 @dataclass(frozen=True, kw_only=True)
 class Privilege:
-    """A right by which one gets others."""
+    """An RBAC permission that can be used to gain other permissions."""
 
     group: str
     resources: frozenset[str]
     verbs: frozenset[str]
     description: str
-    """What it lets somebody do, after "may"."""
+    """What the permission allows, as a phrase that follows "may"."""
 
     def is_granted_by(self, entry: Mapping[str, Any]) -> bool:
-        """Whether this rule of a role gives it. A name only says whose Secret or which node it is."""
+        """Return whether this RBAC rule grants the privilege.
+
+        resourceNames is ignored, because it only determines which Secret or node can be abused.
+        """
         return (
             _rule_includes(entry, "apiGroups", {self.group})
             and _rule_includes(
@@ -65,7 +68,7 @@ def _privilege(group: str, resources: str, verbs: Iterable[str], description: st
 
 POD_EXEC: Final = _privilege("", "pods/exec pods/attach", ("get", "create"), "run commands in pods")
 
-# As Kubernetes' good practices for RBAC list them. Whoever runs a command in a pod has its account's rights.
+# From the Kubernetes RBAC good practices. Running a command in a pod gives its ServiceAccount's permissions.
 PRIVILEGES: Final = (
     POD_EXEC,
     _privilege("", "pods/ephemeralcontainers", ("update", "patch"), "add containers to pods"),
@@ -105,10 +108,11 @@ PRIVILEGES: Final = (
 )
 
 _PRIVILEGED_BUILT_IN_ROLES: Final = ("cluster-admin", "admin", "edit")
-"""ClusterRoles that each API server makes and that have such rights."""
+"""The ClusterRoles that every API server creates and that grant such privileges."""
 
 
 def granted_privileges(rules: Iterable[Mapping[str, Any]]) -> list[Privilege]:
+    """Return the entries of PRIVILEGES that a role's rules grant."""
     granted = [_privilege_indexes(*(tuple(texts(entry, field)) for field in _RULE_FIELDS)) for entry in rules]
     return [privilege for index, privilege in enumerate(PRIVILEGES) if any(index in each for each in granted)]
 
@@ -118,7 +122,7 @@ _RULE_FIELDS: Final = ("apiGroups", "resources", "verbs")
 
 @cache
 def _privilege_indexes(*values: tuple[str, ...]) -> frozenset[int]:
-    """The positions in POWERS that one rule of a role grants. Cached, because regions share roles."""
+    """Return the indexes of the PRIVILEGES that one RBAC rule grants. Cached, because regions share roles."""
     entry = {field: list(value) for field, value in zip(_RULE_FIELDS, values, strict=True)}
     return frozenset(index for index, privilege in enumerate(PRIVILEGES) if privilege.is_granted_by(entry))
 
@@ -144,21 +148,25 @@ def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
 
 
 _Grant = tuple[str, str]
-"""The namespace in which somebody has a right, "" for all, and the words of that right."""
+"""The namespace of a granted privilege (empty for all namespaces), and the privilege's description."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class _ExecAccess:
-    """People who may run commands in pods."""
+    """Users and groups that a role binding allows to run commands in pods."""
 
     subjects: str
     namespace: str
     grants: frozenset[_Grant]
-    """By the same role."""
+    """All privileges that the same role grants."""
 
 
 def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
-    """Whoever may do everything gets nothing by it, and is none."""
+    """Yield the pod exec access that each role binding gives to users and groups.
+
+    Roles that are not among the manifests, such as cluster-admin, are skipped. A subject that may already do
+    everything gains nothing from pod exec.
+    """
     for identity, binding in view.of_kinds(BINDINGS):
         subjects = [
             text(subject, "name")
@@ -197,7 +205,7 @@ def _subject_matches_pod(subject: Mapping[str, Any], binding: ObjectId, pod: Pod
 def _bound_role_rules(
     view: ClusterView, identity: ObjectId, binding: Mapping[str, Any]
 ) -> list[Mapping[str, Any]]:
-    """Of the role that a binding gives, if the tree has it."""
+    """Return the rules of a binding's role, or none if the role is not among the manifests."""
     role = mapping(binding, "roleRef")
     namespace = identity.namespace if role.get("kind") == "Role" else ""
     manifest = view.get(f"{role.get('kind')}.rbac.authorization.k8s.io", namespace, text(role, "name"))
@@ -215,7 +223,7 @@ def _mounts_token(view: ClusterView, pod: PodTemplate) -> bool:
 
 
 def _wildcard_resource(resource: str) -> str:
-    """`*/exec` for `pods/exec`: the subresource of whatever has one."""
+    """Return the wildcard that matches a resource: `*/exec` for `pods/exec`, and `*` for `pods`."""
     _, slash, subresource = resource.partition("/")
     return f"{WILDCARD}/{subresource}" if slash else WILDCARD
 

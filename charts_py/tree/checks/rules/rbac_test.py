@@ -21,13 +21,13 @@ subjects: [{{kind: Group, name: staff}}]
 
 
 def grant_pod_exec(tree):
-    """Let people run commands in pods of the namespace."""
+    """Allow a group of users to run commands in the namespace's pods."""
     tree.add(ROLE.format(name="enter", group='""', resources="pods/exec", verbs="create"))
     tree.add(BINDING.format(name="enter"))
 
 
 def grant_to_api(tree, group, resource, verb):
-    """Give the account of the API a right."""
+    """Grant a permission to the API's ServiceAccount."""
     tree.put(API, f"{POD}.automountServiceAccountToken", True)
     permission = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
     tree.put("Role.rbac.authorization.k8s.io novacron/reader", "rules", [permission])

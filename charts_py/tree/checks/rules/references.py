@@ -1,4 +1,4 @@
-"""Fields that name other objects: those have to exist."""
+"""A table of rules that require the object named by a field to exist."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from charts_py.tree.checks.rules.rbac import BINDINGS
 from charts_py.tree.checks.rules.rollouts import ROUTING
 
 _CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Class")
-"""Kinds that fields name and whose objects lie in no namespace."""
+"""Matches the referenced kinds that are cluster-scoped."""
 
 _PVC_SPECS: Final = (
     ("PersistentVolumeClaim", "spec"),
@@ -37,11 +37,14 @@ _CREDENTIALS: Final = (
 )
 
 _Row = tuple[str, str, str]
-"""Kinds of the objects that refer to others, the path where they do (see `walk`), and the kind they mean."""
+"""The referring kinds, the path of the reference (see `walk`), and the referenced kind."""
 
 
 def _reference_rule(rule_id: str, doc: str, *rows: _Row, name_optional: bool = False) -> Rule:
-    """nameless: whether what says more than a name may leave that out."""
+    """Build a rule that checks the references in `rows`.
+
+    If `name_optional` is true, a structured reference without a name is skipped.
+    """
 
     def check(view: ClusterView) -> Iterator[Problem]:
         for kinds, path, target_kind in rows:
@@ -57,7 +60,7 @@ def _reference_rule(rule_id: str, doc: str, *rows: _Row, name_optional: bool = F
 def _resolve_target(
     owner: ObjectId, reference: str | Mapping[str, Any], target_kind: str
 ) -> tuple[str, str, str]:
-    """Kind, namespace and name of what a field means: it holds a name, or may say more than that."""
+    """Return the kind, namespace and name of a reference, which is either a name or a mapping."""
     if isinstance(reference, str):
         return (
             target_kind,
@@ -75,7 +78,7 @@ def _resolve_target(
 
 
 RULES: Final = (
-    # What a workload needs to start
+    # Dependencies of workloads
     _reference_rule(
         "priority-class-missing",
         "Every PriorityClass that a pod names exists.",
@@ -118,7 +121,7 @@ RULES: Final = (
         "Every node class that a Karpenter NodePool names exists.",
         ("NodePool.karpenter.sh", "spec.template.spec.nodeClassRef", ""),
     ),
-    # Certificates, Secrets and rights
+    # Certificates, Secrets and RBAC
     _reference_rule(
         "issuer-missing",
         "Every Certificate names an existing ClusterIssuer, or an existing Issuer in its namespace.",

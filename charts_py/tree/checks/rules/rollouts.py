@@ -1,4 +1,4 @@
-"""Argo Rollouts' objects against what they name: a workload, Services, routes, analyses and Prometheus."""
+"""Rules for Argo Rollouts: a Rollout's routes, and the Prometheus that an analysis queries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""On the objects of a real region, because few are needed and all belong together."""
+"""Tests for the Argo Rollouts rules. They use a real region's objects, which are few and interdependent."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def region_objects(strategy):
 
 
 def rollout_findings(objects: list[Any]):
-    """Rule and field of what the rules find."""
+    """Return the rule and field of each rollout or analysis finding."""
     rules = ("rollout-", "analysis-")
     return [(each.rule, each.field) for each in run("lab/lab-1", objects) if each.rule.startswith(rules)]
 

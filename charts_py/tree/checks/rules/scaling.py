@@ -1,4 +1,4 @@
-"""Autoscalers, what they scale, and fields that only one of them may own."""
+"""Rules for autoscalers and their targets, and for fields and pods that must have only one owner."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autosca
 AUTOSCALERS: Final = f"{HPA} {VPA}"
 
 CUSTOM_METRICS: Final = "v1beta1.custom.metrics.k8s.io"
-"""Serves what pods tell of themselves."""
+"""The APIService that serves the metrics that pods export."""
 
 
 def scale_target(autoscaler: ObjectId, manifest: Manifest) -> ObjectId:
-    """The object that an HPA or VPA scales, whether or not it exists."""
+    """Return the object that an HPA or VPA scales, whether or not it exists."""
     return _resolve_reference(mapping(manifest, *target_field(autoscaler).split(".")), autoscaler.namespace)
 
 
@@ -34,7 +34,10 @@ def _resolve_reference(reference: Mapping[str, Any], namespace: str) -> ObjectId
 
 
 def template_owner(view: ClusterView, workload: ObjectId) -> ObjectId:
-    """The object whose template makes the pods of `workload`: a Rollout may refer to a Deployment's."""
+    """Return the object that holds the pod template of `workload`.
+
+    A Rollout may use a Deployment's template.
+    """
     manifest = view.by_id.get(workload)
     reference = mapping(manifest, "spec", "workloadRef") if manifest is not None else {}
     return _resolve_reference(reference, workload.namespace) if reference else workload
@@ -45,7 +48,7 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
     """Every autoscaler targets a workload that exists in its namespace."""
     for identity, manifest in view.of_kinds(AUTOSCALERS):
         if any(text(metric, "type") == "Pods" for metric in mappings(manifest, "spec", "metrics")):
-            # Needed, and so no unused external. Autoscalers of the fleet's own need not say who serves it.
+            # Mark the APIService as referenced, for external-unused. A user's autoscaler need not declare it.
             view.exists(object_id("APIService.apiregistration.k8s.io", "", CUSTOM_METRICS))
         target = scale_target(identity, manifest)
         kind = qualified_kind(target.group, target.kind)
@@ -68,7 +71,7 @@ _CONTAINER_NAME_PATHS: Final = (
     "spec.metrics[].containerResource.container spec.resourcePolicy.containerPolicies[].containerName"
 )
 ACTIVE_VPA_MODES: Final = frozenset(["Auto", "Recreate", "Initial", "InPlaceOrRecreate", "InPlace"])
-"""Update modes in which a VPA writes requests into pods; "Off" only recommends."""
+"""The update modes in which a VPA sets the requests of pods. "Off" only makes recommendations."""
 
 REPLICATED_KINDS: Final = "Deployment.apps StatefulSet.apps ReplicaSet.apps Rollout.argoproj.io"
 
@@ -175,7 +178,7 @@ def hpa_bounds_invalid(view: ClusterView) -> Iterator[Problem]:
 
 
 API_BOUNDS: Final = range(3, 101)
-"""Pods of an API that the public reaches."""
+"""The allowed replica counts for an API with a public host."""
 
 
 @rule("hpa-bounds-of-house")

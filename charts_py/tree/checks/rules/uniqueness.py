@@ -1,4 +1,4 @@
-"""What identifies objects and the entries of their lists: no two are the same, and none gets lost."""
+"""Rules that require valid, unique names and keys, so that no object or list entry overwrites another."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from charts_py.tree.checks.rule import Problem, rule
 
 _MAX_NAME_LENGTH: Final = 253
 _DNS_LABEL_KINDS: Final = frozenset([("", "Namespace"), ("", "Service")])
-"""Kinds whose names are parts of host names."""
+"""Kinds whose names become part of a host name."""
 _UNRESTRICTED_NAME_KINDS: Final = frozenset(
     [
         *(
@@ -29,7 +29,7 @@ _UNRESTRICTED_NAME_KINDS: Final = frozenset(
         ("storage.k8s.io", "CSIDriver"),
     ]
 )
-"""Kinds whose names may have other characters, such as `:` and capitals."""
+"""Kinds whose names may contain other characters, such as `:` and uppercase letters."""
 
 
 @rule("duplicate-object")
@@ -63,7 +63,7 @@ def object_name_invalid(view: ClusterView) -> Iterator[Problem]:
 
 
 _MERGE_KEY_GROUPS: Final = frozenset(["", "apps", "autoscaling", "batch", "policy", "argoproj.io"])
-"""With those that end with `.k8s.io`, the groups of Kubernetes; Argo's Rollout has the same pods."""
+"""The Kubernetes API groups that do not end in `.k8s.io`, and Argo's, whose Rollout embeds a pod template."""
 
 
 @rule("list-entry-repeated")
@@ -97,7 +97,7 @@ def _duplicate_entries(value: Any, kind: str, path: str) -> Iterator[tuple[str, 
 
 
 def _describe_merge_key(entry: Any, field: str) -> str:
-    """What tells an entry apart, in words; "" where it has no such key."""
+    """Describe the merge key that identifies a list entry, or return an empty string if it has none."""
     if not isinstance(entry, Mapping):
         return ""
     keys = [key for key in MERGE_KEYS[field] if isinstance(entry.get(key), str | int)]

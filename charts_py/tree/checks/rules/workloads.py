@@ -1,4 +1,4 @@
-"""What a workload needs to start: accounts, classes, volumes, probe ports, a service."""
+"""Rules for the dependencies of a workload: its ServiceAccount, volumes, ports, selectors and Service."""
 
 from __future__ import annotations
 
