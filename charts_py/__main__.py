@@ -1,4 +1,4 @@
-"""What `cdk8s synth` runs: `novacron synth`, followed by a copy of the manifests for the CLI."""
+"""Entry point for `cdk8s synth`: runs `novacron synth`, then copies the manifests for the cdk8s CLI."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`novacron`: picks the subcommand and turns what goes wrong into one clear line and an exit code."""
+"""Entry point of `novacron`: runs a subcommand and turns any error into a message and an exit code."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ COMMANDS: Final = (
 
 def main(argv: Sequence[str] | None = None) -> int:
     args = list(sys.argv[1:] if argv is None else argv)
-    # Errors are told as JSON where JSON is asked for. Parsing replaces this first guess.
+    # With --json, errors are reported as JSON too. Parsing the arguments replaces this first guess.
     arguments = argparse.Namespace(json="--json" in args)
     streams.prepare()
     try:
         with interrupts.graceful_shutdown():
             return _run(args, arguments)
     except KeyboardInterrupt as interrupt:
-        # A terminal's Ctrl-C ends Node too, and jsii's farewell to it fails.
+        # Ctrl-C on a terminal also stops Node, so jsii's shutdown handler fails. Suppress that error.
         sys.unraisablehook = lambda _: None
         code = getattr(interrupt, "code", exit_codes.INTERRUPTED)
         return _fail(code, interrupts.MESSAGE, as_json=arguments.json)
@@ -63,7 +63,10 @@ def _run(args: Sequence[str], arguments: argparse.Namespace) -> int:
 
 
 def _fail(code: int, message: str, *, as_json: bool, details: Mapping[str, Any] | None = None) -> int:
-    """Say what went wrong where the caller looks for it: `message`, or `details` as JSON."""
+    """Report an error and return `code`.
+
+    The error goes to standard error as `message`, or with `as_json` to standard output as `details`.
+    """
     if not as_json:
         streams.print_diagnostic(message)
         return code
@@ -75,7 +78,11 @@ def _fail(code: int, message: str, *, as_json: bool, details: Mapping[str, Any] 
 
 
 def build_parser(args: Sequence[str]) -> CommandParser:
-    """Only the chosen command's module is imported: an unchanged synth takes less time than all of them."""
+    """Build the argument parser.
+
+    If `args` selects a command, only that command's module is imported. Importing all of them takes longer
+    than a synth run without changes.
+    """
     parser = CommandParser(
         prog="novacron",
         description="Generate, validate and review the Kubernetes manifests of a multi-region fleet.",

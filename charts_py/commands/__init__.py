@@ -1,4 +1,12 @@
-"""The subcommands of `novacron`, one module each: arguments in, exit code out."""
+"""The subcommands of `novacron`.
+
+Each command is a module that defines `HELP`, `EXAMPLE`, `add_arguments(parser)` and `run(arguments)`, which
+returns an exit code. `charts_py.cli` lists the commands and imports them by name. Start with `synth.py` and
+`diff.py`.
+
+The other modules are helpers: `diff_*.py` for `novacron diff`, `network_policy_probe.py` for `novacron
+doctor`, and the shared `exit_codes.py`, `interrupts.py` and `kubectl.py`.
+"""
 
 from pathlib import Path
 from typing import Any, Final
@@ -9,4 +17,4 @@ ROOT_OPTION: Final[dict[str, Any]] = {
     "metavar": "DIR",
     "help": "root directory of the fleet repository (default: the current directory)",
 }
-"""The option that each command has which reads one."""
+"""The `add_argument` parameters of `--root`, for every command that reads a fleet repository."""

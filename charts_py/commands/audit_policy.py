@@ -1,4 +1,4 @@
-"""`novacron audit-policy`: the file by which an API server keeps a log of who did what."""
+"""`novacron audit-policy`: print an audit logging policy for the Kubernetes API server."""
 
 from __future__ import annotations
 

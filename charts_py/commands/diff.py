@@ -113,7 +113,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
 
     base = resolve_base(root, base_ref)
     comparison = GitComparison(root, base)
-    # These take about as long to load as Git needs.
+    # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.commands.diff_causes import Sources
     from charts_py.commands.diff_waivers import apply_waivers
     from charts_py.review.destination_files import read_destinations, with_moved_files
@@ -142,7 +142,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
 
 
 def _print_styled(lines: Iterable[tuple[str, str]]) -> None:
-    """Use color on a terminal, following the NO_COLOR and FORCE_COLOR conventions."""
+    """Print lines, in color on a terminal. Follows the NO_COLOR and FORCE_COLOR conventions."""
     is_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
     if os.environ.get("NO_COLOR") or not (is_terminal or os.environ.get("FORCE_COLOR")):
         print_output("\n".join(text for _, text in lines))
@@ -158,7 +158,7 @@ def _today() -> datetime.date:
 
 
 def _staleness_warning(root: Path, paths: Sequence[str], *, regenerated: bool) -> str:
-    """A warning if the generated manifests do not match their sources; otherwise ""."""
+    """Return a warning if the generated manifests may not match their sources, otherwise an empty string."""
     from charts_py.synth.cache import is_up_to_date
     from charts_py.synth.outdated import outdated_warning
 

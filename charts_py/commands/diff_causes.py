@@ -32,11 +32,15 @@ UPGRADE: Final = "NovaCron upgrade"
 UNKNOWN: Final = f"{UPGRADE} or a manual edit of the generated files"
 
 _NOVACRON_PATHS: Final = ("requirements.txt", "charts_py/")
-"""The pinned version in a fleet's repository, and the generator itself in NovaCron's own repository."""
+"""Paths whose change means a NovaCron upgrade: the pinned version in a fleet repository, and the generator
+itself in NovaCron's own repository.
+"""
 _MAX_VERDICTS_WITHOUT_REPLAY: Final = 10
-"""Up to this many, a single edit is taken as their cause without the time that a replay takes."""
+"""With up to this many verdicts, a single edit is assumed to be their cause, which saves a replay."""
 _MAX_REPLAYED_EDITS: Final = 100
-"""With more edits in one file, every shared edit and every edit of the region is named."""
+"""A file with more edits is not replayed. Every shared edit and every edit of the region is listed
+instead.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,7 +53,10 @@ class _FleetVersions:
 
     @cached_property
     def edits(self) -> list[SettingChange]:
-        """Waivers generate nothing, and an `x-` anchor is found again where it is used."""
+        """The edits that can affect the generated manifests.
+
+        Waivers generate nothing, and an edit of an `x-` anchor also appears wherever the anchor is used.
+        """
         all_edits = diff_settings(self.old.value, self.new.root) if self.old and self.new else ()
         return [
             edit for edit in all_edits if edit.path and not str(edit.path[0]).startswith(("waivers", "x-"))
@@ -67,7 +74,13 @@ class Sources:
     """The sources of the generated manifests, at the base commit and in the working tree."""
 
     def __init__(self, root: Path, base: str, paths: Sequence[str]) -> None:
-        """paths: every file below `root` that differs from the commit `base`."""
+        """Prepare to read the sources on demand.
+
+        Args:
+            root: The fleet repository.
+            base: The commit to compare with.
+            paths: Every file below `root` that differs from `base`.
+        """
         self._root = root
         self._paths = paths
         self._read_at_base = cache(lambda path: file_at(root, base, path))
@@ -77,10 +90,11 @@ class Sources:
         self._app = cache(self._read_app)
 
     def fleet_file(self, environment: str) -> RawFleetFile | None:
-        """The fleet file of an environment as it is now."""
+        """Return an environment's fleet file as it is in the working tree."""
         return self._fleet(environment).new
 
     def with_causes(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
+        """Return the verdicts with their `causes` filled in."""
         is_simple = (
             len(verdicts) <= _MAX_VERDICTS_WITHOUT_REPLAY
             and not self._upgraded
@@ -115,7 +129,10 @@ class Sources:
     def _argocd_causes(
         self, verdict: Verdict, others: Sequence[Verdict], *, is_simple: bool
     ) -> list[Cause | str]:
-        """Argo CD's objects are generated from all fleet files, and from the kinds of the user's objects."""
+        """Return the causes of a change to one of Argo CD's own objects.
+
+        These objects are generated from all fleet files, and from the kinds of the user's objects.
+        """
         names = [
             Path(path).stem
             for path in self._paths
@@ -155,7 +172,7 @@ class Sources:
         edits = fleet.edits
         region_edits = [edit for edit in edits if edit.stable_path == ("regions", region)]
         if region_edits and not verdict.changes:
-            edits = region_edits  # the object comes or goes with its region
+            edits = region_edits  # the object is added or removed with its region
         elif edits and not (is_simple and len(edits) == 1):
             replay = self._replay(Path(fleet.name).stem) if len(edits) <= _MAX_REPLAYED_EDITS else None
             contributors = replay.contributors(edits, region, verdict.object) if replay else None
@@ -169,7 +186,11 @@ class Sources:
         return [fleet.cause(edit) for edit in edits]
 
     def _generator_changed(self, verdict: Verdict, cluster: str, app: Sequence[tuple[str, Cause]]) -> bool:
-        """Whether this NovaCron version generates a changed field differently from the old fleet file."""
+        """Return whether a NovaCron upgrade contributed to the change.
+
+        That is the case if this version, given the old fleet file, already generates a changed field
+        differently from the base commit.
+        """
         environment, _, region = cluster.partition("/")
         fleet = self._fleet(environment)
         if not (verdict.changes and fleet.edits and len(fleet.edits) <= _MAX_REPLAYED_EDITS):
@@ -187,7 +208,10 @@ class Sources:
         return any(overlaps(drifted.path, change.path) for drifted in drift for change in unpatched)
 
     def _app_causes(self, verdict: Verdict, cluster: str) -> Iterator[tuple[str, Cause]]:
-        """The app lines, each with the field that it decides. The source map is read; the app is not run."""
+        """Yield the contributing lines of the user's app, each with the field that it sets.
+
+        This reads the source map and does not run the app.
+        """
         old, new = ([each for each in side if each.object == verdict.object] for side in self._app(cluster))
         matches: list[tuple[AppSource, bool]] = []
         for field in [_indexed_path(change) for change in verdict.changes] or [""]:
@@ -239,7 +263,9 @@ class Sources:
             yield from edited_lines(os.path.normpath(self._root / path), old, new, verdict.object)
 
     def _origin(self, environment: str, region: str, identity: ObjectId) -> str | None:
-        """The file that defines one of the user's objects, from the root and with links resolved."""
+        """Return the file that defines one of the user's objects, relative to the root and with symlinks
+        resolved.
+        """
         try:
             location = self._manifest_locations(environment, region).get(identity)
         except MissingToolError:
@@ -247,7 +273,7 @@ class Sources:
         return os.path.relpath(Path(location[0]).resolve(), self._root.resolve()) if location else None
 
     def _other_scopes(self, environment: str, region: str) -> list[str]:
-        """The manifest directories that belong to other environments or regions."""
+        """Return the manifest directories that belong to other environments or regions."""
         file = self.fleet_file(environment)
         environments = {path.stem for path in (self._root / "fleet").glob("*.yaml")} - {environment}
         regions = {f"{environment}/{name}" for name in (file.regions if file else ()) if name != region}
@@ -282,12 +308,12 @@ class Sources:
 
 
 def _indexed_path(change: Change) -> str:
-    """The path of a change as the app's source map writes it, with list entries by index."""
+    """Return the path of a change in the notation of the app's source map, with list entries by index."""
     return "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in change.steps)[1:]
 
 
 def _is_copied(edit: SettingChange, verdict: Verdict) -> bool:
-    """Whether a change of the object has the old and the new value of a fleet edit."""
+    """Return whether a change of the object has the same old and new value as a fleet edit."""
     for change in verdict.changes:
         if (edit.old, edit.new) == (change.old, change.new) or (
             edit.old is ABSENT

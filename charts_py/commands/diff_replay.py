@@ -39,11 +39,11 @@ _GENERATOR_ERRORS: Final = (
     ValueError,
     UserError,
 )
-"""What the generator can raise for a mix of two fleet files, which has not been validated."""
+"""The errors that the generator can raise for an unvalidated mix of two fleet files."""
 
 
 class Replay:
-    """The versions of one environment between its old and its new fleet file."""
+    """Generates the objects of one environment from mixes of its old and new fleet file."""
 
     def __init__(self, fleet_dir: FilePath, old: Node, new: Node) -> None:
         self._fleet_dir = fleet_dir
@@ -55,22 +55,25 @@ class Replay:
         self._objects: dict[tuple[KeyPath, bool, str], Objects | None] = {}
 
     def old_objects(self, region: str) -> Objects | None:
-        """What this version of NovaCron generates from the old file; None if the file is not valid."""
+        """Return what this NovaCron version generates from the old file, or None if that file is invalid."""
         return self._variant_objects((), True, region)
 
     def contributors(
         self, edits: list[SettingChange], region: str, identity: ObjectId
     ) -> list[SettingChange] | None:
-        """The edits that affect an object of a region, or of `argocd`. None if the new file is not valid."""
+        """Return the edits that affect an object of a region or of `argocd`, or None if the new file is
+        invalid.
+        """
         if self._variant_objects((), False, region) is None:
             return None
         needed = [edit for edit in edits if self._affects(edit.stable_path, False, region, identity)]
-        # If two edits have the same result, undoing one of them changes nothing. Then apply each alone.
+        # If two edits have the same result, undoing either one changes nothing. In that case, apply each one
+        # alone.
         return needed or [edit for edit in edits if self._affects(edit.stable_path, True, region, identity)]
 
     def _affects(self, keys: KeyPath, from_old: bool, region: str, identity: ObjectId) -> bool:
         base = self._variant_objects((), from_old, region)
-        # A setting may be invalid without its siblings. Then the enclosing mapping stands in for it.
+        # A setting may be invalid without its siblings. In that case, swap the enclosing mapping instead.
         for length in range(len(keys), 0, -1):
             if (
                 base is not None
@@ -80,7 +83,7 @@ class Replay:
         return False
 
     def _variant_objects(self, keys: KeyPath, from_old: bool, region: str) -> Objects | None:
-        """The objects for the old or the new file, with the value at `keys` taken from the other file."""
+        """Return the objects for the old or new file, with the value at `keys` taken from the other file."""
         if (keys, from_old, region) not in self._objects:
             try:
                 environment = self._environment(keys, from_old)
@@ -92,7 +95,7 @@ class Replay:
 
     def _environment(self, keys: KeyPath, from_old: bool) -> Environment | None:
         if (keys, from_old) not in self._environments:
-            self._environments[keys, from_old] = None  # stays if the data is not valid
+            self._environments[keys, from_old] = None  # remains None if loading fails
             data, other = (self._old, self._new) if from_old else (self._new, self._old)
             environment = self._load(transplant_setting(data, other, keys) if keys else data)
             regions = tuple(
@@ -104,7 +107,7 @@ class Replay:
 
     @cached_property
     def _user_manifests(self) -> dict[str, tuple[Mapping[str, Any], ...]]:
-        """The user's manifests of each region, as they are now. Fleet defaults and patches apply to them."""
+        """The user's current manifests for each region. Fleet defaults and patches apply to them."""
         source = FleetSource(source=SourceFile(file=""), root=self._root, environment=self._load(self._new))
         (source,), _ = attach_custom_manifests(self._fleet_dir, [source])
         return {region.name: region.manifests for region in source.environment.regions}
@@ -139,7 +142,9 @@ class Replay:
         }
 
     def _layers(self, region: Region) -> dict[str, Objects]:
-        """Most edits leave most regions as they are, so each distinct region is generated once."""
+        """Return a region's objects by layer. The result is cached, because most edits leave most regions
+        unchanged.
+        """
         cached = self._regions.setdefault(region.name, [])
         for other, layers in cached:
             if other == region:

@@ -12,11 +12,14 @@ from charts_py.review.model import Risk, Verdict
 from charts_py.review.review import sort_verdicts
 
 Waivers = Mapping[str, Sequence[Mapping[str, Any]]]
-"""Of each environment, as its fleet file has them."""
+"""The waivers of each environment, as written in its fleet file."""
 
 
 def apply_waivers(verdicts: Iterable[Verdict], waivers: Waivers, today: datetime.date) -> list[Verdict]:
-    """The same verdicts. A risk that every environment concerned accepts is a note, with the reason."""
+    """Return the verdicts with each waived risk downgraded to a notice that gives the waiver's reason.
+
+    A risk counts as waived only if every affected environment waives it.
+    """
     return sort_verdicts(_apply_to_verdict(verdict, waivers, today) for verdict in verdicts)
 
 

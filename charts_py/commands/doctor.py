@@ -1,4 +1,4 @@
-"""`novacron doctor`: what this machine or a cluster has, what is missing, and how to get it."""
+"""`novacron doctor`: check the prerequisites on this computer or in a cluster, and show how to fix them."""
 
 from __future__ import annotations
 
@@ -41,22 +41,24 @@ _TEST_TOOLS = (
     ("kubectl", "only needed by the end-to-end tests; `make tools` builds it"),
     ("promtool", "only needed by the tests; `make tools` builds it"),
 )
-"""What is missed in a checkout only."""
+"""Tools that are only checked in a source checkout, each with the advice to show if it is missing."""
 
 _VERSION_FLAGS = {"kubeconform": "-v", "promtool": "--version"}
-"""How programs are asked for it that know no `version`."""
+"""The version flag of programs that have no `version` subcommand."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Check:
+    """The result of checking one local prerequisite. The field names are the keys of the `--json` output."""
+
     name: str
     found: str
     """The version that was found, or `missing`."""
     ok: bool
     needed: bool = True
-    """Whether `novacron synth` needs it. What it does not need is for tests and e2e."""
+    """Whether `novacron synth` requires it. Optional prerequisites are for unit and end-to-end tests."""
     advice: str
-    """What to do where it is not ok."""
+    """How to fix the problem if the check failed."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -186,7 +188,7 @@ def _first_line(command: list[str]) -> str | None:
 
 
 def _format_table(rows: Sequence[tuple[str, str, str, str]]) -> str:
-    """Of each: how it is, its name, what was found, and what to do where it isn't well."""
+    """Format rows of status, name, detected value and advice. The advice is shown only for failed checks."""
     width = max(len(name) for _, name, _, _ in rows)
     return "\n".join(
         f"{status:8}{name:{width}}  {value}" + ("" if status == "ok" else f"  -> {advice}")
@@ -195,7 +197,7 @@ def _format_table(rows: Sequence[tuple[str, str, str, str]]) -> str:
 
 
 def _check_cluster(arguments: argparse.Namespace) -> int:
-    """Prints what the cluster has and lacks. DIFFERENT if something is missing."""
+    """Print which prerequisites the cluster meets. Return `CHECK_FAILED` if any is known to be missing."""
     region = select_region(Path.cwd(), arguments.cluster, option="--cluster: ")
     kubectl = Kubectl(Path.cwd(), arguments.context)
     results = list(check_prerequisites(region, kubectl.get_many(required_paths(region))))
@@ -217,8 +219,16 @@ def _check_cluster(arguments: argparse.Namespace) -> int:
 
 
 def select_region(root: Path, name: str, *, option: str = "") -> Region:
-    """wanted: `REGION` or `ENVIRONMENT/REGION`, empty where the fleet has one region only. option: by which
-    people say it."""
+    """Return the region that the user selected.
+
+    Args:
+        root: The fleet repository.
+        name: `REGION` or `ENVIRONMENT/REGION`. It may be empty if the fleet has only one region.
+        option: The option that supplied the name, as a prefix for error messages.
+
+    Raises:
+        UserError: The name does not match exactly one region.
+    """
     regions = [region for each in read_fleet(root / "fleet") for region in each.regions]
     matching = [each for each in regions if name in ("", each.name, each.path)]
     if len(matching) == 1:

@@ -1,4 +1,7 @@
-"""`novacron dry-run`: what a region's own API server says to the published tree. Nothing changes there."""
+"""`novacron dry-run`: validate a region's generated manifests with a server-side dry run.
+
+The region's own API server checks each object. Nothing in the cluster changes.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,9 @@ HELP = "validate a region's generated manifests with a server-side dry run, whic
 EXAMPLE = "novacron dry-run production/us-east-1 --context us-east-1"
 
 _FIELD_MANAGERS: Final = {"none": "kubectl"}
-"""Who applies the tree, as the API server knows them, by `argocd.mode`: what they leave out goes."""
+"""The field manager that applies the manifests, by `argocd.mode`. Server-side apply removes the fields that
+their manager no longer sends.
+"""
 _ARGOCD_FIELD_MANAGER: Final = "argocd-controller"
 _NAMESPACE_PATH: Final = "/api/v1/namespaces/{}"
 
@@ -57,7 +62,7 @@ def run(arguments: argparse.Namespace) -> int:
     region = select_region(root, arguments.region)
     files = _read_manifests(root, region.path)
     kubectl = Kubectl(root, arguments.context)
-    kubectl.get(VERSION_PATH)  # says best why a cluster can't be asked
+    kubectl.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
     sources = read_sources(root / "fleet")
     mode = next(
         each.environment.argocd.mode for each in sources if each.environment.name == region.environment
@@ -92,7 +97,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _read_manifests(root: Path, region: str) -> dict[str, Manifest]:
-    """What the region's own cluster gets, by file. Karmada gets its part by an API server of its own."""
+    """Return the manifests for the region's own cluster, by file.
+
+    The federation layer is skipped, because it is applied to Karmada's API server.
+    """
     environment, name = region.split("/")
     federation_dir = root / layer_directory(environment, name, names.FEDERATION)
     manifests = {}
@@ -117,7 +125,7 @@ tried."""
 
 
 class _DryRun:
-    """Every object in turn, definitions of kinds first."""
+    """Applies each object with `dryRun=All`, starting with the CRDs."""
 
     def __init__(
         self,
@@ -152,7 +160,7 @@ class _DryRun:
                 yield from findings
 
     def _get_all(self, paths: Iterable[str]) -> dict[str, Any]:
-        """What the API server has at each path; None for what isn't there."""
+        """Fetch the paths concurrently and return each response body, or None for a 404."""
         sorted_paths = sorted(paths)
         responses = dict(
             zip(sorted_paths, self._pool.map(partial(self._request, "GET"), sorted_paths), strict=True)
@@ -181,7 +189,7 @@ class _DryRun:
             ]
         namespace, name = identity.namespace, identity.name
         if namespace and self._namespaces[_NAMESPACE_PATH.format(namespace)] is None:
-            # Nobody's object has the name there.
+            # The namespace does not exist yet. Use another one, and a name that no object there has.
             namespace, name = dry_run.FALLBACK_NAMESPACE, f"{name[:40]}-{token_hex(4)}"
             manifest = {
                 **manifest,

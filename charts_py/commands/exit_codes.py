@@ -1,4 +1,4 @@
-"""The exit codes of `novacron`, the same for every command."""
+"""The exit codes that all `novacron` commands share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`novacron explain`: the effective value of a setting, and where it comes from."""
+"""`novacron explain`: show the effective value of a setting and where it is set."""
 
 from __future__ import annotations
 

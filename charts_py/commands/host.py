@@ -1,4 +1,4 @@
-"""`novacron host`: what a host that runs VMs needs to bring copies of them to a region."""
+"""`novacron host`: print the enrollment bundle that lets a hypervisor host replicate its VMs to a region."""
 
 from __future__ import annotations
 
@@ -25,7 +25,9 @@ EXAMPLE = "novacron host kvm-1.example | ssh root@kvm-1.example dwcp join"
 
 
 class HostNotReadyError(UserError):
-    """The cluster lacks something that comes by itself, or with the tree."""
+    """The cluster has no certificate for the host yet, because it is still being issued or the manifests are
+    not deployed.
+    """
 
     exit_code = exit_codes.CHECK_FAILED
 
@@ -79,7 +81,11 @@ def run(arguments: argparse.Namespace) -> int:
 def region_for_host(
     regions: Sequence[Region], host: str, name: str | None, environment: str | None
 ) -> Region:
-    """The region that lets the host in. Raises UserError, which says what to add or to give."""
+    """Return the region whose `store.hosts` lists the host.
+
+    Raises:
+        UserError: No region matches, or several do. The message says which setting or option to add.
+    """
     candidates = [
         each for each in regions if name in (None, each.name) and environment in (None, each.environment)
     ]

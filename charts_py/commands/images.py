@@ -1,4 +1,6 @@
-"""`novacron images`: container images of one's own, by the builder that makes ours."""
+"""`novacron images`: build the container images with NovaCron's own image builder, and optionally push
+them.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +81,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _check_publishing(arguments: argparse.Namespace) -> None:
-    """What would stop it after minutes of building."""
+    """Check the prerequisites of `--publish` first, so that it does not fail after minutes of building."""
     if not matches(IMAGE_REGISTRY, arguments.publish):
         raise UserError(
             f"invalid value {arguments.publish} for --publish: expected HOST[:PORT][/PATH] in lowercase"
@@ -93,7 +95,10 @@ def _check_publishing(arguments: argparse.Namespace) -> None:
 
 @contextmanager
 def _checkout() -> Iterator[Path]:
-    """The builder with all that it builds of: a checkout, or what was installed, laid out as one."""
+    """Yield a directory that contains the image builder and the sources that it needs.
+
+    That is the source checkout, or a temporary copy of the installed package with the same layout.
+    """
     if not bundled.INSTALLED:
         yield _PACKAGE_DIR.parent
         return

@@ -14,7 +14,7 @@ DIGEST = f"sha256:{'5e' * 32}"
 
 @pytest.fixture
 def fleet(tmp_path, monkeypatch):
-    """A repository with built images, and a `skopeo` that notes what it is told."""
+    """Create a repository with built images and a fake `skopeo` that records its arguments."""
     repository = Repository(root=tmp_path)
     novacron_output(repository, "init", "--environment", "production")
     (tmp_path / "release.txt").write_text(

@@ -1,4 +1,4 @@
-"""`novacron init`: a repository of one's own for a fleet."""
+"""`novacron init`: create a fleet repository from the templates in `charts_py.starter`."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Writes what is missing, and changes nothing that is there."""
+    """Create the missing files, and leave existing ones unchanged."""
     cluster: Manifest | None = None
     federations: list[Manifest] = []
     if arguments.from_cluster is not None:
@@ -99,7 +99,7 @@ def run(arguments: argparse.Namespace) -> int:
     git_root = Path(os.path.relpath(find_git_root(root) or root))
     for name, text in files.items():
         if existing and name.startswith("fleet/"):
-            continue  # a fleet that is there gets no environment more
+            continue  # do not add an environment to an existing fleet
         path = (git_root if name == WORKFLOW else root) / name
         (created if _create_file(path, text) else existing).append(path)
     if arguments.app and (root / APP).exists():
@@ -124,7 +124,11 @@ def run(arguments: argparse.Namespace) -> int:
 def _read_cluster_resource(
     directory: Path, context: str | None, name: str
 ) -> tuple[Manifest, list[Manifest]]:
-    """The NovaCronCluster of that name, and the DWCPFederations beside it. UserError if there is none."""
+    """Return the NovaCronCluster called `name` and the DWCPFederations in its namespace.
+
+    Raises:
+        UserError: There is no such NovaCronCluster.
+    """
     kubectl = Kubectl(directory, context)
     namespace_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}"
     path = f"{namespace_path}/novacronclusters"
@@ -145,7 +149,7 @@ def _read_cluster_resource(
 
 
 def _create_file(path: Path, text: str) -> bool:
-    """Write a new file. False where there is one."""
+    """Write a new file. Return False if the file already exists."""
     path.parent.mkdir(parents=True, exist_ok=True)
     try:
         with path.open("x", encoding="utf-8", newline="\n") as file:
@@ -174,7 +178,9 @@ def _requires_novacron(requirements: Path) -> bool:
 
 
 def _missing_lines_hint(path: Path, files: dict[str, str]) -> str:
-    """What a list that was there already lacks: of Git, or of packages, which CI installs."""
+    """Return a hint with the lines that an existing Git, Prettier or requirements file lacks, or an empty
+    string.
+    """
     if path.name not in (".gitignore", ".gitattributes", ".prettierignore", REQUIREMENTS):
         return ""
     existing = path.read_text("utf-8", errors="replace").splitlines()

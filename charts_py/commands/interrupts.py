@@ -1,4 +1,4 @@
-"""Ctrl-C and SIGTERM: a run removes its temporary files and ends, and it ends even where that hangs."""
+"""Handle Ctrl-C and SIGTERM: remove temporary files and exit, even if the cleanup hangs."""
 
 from __future__ import annotations
 
@@ -15,23 +15,27 @@ from charts_py.synth.streams import print_diagnostic
 MESSAGE: Final = "novacron: interrupted; run the command again to finish the job"
 
 _CLEANUP_TIMEOUT_SECONDS = 8.0
-"""How long a run that was told to end may take to remove its temporary files, before it is ended at once.
-Node alone may take 5 s on a busy machine, and container engines kill after 10."""
+"""How long an interrupted run may take to remove its temporary files before it is forced to exit.
+
+Node alone can take 5 s on a busy computer, and container engines kill the process after 10 s.
+"""
 
 
 class Interrupted(KeyboardInterrupt):
+    """Raised on SIGINT or SIGTERM. `code` is the exit code to use."""
+
     def __init__(self, signum: int) -> None:
         super().__init__()
-        self.code = 128 + signum  # as shells count: the exit code of a process that a signal ended
+        self.code = 128 + signum  # the shell convention for a process that a signal terminated
 
 
 @contextlib.contextmanager
 def graceful_shutdown() -> Iterator[None]:
-    """In the block, both signals raise Interrupted, so that `with` and `finally` remove temporary files.
+    """Raise `Interrupted` on SIGINT and SIGTERM, so that `with` and `finally` blocks remove temporary files.
 
-    Python can lose that exception, for example while it releases an import lock, and may then wait for ever.
-    So a thread ends the process after `_CLEANUP_TIMEOUT_SECONDS`, and a second signal ends it at once. That is as
-    safe as `kill -9`: see `tree.writer`.
+    Python can lose that exception, for example while it releases an import lock, and may then wait forever. A
+    watchdog thread therefore exits the process after `_CLEANUP_TIMEOUT_SECONDS`, and a second signal exits it
+    immediately. Both are as safe as `kill -9`; see `tree.writer`.
     """
     if threading.current_thread() is not threading.main_thread():
         yield

@@ -24,7 +24,7 @@ with interrupts.graceful_shutdown():
 
 
 def run_hanging_process(timeout: float, then: str) -> subprocess.CompletedProcess[str]:
-    """A process that drops the exception of its first signal and waits forever."""
+    """Run a process that swallows the exception of its first signal, executes `then`, and waits forever."""
     return subprocess.run(
         [sys.executable, "-c", HANGING_SCRIPT.format(timeout=timeout, then=then)],
         cwd=ROOT,

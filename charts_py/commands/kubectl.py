@@ -1,4 +1,4 @@
-"""kubectl, which knows how people log in to their clusters."""
+"""Access the Kubernetes API through kubectl, so that every login method in the user's kubeconfig works."""
 
 from __future__ import annotations
 
@@ -27,19 +27,18 @@ from charts_py.resources.prerequisites.prerequisites import (
 )
 
 MAX_CONCURRENT_REQUESTS: Final = 8
-"""Requests that run side by side."""
 
 REQUEST_TIMEOUT_SECONDS: Final = 20
-"""For one request. A login that asks people something takes longer, and is to be done before."""
+"""An interactive login takes longer than this, so the user must log in beforehand."""
 
 
 class RequestFailedError(Exception):
-    """The API server didn't do what it was asked to; the text is its own."""
+    """A request to the API server failed. The message gives the reason that the server reported."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApiResponse:
-    """An answer of the API server."""
+    """A response from the API server."""
 
     status: int
     body: Mapping[str, Any]
@@ -51,17 +50,19 @@ class ApiResponse:
 
     @property
     def generation(self) -> int | None:
-        """Of the object in it: it counts the changes of what is wanted."""
+        """The `metadata.generation` of the returned object, which counts the changes to its desired state."""
         generation: int | None = self.body.get("metadata", {}).get("generation")
         return generation
 
 
 class RequestSender(Protocol):
+    """Sends one request to the API server. `Kubectl.proxy` yields it."""
+
     def __call__(self, method: str, path: str, applied: Manifest | None = None) -> ApiResponse: ...
 
 
 class _UnixConnection(http.client.HTTPConnection):
-    """By a socket in the file system."""
+    """An HTTP connection over a Unix socket."""
 
     def __init__(self, socket_path: str) -> None:
         super().__init__("localhost", timeout=3 * REQUEST_TIMEOUT_SECONDS)
@@ -74,7 +75,10 @@ class _UnixConnection(http.client.HTTPConnection):
 
 
 def _send_request(socket_path: str, method: str, path: str, applied: Manifest | None = None) -> ApiResponse:
-    """applied: what is sent as a server-side apply, which takes JSON for YAML."""
+    """Send one request through `kubectl proxy`.
+
+    `applied` is the manifest for a server-side apply. It is sent as JSON, which is valid YAML.
+    """
     connection = _UnixConnection(socket_path)
     try:
         body = None if applied is None else json.dumps(applied)
@@ -95,6 +99,8 @@ def _send_request(socket_path: str, method: str, path: str, applied: Manifest | 
 
 
 class Kubectl:
+    """Runs kubectl against one kubeconfig context."""
+
     def __init__(self, root: Path, context: str | None) -> None:
         built = root / TOOLS / "kubectl"
         program = str(built) if built.exists() else shutil.which("kubectl")
@@ -107,6 +113,7 @@ class Kubectl:
         self.context = context or self._current_context()
 
     def get_many(self, paths: Sequence[str]) -> dict[str, LookupResult]:
+        """Fetch the paths concurrently, after first checking that the API server's version can be read."""
         version = self.get(VERSION_PATH)
         with ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
             others = [path for path in paths if path != VERSION_PATH]
@@ -122,7 +129,15 @@ class Kubectl:
         return result.stdout.strip()
 
     def get(self, path: str) -> LookupResult:
-        """What the API server says to one path. Raises UserError if it can't be reached."""
+        """Fetch one API path.
+
+        Returns:
+            The response body, None if the path does not exist, `UNAVAILABLE_API` if its API is unavailable,
+            or `AccessDenied` if permission is denied.
+
+        Raises:
+            UserError: The API server cannot be reached.
+        """
         result = self._run_in_context("get", "--raw", path)
         if result.returncode == 0:
             body: dict[str, object] = json.loads(result.stdout)
@@ -140,7 +155,11 @@ class Kubectl:
         )
 
     def create(self, path: str, manifest: Manifest) -> None:
-        """Make an object; path is that of its list. Raises NotDoneError."""
+        """Create an object in the collection at `path`.
+
+        Raises:
+            RequestFailedError: The request failed.
+        """
         result = self._run_in_context("create", "--raw", path, "-f", "-", stdin=json.dumps(manifest))
         if result.returncode != 0:
             raise RequestFailedError(_error_message(result))
@@ -152,14 +171,17 @@ class Kubectl:
 
     @contextmanager
     def proxy(self) -> Iterator[RequestSender]:
-        """One login for many requests, by a socket that nobody else on this machine can open."""
+        """Run `kubectl proxy`, so that many requests share one login.
+
+        The proxy listens on a Unix socket that no other user of this computer can open.
+        """
         with tempfile.TemporaryDirectory(prefix="novacron-") as directory:
             socket_path = f"{directory}/api"
             command = [self._program, "--context", self.context, "proxy", f"--unix-socket={socket_path}"]
             process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
             assert process.stdout is not None and process.stderr is not None
             try:
-                if not process.stdout.readline():  # which says that it serves
+                if not process.stdout.readline():  # kubectl prints a line once it is listening
                     raise UserError(f"kubectl proxy exited immediately: {process.stderr.read().strip()}")
                 yield partial(_send_request, socket_path)
             finally:
@@ -191,7 +213,7 @@ class Kubectl:
 
 
 def _error_message(result: subprocess.CompletedProcess[str]) -> str:
-    """kubectl's last line, which says what went wrong."""
+    """Return the last line of kubectl's standard error, which states the problem."""
     return (
         result.stderr.strip().splitlines()[-1]
         if result.stderr.strip()

@@ -1,4 +1,9 @@
-"""Holds the trial of `resources.prerequisites.network_policy_probe` in a cluster, and removes it however it ends."""
+"""Test whether a cluster enforces network policies, for `novacron doctor --try-policies`.
+
+The test starts two pods in a temporary namespace and checks that a deny-all NetworkPolicy separates them. The
+namespace is deleted afterwards, whatever the outcome. The manifests come from
+`charts_py.resources.prerequisites.network_policy_probe`.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +29,10 @@ from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic
 
 POD_START_TIMEOUT_SECONDS: Final = 120.0
-"""For a pod to be Ready. Its node may have to pull the image."""
+"""How long a pod may take to become Ready. Its node may have to pull the image."""
 
 POLICY_TIMEOUT_SECONDS: Final = 30.0
-"""For a policy to hold, or to hold no longer."""
+"""How long the creation or deletion of a NetworkPolicy may take to have an effect."""
 
 _CLEANUP_COMMAND: Final = f"kubectl delete namespace {NAMESPACE}"
 _NAMESPACES: Final = "/api/v1/namespaces"
@@ -36,7 +41,10 @@ _POLICIES: Final = f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpo
 
 
 def run_probe(region: Region, kubectl: Kubectl) -> Prerequisite:
-    """The line of the report. Takes up to five minutes, and about half of one where all is well."""
+    """Run the test and return its entry for the report.
+
+    This takes about 30 seconds in a healthy cluster, and up to five minutes otherwise.
+    """
     try:
         kubectl.create(_NAMESPACES, network_policy_probe.namespace())
     except RequestFailedError as error:
@@ -76,7 +84,8 @@ def _test_enforcement(region: Region, kubectl: Kubectl) -> ProbeResult:
     kubectl.create(_POLICIES, network_policy_probe.deny_policy())
     if is_ready(_wait_for_pod(kubectl, CLIENT, lambda pod: not is_ready(pod), POLICY_TIMEOUT_SECONDS)):
         return ProbeResult.IGNORED
-    # The host may also have ended, or the network. Without the policy all must be as before.
+    # The host pod or the network could also have failed. Confirm that deleting the policy restores
+    # connectivity.
     kubectl.delete(f"{_POLICIES}/{SERVER}")
     if not is_ready(_wait_for_pod(kubectl, CLIENT, is_ready, POLICY_TIMEOUT_SECONDS)):
         return ProbeResult.NO_CONNECTIVITY
@@ -84,7 +93,7 @@ def _test_enforcement(region: Region, kubectl: Kubectl) -> ProbeResult:
 
 
 def _create_pod(kubectl: Kubectl, pod: Manifest) -> None:
-    """A namespace gets the account of its pods a moment after it is made."""
+    """Create a pod, retrying until the new namespace has its default ServiceAccount."""
     deadline = time.monotonic() + POLICY_TIMEOUT_SECONDS
     while True:
         try:

@@ -1,4 +1,4 @@
-"""`novacron operator`: what is applied to a cluster so that platforms need no Git."""
+"""`novacron operator`: print the CRDs and manifests that install the operator for deployments without Git."""
 
 from __future__ import annotations
 
@@ -61,18 +61,24 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _hub_region(arguments: argparse.Namespace) -> Region:
-    """What the operator's own cluster runs. UserError where nobody says whose image that is."""
+    """Return a `Region` with the images and version for the operator's own cluster.
+
+    Raises:
+        UserError: Neither `--registry` nor the fleet files determine the operator's registry.
+    """
     images, version = Images(registry=arguments.registry), arguments.tag
     if arguments.registry is None:
         images, fleet_version = _fleet_images(arguments.root / "fleet")
-        # A digest is of its own version, and would win over another one.
+        # A digest belongs to the fleet's version, and would override any other tag.
         images = images if version in (None, fleet_version) else replace(images, operator=ImagePin())
         version = version or fleet_version
     return Region(environment="hub", name="hub", cluster="hub", version=version or VERSION, images=images)
 
 
 def _fleet_images(fleet_dir: Path) -> tuple[Images, str]:
-    """The images of a fleet and their version, where all its regions run the same operator."""
+    """Return the fleet's images and version. All regions must run the same operator image from a named
+    registry.
+    """
     environments = read_fleet(fleet_dir) if fleet_dir.is_dir() else ()
     region_by_image = {
         each.image("operator"): each for environment in environments for each in environment.regions

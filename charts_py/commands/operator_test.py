@@ -14,7 +14,7 @@ regions: [{{name: one}}]
 
 
 def run_operator(capsys: pytest.CaptureFixture[str], *args: str) -> tuple[int, str]:
-    """The exit code of `novacron operator deployment`, and its image or what it says."""
+    """Run `novacron operator deployment`. Return the exit code and either the image or the error output."""
     code = main(["operator", "deployment", *args])
     output = capsys.readouterr()
     images = [line.partition("image: ")[2] for line in output.out.splitlines() if " image: " in line]

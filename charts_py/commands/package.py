@@ -1,4 +1,4 @@
-"""`novacron package helm`: the published manifests for people who install by Helm."""
+"""`novacron package helm`: package the generated manifests as a Helm chart."""
 
 from __future__ import annotations
 
@@ -80,7 +80,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _write_chart(directory: Path, files: dict[str, bytes]) -> None:
-    """Chart.yaml is removed first and written last, so that Helm cannot install an incomplete chart."""
+    """Replace the chart in `directory`.
+
+    Chart.yaml is removed first and written last, so that Helm cannot install an incomplete chart.
+    """
     for old in _previous_chart_entries(directory):
         if old.is_dir():
             old.rmdir()
@@ -93,7 +96,11 @@ def _write_chart(directory: Path, files: dict[str, bytes]) -> None:
 
 
 def _previous_chart_entries(directory: Path) -> list[Path]:
-    """The entries of `folder` in the order to delete them. UserError unless all are from an earlier run."""
+    """Return the entries of `directory` in the order in which to delete them.
+
+    Raises:
+        UserError: The directory contains anything other than an unmodified chart from an earlier run.
+    """
     if not directory.exists() or (directory.is_dir() and not any(directory.iterdir())):
         return []
     entries = sorted(directory.rglob("*"), reverse=True) if (directory / CHART_FILE).is_file() else []

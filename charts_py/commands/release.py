@@ -1,4 +1,4 @@
-"""`novacron release`: a version and its images' digests into the fleet files."""
+"""`novacron release`: write a version and its image digests into the fleet files."""
 
 from __future__ import annotations
 
@@ -31,10 +31,12 @@ _DIGEST_FORM: Final = "IMAGE=sha256:DIGITS"
 
 @dataclass(frozen=True, kw_only=True)
 class ValueChange:
+    """One changed value in a fleet file. The field names are the keys of the `--json` output."""
+
     file: str
     path: str
     before: str | None
-    """None for a value that is new."""
+    """None if the value is new."""
     after: str
 
 
@@ -75,7 +77,11 @@ def add_environment_option(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Writes all files or none. Raises UserError for a value that no fleet file may have."""
+    """Update all selected fleet files, or none of them.
+
+    Raises:
+        UserError: A value would make a fleet file invalid.
+    """
     digests = _parse_digests(arguments)
     files = read_sources(arguments.root / "fleet")
     targets = list(select_files(files, arguments.environment))
@@ -108,7 +114,9 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _promoted_release(source: FleetSource, arguments: argparse.Namespace, digests: dict[str, str]) -> Release:
-    """VERSION and --digest may confirm or complete the release of `source`, but not contradict it."""
+    """Return the release that `source` runs. VERSION and --digest may confirm or complete it, but not
+    contradict it.
+    """
     release, name = running_release(source), source.environment.name
     if arguments.version not in (None, release.version):
         raise UserError(f"--from {name}: that environment runs {release.version}, not {arguments.version}")
@@ -124,7 +132,7 @@ def _promoted_release(source: FleetSource, arguments: argparse.Namespace, digest
 
 
 def _parse_digests(arguments: argparse.Namespace) -> dict[str, str]:
-    """The values of --digest by image. Also checks the other arguments that need no fleet file."""
+    """Return the values of --digest by image, and validate the other arguments that need no fleet file."""
     version, registry = arguments.version, arguments.registry
     if version is None and arguments.source is None:
         raise UserError("no version given; pass VERSION, such as 3.1.0, or --from ENVIRONMENT")
@@ -151,7 +159,11 @@ def _parse_digests(arguments: argparse.Namespace) -> dict[str, str]:
 def select_files(
     files: tuple[FleetSource, ...], names: list[str] | None, option: str = "--environment"
 ) -> Iterable[FleetSource]:
-    """The files of these environments, or all. UserError for a name that no file has."""
+    """Return the fleet files of the named environments, or all files if `names` is None.
+
+    Raises:
+        UserError: An environment does not exist.
+    """
     if names is None:
         return files
     by_name = {file.environment.name: file for file in files}
@@ -176,7 +188,9 @@ def _edit_and_validate(path: Path, desired: dict[tuple[str | int, ...], str]) ->
 
 
 def _write_files(edited: dict[Path, bytes]) -> None:
-    """Put every file in place, whole or not at all. A link stays a link, and a file keeps its rights."""
+    """Write all files to temporary names, then replace each one atomically. Symlinks and file modes are
+    preserved.
+    """
     staged = []
     try:
         for path, data in edited.items():

@@ -1,4 +1,8 @@
-"""`novacron restore plan`: how a region comes back, in its own cluster or another one, also if it is gone."""
+"""`novacron restore plan`: print the steps and manifests that restore a region from its Velero backup.
+
+The plan restores the region in place or into another cluster. It also works for a region that was removed
+from the fleet.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ EXAMPLE = (
 _KIND_LABELS: Final = {"BackupStorageLocation": "location"}
 
 _DEFAULT_FILE_NAME: Final = "restore.yaml"
-"""What the commands call the file if nobody says where it is written."""
+"""The file name to use in the printed commands if `--output` is not given."""
 
 RUNBOOK: Final = "docs/runbooks/restore-consensus.md"
 GUIDE: Final = "docs/guides/backup-and-restore.md"
@@ -43,7 +47,7 @@ class _Plan:
     manifests: Sequence[Manifest]
     steps: Sequence[restore.Step]
     introduction: Sequence[str]
-    """What a reader must know first."""
+    """The lines that are printed before the steps."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -1,4 +1,6 @@
-"""`novacron rules`: what is checked before anything is published."""
+"""`novacron rules`: list the validation rules of `novacron synth` and the risks that `novacron diff`
+reports.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""`novacron schemas update`: the schemas of other projects' kinds, made from their releases."""
+"""`novacron schemas update`: regenerate the JSON Schemas of third-party kinds from their upstream
+releases.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`novacron secrets`: which Secrets people fill, and where."""
+"""`novacron secrets`: list the Secrets that the user must provide, and where to store them."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ _MANUAL_INSTRUCTION: Final = "create these Secrets with kubectl create secret"
 
 @dataclass(frozen=True, kw_only=True)
 class RequiredSecret:
-    """One Secret of a region, as JSON tells it."""
+    """A Secret that a region needs. The field names are the keys of the `--json` output."""
 
     region: str
     namespace: str
     name: str
     type: str
     keys: tuple[str, ...]
-    """Empty where people choose them."""
+    """Empty if the user chooses the keys."""
     owner: str
-    """Who has what belongs into it."""
+    """Who provides the values."""
     store: str | None
-    """Where it is kept. None where people make the Secret."""
+    """The external secret store. None if the user creates the Secret directly."""
     entry: str | None
-    """What it is called there."""
+    """The name of the entry in that store."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

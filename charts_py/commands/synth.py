@@ -1,4 +1,7 @@
-"""`novacron synth`: fleet files into the checked, published tree."""
+"""`novacron synth`: generate and validate the manifests from the fleet files, and print the result.
+
+The work itself is done in `charts_py.synth`.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +50,8 @@ def run(arguments: argparse.Namespace) -> int:
         check_only=arguments.check,
         environment=arguments.environment,
     )
-    # Python's garbage collector only finds objects that refer to each other in a circle. A run makes few of
-    # them: the search takes a tenth of the run's time and frees 3 MB of 500. `freeze` keeps Python from
-    # searching at its end.
+    # The garbage collector only frees reference cycles, and a run creates few of them: collecting takes a
+    # tenth of the run time and frees 3 MB of 500. `freeze` also prevents a collection at exit.
     gc.disable()
     try:
         return synth(request, as_json=arguments.json)
@@ -114,9 +116,9 @@ _MAX_LISTED = 4
 
 
 def format_findings(findings: Iterable[Finding]) -> str:
-    """`rule: object field (clusters)`, below it the message and the lines of the fleet that decide it.
+    """Format findings in their given order, merging identical ones from several clusters.
 
-    In the order of the findings.
+    Each paragraph has `rule: object at field (clusters)`, then the message and the fleet lines that cause it.
     """
     groups: dict[tuple[str, str, str, str], list[Finding]] = {}
     for finding in findings:

@@ -1,1 +1,9 @@
-"""What a change of the published tree will do to the clusters: two trees in, verdicts out, without I/O."""
+"""Predict how a change to the generated manifests affects the clusters, for `novacron diff`.
+
+Start with `review.py`, which turns changed files into one `Verdict` per object, and `model.py`, which defines
+the types. `effect.py` predicts what Argo CD and the API server do, `risks.py` runs the rules in `rules/`, and
+`destinations.py` decides which cluster an object belongs to.
+
+`git_tree.py` and `destination_files.py` read the input. `console.py`, `github_comment.py` and
+`report_formats.py` render the report.
+"""

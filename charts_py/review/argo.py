@@ -1,4 +1,4 @@
-"""The annotations that change how Argo CD syncs an object."""
+"""Read the annotations that change how Argo CD syncs an object."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from charts_py.review.fields import value_at
 
 
 def annotation_values(manifest: Manifest | None, name: str) -> set[str]:
-    """The comma-separated values of an annotation."""
+    """Return the comma-separated values of an annotation."""
     value = value_at(manifest, ("metadata", "annotations", name))
     return {each.strip() for each in value.split(",")} if isinstance(value, str) else set()
 
@@ -17,14 +17,14 @@ def sync_options(manifest: Manifest | None) -> set[str]:
 
 
 def is_hook(manifest: Manifest | None) -> bool:
-    """Whether Argo CD runs the object as a hook. It treats Helm hooks as its own, except `crd-install`."""
+    """Return whether Argo CD runs the object as a hook. It also runs Helm hooks, except `crd-install`."""
     if hooks := annotation_values(manifest, "argocd.argoproj.io/hook"):
         return hooks != {"Skip"}
     return bool(annotation_values(manifest, "helm.sh/hook") - {"crd-install"})
 
 
 def is_recreated(manifest: Manifest | None) -> bool:
-    """Whether a sync deletes the object and creates it again.
+    """Return whether a sync deletes the object and creates it again.
 
     `Replace=true` alone runs `kubectl replace`, which cannot change immutable fields either.
     """
@@ -32,5 +32,5 @@ def is_recreated(manifest: Manifest | None) -> bool:
 
 
 def is_never_pruned(manifest: Manifest | None) -> bool:
-    """Whether the object stays in the cluster when it is removed from Git."""
+    """Return whether the object stays in the cluster when it is removed from Git."""
     return "Prune=false" in sync_options(manifest) or is_hook(manifest)

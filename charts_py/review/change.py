@@ -1,4 +1,4 @@
-"""The differences between two versions of an object. Applied in order, they turn the old into the new."""
+"""Compute the differences between two versions of an object, as JSON Patch operations in order."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Change:
     """One value that differs. `op`, `pointer` and `new` form a JSON Patch operation (RFC 6902)."""
 
     path: str
-    """For people, as in `spec.template.spec.containers[api].image`."""
+    """The path for display, such as `spec.template.spec.containers[api].image`."""
     old: Any = None
     new: Any = None
     op: Operation = "replace"
@@ -42,12 +42,12 @@ class Change:
         )
 
     def is_under(self, *paths: str) -> bool:
-        """Whether the value is at one of the paths or nested below it."""
+        """Return whether the value is at one of the paths or nested below it."""
         return any(self.path == path or self.path.startswith((f"{path}.", f"{path}[")) for path in paths)
 
 
 def changes(old: Any, new: Any) -> tuple[Change, ...]:
-    """Every difference except the order of mapping keys, which has no meaning."""
+    """Return every difference between two values. The order of mapping keys is ignored."""
     return tuple(_changes(old, new, "", ()))
 
 
@@ -73,7 +73,9 @@ def _changes(old: Any, new: Any, path: str, steps: _Steps) -> Iterator[Change]:
 
 
 def _list_changes(old: list[Any], new: list[Any], path: str, steps: _Steps) -> Iterator[Change]:
-    """Pair entries by name. A list without names, or with its entries in a new order, is replaced whole."""
+    """Compare two lists, pairing entries by name. A list without names, or a reordered one, is replaced as a
+    whole.
+    """
     before, after = (
         {name: index for index, name in enumerate(side)} for side in entry_names(old, new) or ((), ())
     )
@@ -93,7 +95,7 @@ def _list_changes(old: list[Any], new: list[Any], path: str, steps: _Steps) -> I
 
 
 def _strictly_equal(old: Any, new: Any) -> bool:
-    """Equality that distinguishes `1` from `true`, which Python's `==` does not."""
+    """Compare two values. Unlike Python's `==`, this distinguishes `1` from `true`."""
     if old is new:
         return True
     if type(old) is not type(new) or old != new:

@@ -1,4 +1,6 @@
-"""The report for a terminal. The diffs come first, so that the risks and the summary stay on the screen."""
+"""Render the report for a terminal. The diffs come first, so that the risks and the summary stay on the
+screen.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,10 @@ _MAX_NAMES: Final = 3
 
 
 def console_lines(report: Report, *, full: bool = False) -> Iterator[StyledLine]:
-    """full: also print the built-in objects that are added or left behind, and every name in long lists."""
+    """Yield the lines of the report.
+
+    With `full`, also print the built-in objects that are added or left behind, and every name in long lists.
+    """
     limit = None if full else _MAX_NAMES
     entries = grouping.entries(report.verdicts)
     for entry in entries:

@@ -1,4 +1,4 @@
-"""Reads what says which cluster gets what, and all of the parts that land elsewhere than before."""
+"""Read the files that map layers to clusters, and the manifests of layers that move to another cluster."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from charts_py.review.git_tree import ChangedFile
 _DESTINATION_FILE_PATTERNS: Final = ("*/*/*.yaml", "*/*/*/*.yaml", "rollouts/*/*/*.jsonnet")
 
 FleetFileReader = Callable[[str], bytes | None]
-"""The content of a file of the folder `fleet`, by its name; None where it isn't there."""
+"""Returns the content of a file in `fleet/` by name, or None if the file does not exist."""
 
 
 def read_destinations(
     root: Path, files: Iterable[ChangedFile], before: FleetFileReader, after: FleetFileReader
 ) -> Destinations:
-    """Where the parts land before and after the change that `files` are."""
+    """Return the cluster of each layer before and after the change that consists of `files`."""
     files = list(files)
     new = read_destination_files(root)
     old = {**new, **{file.path: file.old or b"" for file in files if is_destination_file(file.path)}}
@@ -47,7 +47,7 @@ def read_destinations(
             continue
         texts = [side(f"{environment}.yaml") for side in (before, after)]
         if texts[0] == texts[1] and not any(on_hub):
-            continue  # nothing lands elsewhere, whatever the clusters are called
+            continue  # the file is unchanged, so no layer moves
         parsed = parse_fleet_clusters(environment, *(_parse_fleet(text, environment) for text in texts))
         for is_on_hub, target, by_region in zip(on_hub, fleet_clusters, parsed, strict=True):
             target |= {} if is_on_hub else by_region
@@ -64,7 +64,7 @@ def read_destinations(
 
 
 def read_destination_files(root: Path) -> dict[str, bytes]:
-    """All files that `is_destination_file` is true of, as they lie there."""
+    """Return the working tree's content of every file that satisfies `is_destination_file`."""
     candidates = (file for pattern in _DESTINATION_FILE_PATTERNS for file in (root / ARGOCD).glob(pattern))
     with_paths = ((file.relative_to(root).as_posix(), file) for file in candidates)
     return {path: file.read_bytes() for path, file in with_paths if is_destination_file(path)}
@@ -73,7 +73,7 @@ def read_destination_files(root: Path) -> dict[str, bytes]:
 def with_moved_files(
     root: Path, files: Sequence[ChangedFile], destinations: Destinations
 ) -> list[ChangedFile]:
-    """The changed manifests, and those that stay as they are while their part lands in another cluster."""
+    """Return the changed files, plus the unchanged manifests of each layer that moves to another cluster."""
     manifests = list(files)
     if (destinations.before.hub_clusters, destinations.before.fleet_clusters) == (
         destinations.after.hub_clusters,
@@ -94,6 +94,6 @@ def with_moved_files(
 
 
 def _parse_fleet(text: bytes | None, name: str) -> Mapping[str, Any]:
-    """What people wrote; an empty mapping where nothing can be read."""
+    """Parse a fleet file without validating it. Return an empty mapping if it is missing or unreadable."""
     root = read_yaml(text, name).root if text is not None else None
     return root.value if root is not None and isinstance(root.value, dict) else {}

@@ -1,8 +1,8 @@
-"""Where each part of the tree lands: the one place that decides which cluster an object goes to.
+"""Map each layer directory in `generated/` to the cluster that it is deployed to.
 
-A region is the cluster that gets its objects. Its name only says in which folder they lie and how the
-Applications are called. The hub's Applications say which cluster gets which folder; for regions that no hub
-delivers, the fleet file does.
+This is the only module that decides which cluster an object goes to. A region is identified by that cluster;
+its name only determines the directory of its manifests and the names of its Applications. The Applications on
+the Argo CD hub define the mapping. For regions without a hub, the fleet file defines it.
 """
 
 from __future__ import annotations
@@ -26,35 +26,36 @@ _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 @dataclass(frozen=True, order=True)
 class TargetCluster:
-    """A cluster, as far as the fleet tells clusters apart."""
+    """The identity of a cluster, as far as the fleet distinguishes clusters."""
 
     environment: str
-    """Whose regions alone are in it; "" for a cluster that a hub knows by its name."""
+    """The only environment with regions in this cluster, or "" if a hub knows the cluster by name."""
     cluster: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class Revision:
-    """The tree before a change, or after it."""
+    """The destinations of the generated manifests in one version: before or after a change."""
 
     hub_clusters: Mapping[str, str] = field(default_factory=dict)
-    """The cluster of each folder of a part that a hub delivers."""
+    """The cluster of each layer directory that a hub syncs."""
     fleet_clusters: Mapping[str, str] = field(default_factory=dict)
-    """The cluster of each region that no hub delivers, by `<environment>/<region>`."""
+    """The cluster of each region without a hub, by `<environment>/<region>`."""
     empty_layers: Collection[str] = frozenset()
-    """Folders of parts without a manifest. Nothing delivers them."""
+    """The layer directories that contain no manifest. No Application syncs them."""
     projects: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
-    """What Argo CD may see: the spec of each part's project, by the part where it is the hub's, and by the
-    part's folder where it is a region's own. None where people keep the project."""
+    """The spec of each layer's AppProject, which limits what Argo CD can see. The key is the layer name on a
+    hub, and the layer directory for a region's own Argo CD. A project that the user manages has no entry.
+    """
 
     def cluster(self, directory: str) -> str | None:
-        """The cluster that gets the objects of a part's folder; None where nothing delivers them."""
+        """Return the cluster that a layer directory is synced to, or None if it is not synced."""
         if directory in self.empty_layers:
             return None
         _, environment, region, layer = directory.split("/")
         if directory in self.hub_clusters:
             return self.hub_clusters[directory]
-        # A hub that doesn't list the part yet learns of it by the next whole run of synth.
+        # If the hub does not list the layer yet, the next full run of synth will add it.
         if layer == names.FEDERATION:
             same_layer = (
                 self.hub_clusters[each]
@@ -68,14 +69,14 @@ class Revision:
         return next(filter(None, others), None) or self.fleet_clusters.get(f"{environment}/{region}", region)
 
     def can_prune(self, directory: str, identity: ObjectId) -> bool:
-        """Whether the Application of a part's folder sees an object in its cluster, and can prune it."""
+        """Return whether the layer's Application can see an object in its cluster, and therefore prune it."""
         project = self.projects.get(directory) or self.projects.get(directory.rpartition("/")[2])
         return project is None or is_visible(project, self.cluster(directory) or "", identity)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Destinations:
-    """Both sides of a change."""
+    """The cluster of each layer directory before and after a change."""
 
     before: Revision = field(default_factory=Revision)
     after: Revision = field(default_factory=Revision)
@@ -87,7 +88,9 @@ class Destinations:
         return self._target(self.after, directory)
 
     def moves(self, directory: str) -> bool:
-        """Whether a folder that is delivered before and after goes to another cluster."""
+        """Return whether a directory is synced both before and after the change, but to different
+        clusters.
+        """
         old, new = self.old(directory), self.new(directory)
         return old is not None and new is not None and old != new
 
@@ -100,8 +103,10 @@ class Destinations:
 
     @cached_property
     def _hub_environments(self) -> frozenset[str]:
-        """The environments that a hub delivers on each side that they are on. A name of a cluster means the
-        same in two environments only where one hub knows both."""
+        """The environments that a hub syncs in every revision that has them.
+
+        A cluster name means the same cluster in two environments only if one hub knows both.
+        """
         without_hub = {
             region.partition("/")[0] for region in (*self.before.fleet_clusters, *self.after.fleet_clusters)
         }
@@ -113,14 +118,16 @@ class Destinations:
 
 _APPLICATION_SETS_DIR: Final = "applicationsets"
 _MIN_REGION_PATH_DEPTH: Final = 4
-"""Steps of a path of a region's own Argo CD, at least."""
+"""The minimum number of segments in the path of a file for a region's own Argo CD."""
 _ROOT_APPLICATION_PREFIX: Final = f"{names.PRODUCT}-"
 _ROOT_APPLICATION_DEPTHS: Final = (2, 4)
-"""Steps of the path of a root Application: the hub's, and a region's."""
+"""The number of segments in the path of a root Application, for the hub and for a region."""
 
 
 def is_destination_file(path: str) -> bool:
-    """Whether a file says which cluster gets what: `path` is that from the fleet's folder."""
+    """Return whether a file defines Argo CD's destinations or projects. `path` is relative to the fleet's
+    root.
+    """
     segments = path.split("/")
     if segments[:2] == [ARGOCD, _APPLICATION_SETS_DIR] and len(segments) == 4:
         return segments[2] in names.ALL_PARTS
@@ -130,8 +137,10 @@ def is_destination_file(path: str) -> bool:
 
 
 def layer_of_regional_argocd(path: str) -> str | None:
-    """A part that lands in the same cluster as a file of a region's own Argo CD: the core, which each region
-    has. None for files of the hub."""
+    """Return a layer directory with the same cluster as a file for a region's own Argo CD.
+
+    That is the core layer, which every region has. Returns None for files of the hub.
+    """
     segments = path.split("/")
     if (
         segments[0] != ARGOCD
@@ -143,7 +152,9 @@ def layer_of_regional_argocd(path: str) -> str | None:
 
 
 def is_applied_manually(path: str) -> bool:
-    """Whether people apply the file themselves, so that nobody else changes or removes what it holds."""
+    """Return whether an administrator applies the file with kubectl, so that Argo CD never updates or prunes
+    its objects.
+    """
     segments = path.split("/")
     return segments[0] == ARGOCD and (
         segments[1] == INSTALL
@@ -152,7 +163,9 @@ def is_applied_manually(path: str) -> bool:
 
 
 def parse_hub_clusters(files: Mapping[str, bytes]) -> dict[str, str]:
-    """The cluster of each folder that Argo CD delivers by these files, `is_destination_file` all of them."""
+    """Return the cluster of each layer directory that Argo CD syncs. All files must satisfy
+    `is_destination_file`.
+    """
     clusters: dict[str, str] = {}
     for path, content in files.items():
         if "/AppProject" in path:
@@ -165,7 +178,7 @@ def parse_hub_clusters(files: Mapping[str, bytes]) -> dict[str, str]:
 
 
 def _application_set_clusters(path: str, content: bytes) -> Iterator[tuple[str, str]]:
-    """What an ApplicationSet makes for each region by itself."""
+    """Yield the layer directory and cluster of each region that an ApplicationSet lists."""
     *_, layer, file = path.split("/")
     try:
         (generator,) = yaml.load(content, _Loader)["spec"]["generators"]
@@ -176,11 +189,11 @@ def _application_set_clusters(path: str, content: bytes) -> Iterator[tuple[str, 
                     element["cluster"],
                 )
     except (yaml.YAMLError, AttributeError, KeyError, TypeError, ValueError):
-        return  # a merge conflict, or a form that isn't ours: then the fleet file says it
+        return  # a merge conflict or an unknown format: fall back to the fleet file
 
 
 def _rollout_clusters(content: bytes) -> Iterator[tuple[str, str]]:
-    """What a rollout makes for the regions in their order."""
+    """Yield the layer directory and cluster of each Application in a region-by-region rollout."""
     for application in rollout.from_jsonnet(content.decode(errors="replace")):
         spec = application["spec"]
         directory = "/".join(spec["source"]["path"].split("/")[-4:])
@@ -189,7 +202,7 @@ def _rollout_clusters(content: bytes) -> Iterator[tuple[str, str]]:
 
 
 def parse_projects(files: Mapping[str, bytes]) -> dict[str, Mapping[str, Any]]:
-    """The projects of `Side.projects` in these files."""
+    """Return the AppProject specs in these files, in the form of `Revision.projects`."""
     specs = {}
     for path, content in files.items():
         if (key := _project_key(path)) is not None:
@@ -199,7 +212,7 @@ def parse_projects(files: Mapping[str, bytes]) -> dict[str, Mapping[str, Any]]:
 
 
 def _project_key(path: str) -> str | None:
-    """What a file's project delivers, as `Side.projects` calls it; None for another file."""
+    """Return the key in `Revision.projects` for an AppProject file, or None for any other file."""
     *segments, file = path.split("/")
     if len(segments) < 3 or segments.pop(0) != ARGOCD or not file.startswith("AppProject"):
         return None
@@ -212,9 +225,10 @@ def _project_key(path: str) -> str | None:
 def parse_fleet_clusters(
     environment: str, before: Mapping[str, Any], after: Mapping[str, Any]
 ) -> tuple[dict[str, str], dict[str, str]]:
-    """The clusters that a fleet file without a hub names, by region: as it was, and as it is.
+    """Return the cluster of each region before and after the change, for a fleet file without a hub.
 
-    A region's own Argo CD stays where it is and delivers the folder of its region, whatever `cluster` says.
+    A region's own Argo CD stays in its cluster and keeps syncing that region's directory, whatever `cluster`
+    is set to.
     """
     old, new = (
         {

@@ -1,4 +1,4 @@
-"""What is foretold of random fleets and edits, beside a small Argo CD that delivers them."""
+"""Compare the predictions for random fleets and edits with the results of a small Argo CD simulation."""
 
 import json
 import random
@@ -28,12 +28,12 @@ NAMES = ("one", "two", "three")
 
 @dataclass
 class RandomRegion:
-    """A region: where it is, and what it holds, each object with a value that edits change."""
+    """A region with its cluster and its objects. Each object has a value that edits can change."""
 
     name: str
     cluster: str
     objects: dict[tuple[str, str, str], int] = field(default_factory=dict)
-    """By part, kind and name."""
+    """The value of each object, by layer, kind and name."""
 
 
 Fleet = dict[str, list[RandomRegion]]
@@ -51,7 +51,7 @@ def manifest(layer: str, kind: str, name: str, value: int) -> Manifest:
 
 
 def region_objects(region: RandomRegion) -> Iterator[tuple[str, str, Manifest]]:
-    """Part, file name and content of each object."""
+    """Yield the layer, file name and manifest of each object."""
     for (layer, kind, name), value in region.objects.items():
         yield layer, f"{kind}_{name}.yaml", manifest(layer, kind, name, value)
 
@@ -107,7 +107,7 @@ def remove(rng: random.Random, regions: list[RandomRegion]) -> None:
 
 
 def take_over_cluster(rng: random.Random, regions: list[RandomRegion]) -> None:
-    """A region goes, and another one gets its cluster."""
+    """Remove a region and give its cluster to another one."""
     if len(regions) > 1:
         removed, other = rng.sample(regions, 2)
         regions.remove(removed)
@@ -136,7 +136,7 @@ EDITS = (rename, move, swap_clusters, swap_names, add, remove, take_over_cluster
 
 @dataclass(frozen=True)
 class GeneratedTree:
-    """A published tree, and what Argo CD reads of it."""
+    """The generated files, and the Argo CD objects among them."""
 
     files: dict[str, bytes]
     argocd: dict[str, list[Manifest]]
@@ -164,11 +164,11 @@ def generate(fleet: Fleet, *, in_order: bool) -> GeneratedTree:
 
 
 LiveObjects = dict[tuple[str, ObjectId], tuple[str, bytes]]
-"""The objects of all clusters: who tracks each, and its content."""
+"""The objects in all clusters, each with the Application that tracks it and its content."""
 
 
 def applications(tree: GeneratedTree) -> dict[str, Manifest]:
-    """All Applications of regions, as an ApplicationSet makes them or a rollout holds them."""
+    """Return the spec of every region's Application, whether an ApplicationSet or a rollout generates it."""
     specs = {}
     for manifests in tree.argocd.values():
         for resource in manifests:
@@ -188,11 +188,11 @@ def applications(tree: GeneratedTree) -> dict[str, Manifest]:
 
 
 def sync(live: LiveObjects, tree: GeneratedTree, rng: random.Random) -> LiveObjects:
-    """What each cluster holds once every Application has delivered the tree.
+    """Return the objects in each cluster after every Application has synced.
 
-    An Application applies what its folder holds, and marks it as its own. It prunes what carries its mark in
-    the cluster that it delivers to now, as far as its project lets it see that. Deleted without a finalizer,
-    it leaves everything behind.
+    An Application applies the manifests in its directory and tracks them. It prunes the other objects that it
+    tracks in its current destination cluster, as far as its AppProject lets it see them. An Application that
+    is deleted without a finalizer leaves all of its objects behind.
     """
     live = dict(live)
     specs = applications(tree)
@@ -220,7 +220,7 @@ def sync(live: LiveObjects, tree: GeneratedTree, rng: random.Random) -> LiveObje
 
 
 def is_permitted(project: Manifest, cluster: str, identity: ObjectId) -> bool:
-    """`IsLiveResourcePermitted` of Argo CD, for the fields that our projects have."""
+    """Simulate Argo CD's `IsLiveResourcePermitted` for the fields that NovaCron's AppProjects use."""
     if identity.namespace:
         kinds = [(each["group"], each["kind"]) for each in project["namespaceResourceWhitelist"]]
         destinations = [(each["name"], each["namespace"]) for each in project["destinations"]]
@@ -308,7 +308,7 @@ def test_predicted_effects_match_simulated_argo_cd_sync(seed: int, tmp_path: Pat
 
 
 def root_application_file(region: str) -> ChangedFile:
-    """What people apply to a region's own Argo CD."""
+    """Return the root Application that an administrator applies to a region's own Argo CD."""
     text = (
         "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: novacron-core, "
         f"namespace: argocd}}\nspec: {{source: {{path: argocd/lab/{region}/core}}}}\n"

@@ -24,7 +24,7 @@ def is_manifest_file(path: str) -> bool:
 
 @cache
 def parse_objects(content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
-    """The objects in a file; None if it contains anything else, or contains an object twice."""
+    """Return the objects in a file, or None if it contains anything else or contains an object twice."""
     if content is None:
         return {}
     try:
@@ -45,7 +45,9 @@ def _identity(manifest: Manifest) -> ObjectId:
 def as_json(document: Any, size: int) -> Any:
     """Convert keys and dates to strings, as the API server does.
 
-    Raises ValueError if YAML aliases expand a file of `size` bytes beyond reason.
+    Raises:
+        ValueError: The document is nested too deeply, or YAML aliases expand it far beyond the file's `size`
+            in bytes.
     """
     remaining = _MAX_VALUES_PER_BYTE * size
 

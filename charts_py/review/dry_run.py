@@ -1,4 +1,4 @@
-"""What an API server says to a region's objects when it is asked to take them as a dry run. Pure."""
+"""Build API paths and interpret the API server's responses for `novacron dry-run`. No I/O."""
 
 from __future__ import annotations
 
@@ -11,23 +11,25 @@ from charts_py.contract.manifest import Manifest
 
 CRD_KIND: Final = "CustomResourceDefinition"
 FALLBACK_NAMESPACE: Final = "default"
-"""The namespace in which objects are tried whose own one isn't there yet."""
+"""The namespace for the dry run of objects whose own namespace does not exist yet."""
 
 FORBIDDEN_MESSAGE: Final = "cannot patch resource"
-"""In what the API server says to somebody who may not apply an object."""
+"""Part of the API server's error message if the user lacks permission to apply an object."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApiResource:
-    """How the API server calls a kind."""
+    """The resource name and scope under which the API server serves a kind."""
 
     plural: str
     namespaced: bool
 
 
 def served_kinds(resource_list: Mapping[str, Any] | None) -> dict[str, ApiResource]:
-    """The kinds of an APIResourceList, None for no such. What has a slash in its name is a part of another
-    resource."""
+    """Return the kinds in an APIResourceList, skipping subresources, whose names contain a slash.
+
+    `resource_list` is None if the server does not have the API version.
+    """
     return {
         each["kind"]: ApiResource(plural=each["name"], namespaced=each["namespaced"])
         for each in (resource_list or {"resources": ()})["resources"]
@@ -36,7 +38,7 @@ def served_kinds(resource_list: Mapping[str, Any] | None) -> dict[str, ApiResour
 
 
 def discovery_path(api_version: str) -> str:
-    """Where the API server lists the kinds of a version."""
+    """Return the path at which the API server lists the kinds of an API version."""
     return f"/apis/{api_version}" if "/" in api_version else f"/api/{api_version}"
 
 
@@ -46,7 +48,7 @@ def object_path(manifest: Manifest, resource: ApiResource, *, namespace: str, na
 
 
 def crd_kinds(manifests: Iterable[Manifest]) -> dict[tuple[str, str], str]:
-    """The kinds that the objects themselves define, by group and kind, with the name of the definition."""
+    """Return the name of each CRD among the manifests, by the group and kind that it defines."""
     return {
         (each["spec"]["group"], each["spec"]["names"]["kind"]): each["metadata"]["name"]
         for each in manifests
@@ -57,9 +59,12 @@ def crd_kinds(manifests: Iterable[Manifest]) -> dict[tuple[str, str], str]:
 def pending_crd_reason(
     kind: tuple[str, str], generated_kinds: Collection[tuple[str, str]], groups: Collection[str]
 ) -> str:
-    """Why the API server may still get a kind, of group and name, that it lacks; "" where it won't.
+    """Explain why the API server may serve a missing kind later, or return an empty string if it never will.
 
-    own: the kinds that the tree defines. groups: those that the server has.
+    Args:
+        kind: The API group and kind.
+        generated_kinds: The kinds whose CRDs are in the generated manifests.
+        groups: The API groups that the server has.
     """
     if kind in generated_kinds:
         return "their CRD is in the generated manifests and is not installed yet"
@@ -71,8 +76,10 @@ def pending_crd_reason(
 
 
 def parse_rejection(status: Mapping[str, Any]) -> tuple[str, str]:
-    """What a `Status` says that is no success: the field, "" where it is about the whole object or several,
-    and the API server's own words."""
+    """Return the field and the message of a failure `Status`.
+
+    The field is empty if the failure concerns the whole object or several fields.
+    """
     causes = (status.get("details") or {}).get("causes") or []
     fields = {each.get("field", "") for each in causes}
     message = str(

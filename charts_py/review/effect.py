@@ -1,4 +1,4 @@
-"""What Argo CD and the API server do with a changed object."""
+"""Predict what Argo CD and the API server do with a changed object."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ _UNPRUNABLE_DETAIL: Final = (
 
 
 def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
-    """The effect on the object in its cluster, and the details."""
+    """Return the effect on the object in its cluster, and a description of the details."""
     if review.applied_manually:
         return _manual_effect(review)
     if review.old is None:
@@ -169,7 +169,10 @@ def _is_allowed(review: ObjectReview, change: Change) -> bool:
 
 
 def _may_grow(review: ObjectReview) -> bool:
-    """An admission policy keeps the old size in the StatefulSet, and the operator expands the PVCs."""
+    """Return whether the StatefulSet's volume size may change.
+
+    It may if an admission policy keeps the old size in the StatefulSet. The operator then expands the PVCs.
+    """
     return any(
         review.object.name in strings_at(rule, "resourceNames")
         for policy in review.region_objects("MutatingAdmissionPolicy")

@@ -12,37 +12,37 @@ _KEYS: Final = ("name", "key", "topologyKey", "mountPath", "containerPort", "por
 
 
 def value_at(value: Any, path: str | Sequence[str]) -> Any:
-    """The value at a dotted path, or None."""
+    """Return the value at a dotted path, or None."""
     for step in path.split(".") if isinstance(path, str) else path:
         value = value.get(step) if isinstance(value, dict) else None
     return value
 
 
 def list_at(value: Any, path: str) -> list[Any]:
-    """The list at a dotted path, or an empty list."""
+    """Return the list at a dotted path, or an empty list."""
     result = value_at(value, path)
     return result if isinstance(result, list) else []
 
 
 def strings_at(value: Any, path: str) -> set[str]:
-    """The entries of the list at a dotted path, as strings."""
+    """Return the entries of the list at a dotted path, as strings."""
     return {str(each) for each in list_at(value, path)}
 
 
 def mapping_at(value: Any, path: str) -> dict[str, Any]:
-    """The mapping at a dotted path, or an empty mapping."""
+    """Return the mapping at a dotted path, or an empty mapping."""
     result = value_at(value, path)
     return result if isinstance(result, dict) else {}
 
 
 def int_at(value: Any, path: str, default: int) -> int:
-    """The integer at a dotted path, or the default."""
+    """Return the integer at a dotted path, or the default."""
     result = value_at(value, path)
     return result if type(result) is int else default
 
 
 def parse_quantity(value: Any) -> int | None:
-    """A Kubernetes quantity in billionths of its unit; None if the value is not a quantity."""
+    """Return a Kubernetes quantity in billionths of its unit, or None if the value is not a quantity."""
     try:
         return parse(str(value)).nano
     except ValueError:
@@ -50,13 +50,15 @@ def parse_quantity(value: Any) -> int | None:
 
 
 def is_smaller(new: Any, old: Any) -> bool:
-    """Whether both values are quantities and the new one is smaller."""
+    """Return whether both values are quantities and the new one is smaller."""
     after, before = parse_quantity(new), parse_quantity(old)
     return after is not None and before is not None and after < before
 
 
 def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
-    """A unique name for every entry of each list, taken from the same field; None if no field qualifies."""
+    """Return a unique name for every entry of each list, all from the same field, or None if no field
+    qualifies.
+    """
     if not any(sides) or not all(isinstance(entry, dict) for side in sides for entry in side):
         return None
     for key in (*_KEYS, "metadata.name"):
@@ -69,13 +71,13 @@ def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
 
 
 def named_entries(entries: Sequence[Any]) -> Iterator[tuple[str, Any]]:
-    """Each entry of a list with its name, or with its index if the entries have no names."""
+    """Pair each entry of a list with its name, or with its index if the entries have no names."""
     (names,) = entry_names(entries) or [[str(index) for index in range(len(entries))]]
     return zip(names, entries, strict=True)
 
 
 def walk_mappings(value: Any, path: str = "") -> Iterator[tuple[str, dict[str, Any]]]:
-    """Every mapping inside a value, with a path such as `spec.template.spec.containers[api]`."""
+    """Yield every mapping inside a value, with a path such as `spec.template.spec.containers[api]`."""
     if isinstance(value, dict):
         yield path, value
         for key, entry in value.items():

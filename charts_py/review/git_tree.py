@@ -1,4 +1,4 @@
-"""The published files that a change touches, as Git knows them. Nothing is written."""
+"""Read the generated files that differ between a Git commit and the working tree. Nothing is written."""
 
 from __future__ import annotations
 
@@ -22,16 +22,18 @@ _MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", 
 
 @dataclass(frozen=True, kw_only=True)
 class ChangedFile:
-    """A file of the tree; None on the side where there is none."""
+    """Both versions of a generated file. `old` or `new` is None if the file does not exist in that
+    version.
+    """
 
     path: str
-    """From the root of the fleet's repository."""
+    """Relative to the root of the fleet repository."""
     old: bytes | None
     new: bytes | None
 
 
 def resolve_base(root: Path, ref: str | None) -> str:
-    """The commit to compare with: `named`, else where this branch left the main one."""
+    """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch."""
     if ref is not None:
         result = _run_git(root, "rev-parse", "--verify", "--quiet", f"{ref}^{{commit}}")
         if result.returncode != 0:
@@ -53,7 +55,7 @@ def resolve_base(root: Path, ref: str | None) -> str:
 
 
 class GitComparison:
-    """Git's comparison of a commit with the working tree. It goes on while the caller does other things."""
+    """Compares a commit with the working tree. Git runs in the background until the result is needed."""
 
     def __init__(self, root: Path, base: str) -> None:
         self._root = root
@@ -71,7 +73,7 @@ class GitComparison:
         )
 
     def files(self) -> list[ChangedFile]:
-        """The files in `generated/` and `argocd/` that differ."""
+        """Return the files in `generated/` and `argocd/` that differ."""
         paths = [path for path in self.paths if path.partition("/")[0] in _OUTPUT_DIRS]
         if not paths and not any((self._root / name).is_dir() for name in ("fleet", *_OUTPUT_DIRS)):
             raise UserError(
@@ -86,7 +88,7 @@ class GitComparison:
 
 
 def file_at(root: Path, base: str, path: str) -> bytes | None:
-    """A file as it is in a commit; None where it isn't there."""
+    """Return a file's content at a commit, or None if the file does not exist there."""
     (content,) = _read_at_commit(root, base, [path])
     return content
 
@@ -99,14 +101,14 @@ class WorkingTree:
         self._files: dict[str, list[Path]] = {}
 
     def of_kind(self, cluster: str, kind: str) -> list[Manifest]:
-        """The objects of a kind in a region. Files that cannot be parsed are skipped."""
+        """Return the objects of a kind in a region. Files that cannot be parsed are skipped."""
         if cluster not in self._files:
             self._files[cluster] = sorted((self._root / GENERATED / cluster).rglob("*.yaml"))
         files = (file for file in self._files[cluster] if file.name.startswith((f"{kind}.", f"{kind}_")))
         return [each for file in files for each in (parse_objects(read_file(file)) or {}).values()]
 
     def copies(self, path: str) -> Iterator[str]:
-        """The files in other regions of the environment that have the same name and content."""
+        """Yield the files in other regions of the environment that have the same name and content."""
         top, *segments = path.split("/", 3)
         if top != GENERATED or len(segments) < 3:
             return
@@ -137,7 +139,7 @@ def _read_at_commit(root: Path, base: str, paths: Sequence[str]) -> list[bytes |
 
 
 def read_file(path: Path) -> bytes | None:
-    """The content of a file as Git stores it: a symbolic link is not followed. None if there is no file."""
+    """Return a file's content as Git stores it, without following a symlink, or None if there is no file."""
     if path.is_symlink():
         return os.fsencode(path.readlink())
     return path.read_bytes() if path.is_file() else None

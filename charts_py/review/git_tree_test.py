@@ -8,7 +8,7 @@ from charts_py.review.git_tree import GitComparison, resolve_base
 
 @pytest.fixture
 def repository(tmp_path):
-    """A fleet in a subfolder of a repository, on a branch beside main."""
+    """Create a fleet in a subdirectory of a Git repository, with a feature branch checked out."""
     root = tmp_path / "infra"
     (root / "generated/a").mkdir(parents=True)
     (root / "argocd").mkdir()

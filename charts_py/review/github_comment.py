@@ -1,7 +1,7 @@
-"""The report as GitHub Flavored Markdown, for a pull request comment or a job summary.
+"""Render the report as GitHub Flavored Markdown, for a pull request comment or a job summary.
 
 The size is limited, so space goes to the risks first, then to the tables, then to the names of the objects,
-and last to their diffs. A line at the end counts whatever did not fit and says where to see it.
+and last to their diffs. A final line counts what did not fit and says where to see it.
 """
 
 from __future__ import annotations
@@ -22,10 +22,12 @@ HEADING: Final = "### What this changes in the clusters"
 """Users' workflows find their previous comment by this first line, so it must not change."""
 MAX_COMMENT: Final = 65_536
 MAX_JOB_SUMMARY: Final = 1024 * 1024
-"""GitHub's limits. They are applied to bytes here, which is never less than characters."""
+"""GitHub's size limits. They are applied to bytes here, which is at least as strict as counting
+characters.
+"""
 
 _RESERVED_BYTES: Final = 1024
-"""For the last line, the final line break, and the headings of sections."""
+"""Space for the footer, the final line break and the section headings."""
 _MAX_NAMES: Final = 3
 _MAX_LISTED: Final = 20
 _MAX_OPEN: Final = 6
@@ -93,13 +95,13 @@ def _format_warning(text: str) -> str:
 
 
 def _sentence(text: str) -> str:
-    """Capitalize the first word, unless it is a name or a path."""
+    """Format text as a sentence. The first word is capitalized unless it is a name or a path."""
     marked = prose(text)
     return f"{marked[:1].upper()}{marked[1:]}."
 
 
 def _table(header: Sequence[str], alignment: str, rows: Sequence[Sequence[str]], space: int) -> str:
-    """As many rows as fit, and the number of the rest."""
+    """Render as many rows as fit in `space` bytes, followed by a count of the rest."""
     lines = [f"| {' | '.join(header)} |", f"|---|{f'{alignment}|' * (len(header) - 1)}"]
     space -= _size(*lines) + 100
     for shown, row in enumerate(rows):
@@ -123,7 +125,9 @@ def _effects_table(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
 
 
 def _images_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
-    """Digests are abbreviated here as Git abbreviates commits. The diffs have them in full."""
+    """Render the table of image changes. Digests are abbreviated like Git commits; the diffs show them in
+    full.
+    """
     rows = [
         [
             code(each.name),
@@ -137,7 +141,7 @@ def _images_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: i
 
 
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
-    """Every risk. If they do not fit one by one, the mildest rules are reduced to one line each."""
+    """Render every risk. If they do not all fit, the least severe rules are reduced to one line each."""
     refused = grouping.group_by(
         (each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.detail
     )
@@ -178,7 +182,7 @@ def _affected(verdicts: Sequence[Verdict], names: _NameFormatter) -> str:
 
 @dataclass(kw_only=True)
 class _Block:
-    """One diff, and a line that stands in for it if it does not fit."""
+    """One diff, and the line that replaces it if it does not fit."""
 
     group: str
     """The summary of the collapsed section that contains the block, or ""."""
@@ -190,7 +194,7 @@ class _Block:
 
 
 def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple[str, str]:
-    """The section with the diffs, and a count of the objects and files whose diffs did not fit."""
+    """Return the section with the diffs, and a count of the objects and files whose diffs did not fit."""
     blocks = list(_blocks(report, names))
     groups = grouping.group_by(blocks, lambda block: block.group)
     space -= _size(*(_details(summary, "") for summary in groups))
@@ -215,7 +219,7 @@ def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple
 
 
 def _fill(blocks: Sequence[_Block], render: Callable[[_Block], str], space: int) -> int:
-    """Give each block this form, in order, if it fits. Returns the remaining space."""
+    """Set each block's text to `render(block)`, in order, if it fits. Return the remaining space."""
     for block in blocks:
         if (extra_bytes := _size(render(block)) - (_size(block.text) if block.text else 0)) <= space:
             block.text, space = render(block), space - extra_bytes

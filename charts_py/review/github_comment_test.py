@@ -1,4 +1,6 @@
-"""The comment as GitHub's own parser renders it, and what all output formats share."""
+"""Tests of the comment as GitHub's Markdown parser renders it, and of behavior that all output formats
+share.
+"""
 
 import json
 import random
@@ -30,7 +32,7 @@ def manifest(name="web", kind="Deployment", **pod):
 
 
 def make_report(*pairs):
-    """pairs: the old object, the new object, and optionally a region."""
+    """Build a report. Each pair is the old object, the new object, and optionally a region."""
     files = [
         ChangedFile(
             path=f"generated/lab/{region[0] if region else 'a'}/core/own/{number}.yaml",

@@ -19,7 +19,7 @@ _REGION_PLACEHOLDER: Final = "\0"
 
 
 def group_by(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]:
-    """The values by key, in the order of their first appearance."""
+    """Group values by key, in the order of their first appearance."""
     groups: dict[_K, list[_T]] = {}
     for value in values:
         groups.setdefault(key(value), []).append(value)
@@ -36,7 +36,7 @@ def objects(verdicts: Iterable[Verdict]) -> tuple[str, ...]:
 
 @dataclass(frozen=True)
 class Entry:
-    """Verdicts that add and remove the same lines, apart from the name of each region. One diff shows all."""
+    """Verdicts that add and remove the same lines, apart from each region's name, and so share one diff."""
 
     verdicts: Sequence[Verdict]
 
@@ -64,7 +64,9 @@ class Entry:
 
     @property
     def is_routine(self) -> bool:
-        """Whether it is one of the many built-in objects that come or go with a region or a component."""
+        """Whether this is one of the many built-in objects that are added or removed with a region or
+        component.
+        """
         return self.is_whole_object and self.first.built_in and self.first.effect is not Effect.PRUNED
 
     @property
@@ -84,7 +86,7 @@ class Entry:
 
 
 def entries(verdicts: Sequence[Verdict]) -> list[Entry]:
-    """Fold across regions, and fold plain patches across objects too. Routine entries come last."""
+    """Merge verdicts across regions, and plain patches across objects too. Routine entries come last."""
     merged = [Entry(group) for group in group_by(verdicts, _key).values()]
     return sorted(merged, key=lambda entry: entry.is_routine)
 
@@ -103,7 +105,7 @@ def _edits(verdict: Verdict) -> list[Line]:
 
 
 def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
-    """Each distinct risk with the verdicts that have it, the worst first."""
+    """Return each distinct risk with the verdicts that have it, the most severe first."""
     pairs = sorted(
         ((risk, each) for each in verdicts for risk in each.risks), key=lambda pair: -pair[0].severity
     )
@@ -113,7 +115,7 @@ def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:
-    """The number of objects for each effect. Regions with equal numbers share a row."""
+    """Count the objects for each effect. Regions with equal counts share a row."""
     counts: dict[str, Counter[Effect]] = {}
     for verdict in verdicts:
         for region in verdict.locations:
@@ -132,7 +134,7 @@ class ImageChange(NamedTuple):
 
 
 def images(verdicts: Iterable[Verdict]) -> list[ImageChange]:
-    """Each distinct change of an image or a chart, except in built-in objects that are added or removed."""
+    """Return each distinct image or chart change, except in built-in objects that are added or removed."""
     pairs = (
         (pair, verdict)
         for verdict in verdicts

@@ -1,4 +1,4 @@
-"""The container images and Helm charts that an object refers to."""
+"""Find the container images and Helm charts that an object refers to."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ Configuration = Mapping[str, Mapping[str, Any]]
 
 
 def image_changes(old: Configuration, new: Configuration) -> Iterator[tuple[Image | None, Image | None]]:
-    """The old and the new image of every container or chart whose image changes, appears or disappears."""
+    """Yield the old and new image of every container or chart whose image changes, appears or disappears."""
     before, after = _images(old), _images(new)
     for path in {**after, **before}:
         if before.get(path) != after.get(path):

@@ -24,7 +24,9 @@ class _Document(NamedTuple):
 
 
 def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: ObjectId) -> list[Cause]:
-    """The lines that changed for one object. For a removed object, its first line in the old file."""
+    """Return the lines that changed for one object. For a removed object, return its first line in the old
+    file.
+    """
     before, after = _find_document(old, identity), _find_document(new, identity)
     if before is None or after is None:
         document = after or before
@@ -35,7 +37,7 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
 
 
 def _locate_change(file: str, node: yaml.Node, change: Change) -> Cause:
-    """The line of a changed value; for a removed value, the line of its parent."""
+    """Return the line of a changed value, or the line of its parent if the value was removed."""
     mark = node.start_mark
     for step in change.steps[:-1] if change.op == "remove" else change.steps:
         key, child = _child(node, step)
@@ -51,7 +53,7 @@ def _locate_change(file: str, node: yaml.Node, change: Change) -> Cause:
 
 
 def _child(node: yaml.Node, step: str | int) -> tuple[yaml.Node | None, yaml.Node | None]:
-    """The node that marks the start of an entry, and the node of its value."""
+    """Return the node that marks the start of an entry, and the node of its value."""
     if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
         return node.value[step], node.value[step]
     pairs = node.value if isinstance(node, yaml.MappingNode) else ()
@@ -63,7 +65,11 @@ def _cause(file: str, mark: Any, path: str) -> Cause:
 
 
 def _find_document(content: bytes | None, identity: ObjectId) -> _Document | None:
-    """`novacron synth` can fill in the namespace, and derives a hook's name from `generateName`."""
+    """Find the document that defines an object.
+
+    The match is loose, because `novacron synth` can fill in the namespace and derives a hook's name from
+    `generateName`.
+    """
     for document in _parse_documents(content or b""):
         name, prefix = (
             value_at(document.value, "metadata.name"),
@@ -85,7 +91,7 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
 
 @cache
 def _parse_documents(content: bytes) -> tuple[_Document, ...]:
-    """The documents up to the first error, which `novacron synth` reports."""
+    """Parse the documents up to the first error, which `novacron synth` reports."""
     documents: list[_Document] = []
     with suppress(yaml.YAMLError, ValueError, TypeError, RecursionError):
         loader = _Loader(content)

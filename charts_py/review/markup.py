@@ -17,7 +17,7 @@ _TRAILING: Final = re.compile(r"(.+?)([.,;:]?)")
 
 
 def code(text: str) -> str:
-    """An inline code span."""
+    """Format text as an inline code span."""
     text = escape_line(text)
     fence = _fence(text, 1)
     padding = " " if text.strip(" ") and (text[0] in "` " or text[-1] in "` ") else ""
@@ -25,17 +25,19 @@ def code(text: str) -> str:
 
 
 def cell(markdown: str) -> str:
-    """Inline Markdown for a table cell, where a pipe ends the cell even inside a code span."""
+    """Escape inline Markdown for a table cell, where a pipe ends the cell even inside a code span."""
     return markdown.replace("|", "\\|")
 
 
 def html_code(text: str) -> str:
-    """A code element for an HTML block such as `<summary>`, where Markdown is not interpreted."""
+    """Format text as a code element for an HTML block such as `<summary>`, where Markdown is not
+    interpreted.
+    """
     return f"<code>{escape_line(text).replace('&', '&amp;').replace('<', '&lt;').replace('>', '&gt;')}</code>"
 
 
 def prose(text: str) -> str:
-    """A sentence in which every token that is not a plain word is a code span."""
+    """Format a sentence, turning every token that is not a plain word into a code span."""
     return " ".join(map(_token, escape_line(text).split(" ")))
 
 
@@ -51,5 +53,5 @@ def diff_block(lines: Iterable[object]) -> str:
 
 
 def _fence(text: str, minimum: int) -> str:
-    """More backticks than any run of them in the text."""
+    """Return a fence with more backticks than any run of them in the text."""
     return "`" * max([minimum, *(len(run) + 1 for run in re.findall("`+", text))])

@@ -1,4 +1,8 @@
-"""One object in both versions, and the result of reviewing it."""
+"""The data model of a review.
+
+An `ObjectReview` is one object before and after a change, and is the input of the rules. A `Verdict` is the
+result for that object: an `Effect` and any number of `Risk`s. A `Report` collects the verdicts.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +33,8 @@ class Effect(StrEnum):
 
 @dataclass(frozen=True)
 class Risk:
+    """A possible harmful consequence of a change, and how to avoid it."""
+
     rule: RiskRule
     consequence: str
     """What happens, as a clause without a final period."""
@@ -52,14 +58,16 @@ _NOT_CONFIGURATION: Final = ("ConfigMap", "CustomResourceDefinition.apiextension
 
 
 def kind_of(identity: ObjectId) -> str:
-    """The kind with its API group, as in `Deployment.apps`. Other groups reuse names such as `Cluster`."""
+    """Return the kind with its API group, as in `Deployment.apps`. Different groups reuse names such as
+    `Cluster`.
+    """
     return f"{identity.kind}.{identity.group}" if identity.group else identity.kind
 
 
 def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
-    """Every mapping of an object that can configure a pod, by its path.
+    """Return every mapping in an object that can configure a pod, by path.
 
-    Custom resources and Helm values embed pod settings at paths of their own, under the same field names.
+    Custom resources and Helm values embed pod settings at their own paths, but under the same field names.
     """
     if manifest is None or kind_of(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
         return {}
@@ -70,7 +78,9 @@ def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectReview:
-    """An object before and after the change, without secrets. One side is None if it is added or removed."""
+    """An object before and after the change, with secrets redacted. `old` or `new` is None if it is added or
+    removed.
+    """
 
     cluster: str
     """`<environment>/<region>`, or `argocd`."""
@@ -79,7 +89,7 @@ class ObjectReview:
     new: Manifest | None
     changes: tuple[Change, ...] = ()
     region_objects: Callable[[str], Sequence[Manifest]] = field(default=lambda kind: (), compare=False)
-    """The objects of a kind that the same region has after the change."""
+    """Returns the objects of a kind that the same region has after the change."""
     no_longer_synced: bool = False
     """Whether Argo CD stops syncing the object to this cluster, because its layer is empty or its region was
     removed, renamed or moved to another cluster."""
@@ -90,7 +100,7 @@ class ObjectReview:
     built_in: bool = False
     """Whether one of NovaCron's own components generates it."""
     exists_in_other_region: Callable[[], bool] = field(default=lambda: False, compare=False)
-    """Whether another region of the environment already has an identical object."""
+    """Returns whether another region of the environment already has an identical object."""
     argocd_cluster: str = ""
     """The name of the cluster in Argo CD; "" for Argo CD itself."""
     other_cluster: str = ""
@@ -101,7 +111,9 @@ class ObjectReview:
     """The old and the new layer, if the object moves from one Argo CD Application to another."""
 
     def changed(self, *paths: str) -> Iterator[Change]:
-        """The changes at or below the dotted paths, including those made by a change of a parent."""
+        """Yield the changes at or below the dotted paths, including those that result from a change of a
+        parent.
+        """
         yield from (change for change in self.changes if change.is_under(*paths))
         for path in paths:
             old, new = self.old_and_new(path)
@@ -110,11 +122,11 @@ class ObjectReview:
                 yield Change(path=path, old=old, new=new, op=op, steps=tuple(path.split(".")))
 
     def is_a(self, *kinds: str) -> bool:
-        """Whether the object has one of these kinds, each written as `kind_of` returns it."""
+        """Return whether the object has one of these kinds, each in the format of `kind_of`."""
         return kind_of(self.object) in kinds
 
     def old_and_new(self, path: str | Sequence[str]) -> tuple[Any, Any]:
-        """The old and the new value at a path."""
+        """Return the old and the new value at a path."""
         return value_at(self.old, path), value_at(self.new, path)
 
     @property
@@ -135,7 +147,7 @@ class ObjectReview:
 
 @dataclass(frozen=True, kw_only=True)
 class Verdict:
-    """What happens to an object, in every cluster where the same thing happens."""
+    """The effect and risks of a change to one object, for all clusters in which they are the same."""
 
     clusters: tuple[str, ...]
     """The regions, as `<environment>/<region>`, or `argocd`."""
@@ -181,7 +193,7 @@ class OtherFile:
 
     path: str
     diff: tuple[Line, ...] = ()
-    """Only for files that change what Argo CD does."""
+    """Set only for files that change what Argo CD does."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -193,4 +205,4 @@ class Report:
     warning: str = ""
     """A warning that the generated manifests are out of date."""
     base: str = "BASE"
-    """The commit that was compared with."""
+    """The commit that the working tree was compared with."""

@@ -15,7 +15,9 @@ _CREDENTIAL: Final = (
     r"|(?:api|access|account|private|license|encryption|routing|secret)[_.-]?key"
     r"|connection[_.-]?string|(?:webhook|slack[_.-]?api)[_.-]?url)"
 )
-"""How a credential's name ends. Wider than in validation, where a false match fails."""
+"""Matches the end of a credential's name. It is broader than in validation, where a false match fails the
+run.
+"""
 _CREDENTIAL_NAME: Final = re.compile(rf"{_CREDENTIAL}$", re.IGNORECASE)
 _SECRET_FIELDS: Final = frozenset({"secretContents", "stringData", "secureJsonData"})
 """Fields of Helm values in which every value is a secret."""
@@ -40,7 +42,7 @@ _REFERENCE: Final = re.compile(r"\$\(\w+\)|\$\{?\w+\}?|\{\{[^{}]*\}\}|true|false
 
 
 def redacted(old: Manifest | None, new: Manifest | None) -> tuple[Manifest | None, Manifest | None]:
-    """Both versions with a numbered placeholder for each secret.
+    """Return both versions with a numbered placeholder for each secret.
 
     Equal secrets get the same number, so a changed secret is still a visible change. Unlike a hash, the
     number does not help anyone to guess the value.
@@ -54,7 +56,7 @@ def has_placeholder(text: str) -> bool:
 
 
 def is_encrypted(value: Any) -> bool:
-    """Whether a placeholder stands for a value that SOPS has encrypted."""
+    """Return whether a placeholder stands for a value that SOPS has encrypted."""
     return isinstance(value, str) and value.startswith("(encrypted value ")
 
 
@@ -107,7 +109,7 @@ class _Redactor:
         return "\n".join(map(self._redact_line, text.split("\n"))) if has_credential(text) else text
 
     def _redact_line(self, line: str) -> str:
-        """Hide a whole line if it still has something that is a credential under any name."""
+        """Hide a whole line if it still contains a credential, whatever key it is stored under."""
         if not has_credential(line) or line.strip().startswith("-----BEGIN"):
             return line
         return line.replace(line.strip(), self._hide(line.strip()))
@@ -122,7 +124,7 @@ class _Redactor:
 
 
 def _is_flag_value(flag: Any, value: Any) -> bool:
-    """Whether `value` is the argument after an option such as `--password`."""
+    """Return whether `value` is the argument after an option such as `--password`."""
     if not isinstance(flag, str) or not isinstance(value, str) or not flag.startswith("--"):
         return False
     is_literal = not value.startswith("-") and not _REFERENCE.fullmatch(value)

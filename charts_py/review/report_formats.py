@@ -1,4 +1,4 @@
-"""The wording that all output formats share, and the JSON and HTML formats."""
+"""Render the report as JSON and HTML, and provide the wording that all output formats share."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ def pluralize(count: int, noun: str) -> str:
 
 
 def join_truncated(names: Sequence[str], limit: int | None) -> str:
-    """The names up to a limit, and the number of the rest."""
+    """Join the names up to a limit, followed by a count of the rest."""
     if limit is None or len(names) <= limit + 1:
         return ", ".join(names)
     return f"{', '.join(names[:limit])} and {len(names) - limit} more"
 
 
 def totals(report: Report) -> str:
-    """The number of objects for each effect, in one line."""
+    """Return one line with the number of objects for each effect."""
     if not report.verdicts:
         files = len(report.other_files)
         if report.warning and not files:
@@ -48,12 +48,12 @@ def summary(report: Report) -> str:
 
 
 def git_command(report: Report) -> str:
-    """The command that shows every changed file as it is."""
+    """Return the Git command that shows the raw diff of every changed file."""
     return f"git diff {report.base[:12]} -- generated argocd"
 
 
 def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
-    """One line for each rejected update and each dangerous risk. `novacron synth` prints them."""
+    """Return one line for each rejected update and each dangerous risk. `novacron synth` prints them."""
     lines = [
         f"{verdict.object}: {verdict.effect} ({verdict.detail}) in {join_truncated(verdict.locations, 3)}"
         for verdict in verdicts
@@ -69,7 +69,7 @@ def warning_lines(verdicts: Sequence[Verdict]) -> list[str]:
 
 
 def to_json(report: Report) -> dict[str, Any]:
-    """The output of `--json`."""
+    """Return the output of `--json`."""
     return {
         "summary": summary(report),
         "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
@@ -108,6 +108,8 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
 
 
 def to_html(report: Report) -> str:
-    """An HTML page with search and filters. Values are embedded as JSON and cannot end the script element."""
+    """Render an HTML page with search and filters. Values are embedded as JSON and cannot close the script
+    element.
+    """
     text = json.dumps(to_json(report), ensure_ascii=True).replace("<", "\\u003c")
     return _TEMPLATE.read_text(encoding="utf-8").replace("DATA", text, 1)

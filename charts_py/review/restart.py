@@ -11,7 +11,7 @@ from charts_py.review.model import ObjectReview
 
 
 def describe_restart(review: ObjectReview) -> str:
-    """For example "20 to 100 pods, maxSurge 1, maxUnavailable 0"."""
+    """Describe the rollout, for example as "20 to 100 pods, maxSurge 1, maxUnavailable 0"."""
     spec = mapping_at(review.new, "spec")
     if review.is_a("DaemonSet.apps"):
         return f"one pod per node, {value_at(spec, 'updateStrategy.rollingUpdate.maxUnavailable') or 1} at a time"
@@ -52,7 +52,7 @@ def _range(minimum: int, maximum: int) -> str:
 
 
 def _federation_scope(review: ObjectReview) -> str:
-    """A FederatedHPA counts the pods of all member clusters together."""
+    """Describe the scope of a FederatedHPA, which counts the pods of all member clusters together."""
     for policy in review.region_objects("PropagationPolicy"):
         if any(
             value_at(each, "name") == review.object.name for each in list_at(policy, "spec.resourceSelectors")
@@ -64,7 +64,7 @@ def _federation_scope(review: ObjectReview) -> str:
 def _referring_objects(
     review: ObjectReview, target: Manifest | None, kind: str, field: str
 ) -> Iterator[Manifest]:
-    """The objects of a kind in the target's namespace whose `field` refers to the target."""
+    """Yield the objects of a kind in the target's namespace whose `field` refers to the target."""
     for candidate in review.region_objects(kind):
         reference = mapping_at(candidate, field)
         if (

@@ -34,21 +34,21 @@ class ManifestLookup(Protocol):
     """The generated manifests after the change, including those that do not change."""
 
     def of_kind(self, cluster: str, kind: str) -> Sequence[Manifest]:
-        """The objects of a kind in a region."""
+        """Return the objects of a kind in a region."""
 
     def copies(self, path: str) -> Iterable[str]:
-        """The files in other regions of the environment that have the same name and content."""
+        """Return the files in other regions of the environment that have the same name and content."""
 
 
 def review_files(
     files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations | None = None
 ) -> list[Verdict]:
-    """What happens to each object, the worst first.
+    """Return a verdict for each changed object, the most severe first.
 
     Args:
         files: Every changed file, and every file of each layer that moves to another cluster.
-        beside: The other objects of the regions.
-        landing: The cluster of each layer before and after the change.
+        lookup: The other objects of the regions.
+        destinations: The cluster of each layer before and after the change.
 
     Raises:
         UserError: A manifest file contains something other than manifests.
@@ -85,7 +85,7 @@ def review_files(
 
 
 def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> list[OtherFile]:
-    """The changed files that no verdict covers: Jsonnet programs, indexes, and changes of formatting."""
+    """Return the changed files that no verdict covers: Jsonnet programs, indexes and formatting changes."""
     covered = {path for verdict in verdicts for path in verdict.files}
     others = []
     for file in files:
@@ -99,7 +99,9 @@ def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> li
 
 
 def sort_verdicts(verdicts: Iterable[Verdict]) -> list[Verdict]:
-    """The worst first. A refused object fails the whole sync, so it comes before everything else."""
+    """Sort verdicts, the most severe first. A refused object fails the whole sync, so it comes before all
+    others.
+    """
     effects = list(Effect)
     return sorted(
         verdicts,
@@ -115,14 +117,14 @@ def sort_verdicts(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
 @dataclass(frozen=True, kw_only=True)
 class _ObjectInFile:
-    """An object in a file of one side."""
+    """One version of an object, and the file that contains it."""
 
     path: str
     manifest: Manifest
 
 
 class _VersionPair(NamedTuple):
-    """Both versions of an object without secrets."""
+    """Both versions of an object, with secrets redacted."""
 
     old: Manifest | None
     new: Manifest | None
@@ -138,7 +140,7 @@ _ObjectKey = tuple[TargetCluster | str, ObjectId]
 def _object_reviews(
     files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations
 ) -> Iterator[tuple[ObjectReview, str, str]]:
-    """Each changed object with its file and its `_Pair.content`."""
+    """Yield each changed object with its file and its `_VersionPair.fingerprint`."""
     files = [file for file in files if is_manifest_file(file.path)]
     old, new = _index_objects(files, destinations)
     old_layers = {containing_layer_directory(entry.path) for entry in old.values()}
@@ -212,7 +214,10 @@ def _locate(
     destinations: Destinations,
     old_layers: Collection[str | None],
 ) -> ObjectReview:
-    """Where an object is before and after the change. lived: the layers that had objects before."""
+    """Build the review of an object from its location before and after the change, without its content.
+
+    `old_layers` are the layer directories that had objects before the change.
+    """
     target, identity = key
     entry = new or old
     assert entry is not None
@@ -251,7 +256,7 @@ def _locate(
 
 
 def is_user_manifest(path: str) -> bool:
-    """Whether a generated file holds an object from `fleet/manifests/`."""
+    """Return whether a generated file contains an object from `fleet/manifests/`."""
     return containing_layer_directory(path) is not None and path.split("/")[4] == _USER_COMPONENT
 
 

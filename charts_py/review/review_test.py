@@ -1,4 +1,4 @@
-"""Changes to the published tree itself, and what is said of them."""
+"""Tests of the verdicts for changes to this repository's generated manifests."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The risks of a change to one object. `contract.risks` lists them, and `rules/` detects them."""
+"""Run the risk rules on a changed object. `contract.risks` lists the risks, and `rules/` detects them."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _APPLY_RULES: Final[tuple[_Rule, ...]] = (
 
 
 def find_risks(review: ObjectReview) -> tuple[Risk, ...]:
-    """The worst first."""
+    """Return the distinct risks of a change, the most severe first."""
     rules: tuple[_Rule, ...]
     if review.new is not None:
         rules = _APPLY_RULES

@@ -15,8 +15,9 @@ ROOT = Path(__file__).parents[2]
 API, CONSENSUS, OPERATOR = (f"novacron-{name}" for name in ("api", "consensus", "operator"))
 
 REMOVED, NEW, LAYER_REMOVED, UNRELATED_CHANGE, MOVED, SWAPPED = (object() for _ in range(6))
-"""The field or the object goes; the object is new; its whole part goes; another field changes; the region
-gets another cluster; two regions exchange theirs."""
+"""Sentinel values for `CASES`, in order: the field or object is removed; the object is new; its whole layer
+is removed; an unrelated field changes; the region moves to another cluster; two regions swap clusters.
+"""
 
 POD = "spec/template/spec"
 CONTAINER = f"{POD}/containers/0"
@@ -102,12 +103,14 @@ CASES = {
     "volumes-deleted-later": ("StorageClass", CONSENSUS, "reclaimPolicy", "Delete", "Other"),
     "weaker-pod-security": ("Namespace", "novacron", ENFORCE, "baseline", UNRELATED_CHANGE),
 }
-"""Kind, name, path, what is bad there, what is good, and what was there if not what is published."""
+"""For each risk: kind, name, path, a risky value, a safe value, and optionally an old value that replaces the
+generated one.
+"""
 
 
 @cache
 def manifest_path(kind, name, region="us-east-1"):
-    """The published file of an object."""
+    """Return the generated file of an object."""
     candidates = sorted((ROOT / "generated/production" / region).rglob(f"{kind}[._]*{name}.yaml"))
     return next(file for file in candidates if file.stem.rpartition("_")[2] == name)
 
@@ -116,7 +119,9 @@ lookup = WorkingTree(ROOT)
 
 
 def with_value(manifest, path, value):
-    """The object with another value at a path, or without it. A slash inside of a key is written `~1`."""
+    """Return a copy of the object with the value at a path set or removed. Write a slash inside a key as
+    `~1`.
+    """
     new = copy.deepcopy(manifest)
     parent = new
     *steps, last = (int(step) if step.isdecimal() else step.replace("~1", "/") for step in path.split("/"))
@@ -130,7 +135,7 @@ def with_value(manifest, path, value):
 
 
 def changed_file(kind, name, path, value, before=None, region="us-east-1"):
-    """A published file in which an object changes."""
+    """Return a generated file with one change to its object."""
     file = manifest_path(kind, name, region)
     old = yaml.safe_load(file.read_text())
     if before is not None:
@@ -149,18 +154,18 @@ def layer_of(file):
 
 
 def emptied_layers(*directories):
-    """The parts that are left without a manifest."""
+    """Return destinations in which these layer directories no longer contain a manifest."""
     return Destinations(after=Revision(empty_layers=frozenset(directories)))
 
 
 def moved_layers(clusters):
-    """The clusters of parts, before and after."""
+    """Return destinations from the old and new cluster of each layer directory."""
     before, after = ({layer: pair[side] for layer, pair in clusters.items()} for side in (0, 1))
     return Destinations(before=Revision(hub_clusters=before), after=Revision(hub_clusters=after))
 
 
 def unchanged_file(kind, name, region):
-    """A published file that doesn't change."""
+    """Return a generated file without a change."""
     file = manifest_path(kind, name, region)
     content = file.read_bytes()
     return ChangedFile(path=file.relative_to(ROOT).as_posix(), old=content, new=content)

@@ -1,4 +1,4 @@
-"""Risks and effects for the user's own objects, judged on the whole old and new object."""
+"""Tests of the risks and effects for the user's own objects, each given as a whole old and new object."""
 
 import pytest
 import yaml
@@ -35,7 +35,7 @@ VERSIONS = {kind: version for version, kinds in KINDS.items() for kind in kinds.
 
 
 def changed_file(kind, old, new, layer="core"):
-    """A changed file. Each side is the YAML of the object without its identity, or None."""
+    """Return a changed file. `old` and `new` are the YAML of the object without its identity, or None."""
 
     def content(text):
         if text is None:

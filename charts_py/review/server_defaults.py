@@ -1,4 +1,4 @@
-"""Changes that the API server does not store, because it fills in the same value by default."""
+"""Detect changes that have no effect because the API server fills in the same value by default."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _FREE_FORM: Final = ("annotations", "labels", "matchLabels", "nodeSelector", "pa
 
 
 def alters_stored_object(review: ObjectReview, change: Change) -> bool:
-    """Whether a change to a pod template or an immutable field alters the object that is stored."""
+    """Return whether a change to a pod template or an immutable field alters the stored object."""
     if change.is_same_quantity:
         return False
     if change.op == "replace":

@@ -1,4 +1,4 @@
-"""A unified diff of two objects as YAML. Each hunk starts with the path of its first change."""
+"""Compute a unified diff of two objects as YAML. Each hunk starts with the path of its first change."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Line(NamedTuple):
 
 
 def object_diff(old: Any, new: Any) -> tuple[Line, ...]:
-    """The diff of two objects. If one is None, every line of the other is added or removed."""
+    """Return the diff of two objects. If one is None, every line of the other is added or removed."""
     if old is None or new is None:
         sign = "+" if old is None else "-"
         return tuple(
@@ -42,7 +42,7 @@ def object_diff(old: Any, new: Any) -> tuple[Line, ...]:
 
 
 def text_diff(old: str, new: str) -> tuple[Line, ...]:
-    """The diff of two texts. Each hunk starts with its line number."""
+    """Return the diff of two texts. Each hunk starts with its line number."""
     before, after = (
         [Line(" ", text, f"line {number}") for number, text in enumerate(side.split("\n") if side else (), 1)]
         for side in (old, new)
@@ -64,7 +64,9 @@ def _diff(old: Sequence[Line], new: Sequence[Line]) -> Iterator[Line]:
 
 
 def _yaml_lines(value: Any, first: str, indent: str, path: str) -> Iterator[Line]:
-    """The lines of a non-empty mapping or list. The first starts with `first`, the others with `indent`."""
+    """Yield the lines of a non-empty mapping or list. The first starts with `first`, the others with
+    `indent`.
+    """
     deeper = f"{indent}  "
     if isinstance(value, dict):
         for key, entry in value.items():
@@ -86,7 +88,11 @@ def _yaml_lines(value: Any, first: str, indent: str, path: str) -> Iterator[Line
 
 
 def _leaf_lines(value: Any, head: str, indent: str, path: str, child_path: str) -> Iterator[Line]:
-    """A multi-line string is a literal block even where the file quotes it, so that it diffs by line."""
+    """Yield the lines of a scalar or an empty collection.
+
+    A multi-line string becomes a literal block even if the file quotes it, so that it is compared line by
+    line.
+    """
     if not isinstance(value, str) or "\n" not in value:
         yield Line(" ", f"{head} {_scalar(value)}", path)
         return
@@ -96,6 +102,6 @@ def _leaf_lines(value: Any, head: str, indent: str, path: str, child_path: str) 
 
 
 def _scalar(value: Any) -> str:
-    """Control characters are written as numeric escapes, as in all other output."""
+    """Format a value on one line. Control characters become numeric escapes, as in all other output."""
     is_printable = isinstance(value, str) and terminal.escape_line(value) == value
     return canonical.format_string(value) if is_printable else json.dumps(value)

@@ -1,4 +1,4 @@
-"""The starting files with their values filled in."""
+"""Render the templates for a new fleet repository."""
 
 from __future__ import annotations
 
@@ -25,10 +25,15 @@ _TEMPLATES: Final = {
 def starter_files(
     *, environment: str, region: str, version: str, folder: str, requirement: str
 ) -> dict[str, str]:
-    """The files of a new repository by path.
+    """Return the content of each file of a new repository, by path.
 
-    folder: where it lies in its Git repository, at whose top the workflow has to be. requirement: what pip is
-    asked for.
+    Args:
+        environment: The name of the first environment.
+        region: The name of the first region.
+        version: The NovaCron version to deploy.
+        folder: The fleet's path within its Git repository. The workflow needs it, because it must be at the
+            top of that repository.
+        requirement: The pip requirement for NovaCron.
     """
     values = {
         "environment": environment,
@@ -43,7 +48,7 @@ def starter_files(
 
 
 def app_files() -> dict[str, str]:
-    """The example app and its test, by path."""
+    """Return the example app and its test, by path."""
     templates = sorted((Path(__file__).parent / "app").glob("*.template"))
     return {str(PurePosixPath(APP).with_name(each.stem)): each.read_text("utf-8") for each in templates}
 

@@ -1,4 +1,6 @@
-"""The fleet file of a platform that runs without Git, so that Git takes it over as it is."""
+"""Convert a running NovaCronCluster into a fleet file, so that GitOps can take over the deployment
+unchanged.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +20,12 @@ _ADD_ON_KEYS: Final = ("monitoring", "serviceMesh", "dashboards", "traces")
 
 
 def render_fleet_file(cluster: Manifest, federations: Iterable[Manifest] = ()) -> str:
-    """cluster: the NovaCronCluster, with the status that its operator has written. federations: the
-    DWCPFederations beside it."""
+    """Return the text of a fleet file that describes the running deployment.
+
+    Args:
+        cluster: The NovaCronCluster, with the status that its operator has written.
+        federations: The DWCPFederations in the same namespace.
+    """
     name: str = cluster["metadata"]["name"]
     federation_specs = [
         each["spec"]
@@ -69,14 +75,14 @@ def render_fleet_file(cluster: Manifest, federations: Iterable[Manifest] = ()) -
 
 
 def _network(peer: Mapping[str, Any] | None) -> dict[str, Any] | None:
-    """Where other regions reach this one, as its DWCPFederation says it."""
+    """Return the settings by which other regions reach this one, from its entry in a DWCPFederation."""
     if peer is None:
         return None
     return _without_unset({"dwcpEndpoint": peer["endpoint"], "dwcpCIDRs": peer.get("cidrs")})
 
 
 def _add_ons(spec: NovaCronClusterSpec, without: Any) -> dict[str, Any]:
-    """What the region uses of its cluster."""
+    """Return the region's add-on settings, with None for those that its status lists under `without`."""
     settings = {
         "monitoring": {"prometheus": True} if spec.monitoring.prometheus else None,
         "serviceMesh": {"enabled": True} if spec.service_mesh.enabled else None,

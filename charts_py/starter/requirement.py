@@ -1,4 +1,4 @@
-"""The pip requirement that installs the running version of NovaCron on another computer."""
+"""Build the pip requirement that installs the running version of NovaCron on another computer."""
 
 from __future__ import annotations
 
@@ -31,8 +31,11 @@ class Requirement:
 def requirement(direct_url: str | None, version: str) -> Requirement:
     """Return a requirement that points to the origin of an installation, and never anywhere else.
 
-    direct_url: the PEP 610 record of the installer. Installers write none for a package that they found by
-    name. A bare name could then resolve to an unrelated package in another index, so the user must decide.
+    Args:
+        direct_url: The installer's PEP 610 record. Installers write none for a package that they found by
+            name. A bare name could then resolve to an unrelated package in another index, so the user must
+            decide.
+        version: The installed version.
     """
     if direct_url is None:
         return Requirement(

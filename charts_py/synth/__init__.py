@@ -1,1 +1,9 @@
-"""One run from fleet files to the published tree: units, their cache, and the order of the steps."""
+"""The pipeline behind `novacron synth`: from fleet files to validated manifests in `generated/` and
+`argocd/`.
+
+Start with `run.py`, the entry point, and `synthesis.py`, which orders the steps. `tree.py` builds and
+validates the whole fleet, using `builder.py` for each region and `user_app.py` for the user's cdk8s app.
+`causes.py` and `attribution.py` trace findings back to source lines.
+
+A *unit* is one output directory: that of a region, or `argocd/`.
+"""

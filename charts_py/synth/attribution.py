@@ -34,7 +34,7 @@ def changed_fields(before: Any, after: Any, field: str = "") -> Iterator[str]:
 
 
 def _pointer_to_path(pointer: str, manifest: Any) -> str:
-    """Return a JSON pointer as a dotted path. The manifest tells list indexes from numeric keys."""
+    """Convert a JSON pointer to a dotted path. The manifest distinguishes list indexes from numeric keys."""
     field, value = "", manifest
     for step in (each.replace("~1", "/").replace("~0", "~") for each in pointer.split("/")[1:]):
         if isinstance(value, list):
@@ -52,7 +52,7 @@ def _contains(outer: str, path: str) -> bool:
 
 
 def line_of_construct(calls: Sequence[Call], path: str, action: Action = "created") -> Line:
-    """Return the line that created or removed a construct, or else its nearest ancestor."""
+    """Return the line that created or removed a construct, falling back to its nearest ancestor."""
     matching = [call for call in reversed(calls) if call.action == action and _contains(call.path, path)]
     if not matching and action != "created":
         return line_of_construct(calls, "")
@@ -60,7 +60,7 @@ def line_of_construct(calls: Sequence[Call], path: str, action: Action = "create
 
 
 def last_line(calls: Sequence[Call], path: str) -> Line:
-    """Return the line that last patched a construct, or else the one that created it."""
+    """Return the line that last patched a construct, or the line that created it if it has no patch."""
     patches = [call for call in calls if call.action == "patched" and call.path == path]
     return patches[-1].line if patches else line_of_construct(calls, path)
 
@@ -85,7 +85,13 @@ def line_of_error(calls: Sequence[Call], message: str) -> tuple[Line, str]:
 def app_sources(
     calls: Sequence[Call], objects: Iterable[PlacedObject], removed: Mapping[str, ObjectId]
 ) -> list[AppSource]:
-    """Return the source map of a region. removed: NovaCron's objects that the app removed, by path."""
+    """Return the source map of a region.
+
+    Args:
+        calls: The recorded calls of the user's app.
+        objects: The objects of the region.
+        removed: NovaCron's objects that the app removed, by construct path.
+    """
 
     def source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
         return AppSource(object=identity, action=action, field=field, file=line[0], line=line[1])
@@ -117,7 +123,7 @@ def app_sources(
 
 
 def with_app_cause(finding: Finding, sources: Collection[AppSource]) -> Finding:
-    """Return a finding that the app causes, with the line that most likely causes it."""
+    """Return the finding with the app line that most likely causes it."""
     changes = [each for each in sources if each.action != "created"]
     object_changes = [each for each in changes if each.object == finding.object]
     candidates = (

@@ -33,7 +33,9 @@ _SWITCH_INTERVAL_SECONDS: Final = 0.0002
 
 @dataclass(frozen=True, kw_only=True)
 class BuildResult:
-    """One output directory: a region, or `argocd/`. Paths are relative to it."""
+    """The files and objects of one output directory: a region, or `argocd/`. Paths are relative to that
+    directory.
+    """
 
     files: Mapping[str, bytes]
     objects: Mapping[str, Sequence[Manifest]]
@@ -65,7 +67,9 @@ class Builder:
     def __init__(self, schemas: SchemaCheck) -> None:
         self._schemas = schemas
         self._documents: dict[tuple[int, str], tuple[Manifest, bytes]] = {}
-        """By `id`, since equal unmodified objects are one dictionary. The value keeps the `id` in use."""
+        """Keyed by `id`, because equal unmodified objects are the same dictionary. Storing the manifest
+        prevents the reuse of its `id`.
+        """
 
     def regions(
         self, regions: Sequence[Region], user_app: UserApp | None

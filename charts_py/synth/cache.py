@@ -1,4 +1,7 @@
-"""What a run keeps for later ones. Without it they only take longer."""
+"""Cache a digest of the fleet files, so that other commands can tell cheaply that `generated/` is up to date.
+
+The cache is optional: without it, those commands only take longer.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +16,9 @@ from charts_py.tree.atomic_write import replace_file
 
 
 def write_cache_file(path: Path, content: bytes) -> None:
-    """Replace `path` as a whole, its folders made if need be.
+    """Replace `path` atomically, creating its parent directories if needed.
 
-    Never raises for a folder that can't be written: without its cache the next run only takes longer.
+    Write errors are ignored, because a missing cache file only slows down the next run.
     """
     with contextlib.suppress(OSError):
         replace_file(path, content)
@@ -25,18 +28,20 @@ _DIGEST_FILE: Final = f"{STATE}/cache/published-fleet"
 
 
 def record_up_to_date(root: Path) -> None:
-    """The tree is what the fleet files say as they are now."""
+    """Record that the generated manifests match the current fleet files."""
     write_cache_file(root / _DIGEST_FILE, _fleet_digest(root))
 
 
 def is_up_to_date(root: Path) -> bool:
-    """Whether the fleet files are as they were then. False also where nobody knows."""
+    """Return whether the fleet files are unchanged since `record_up_to_date`. Return False if that is
+    unknown.
+    """
     file = root / _DIGEST_FILE
     return file.is_file() and not _has_external_inputs(root) and file.read_bytes() == _fleet_digest(root)
 
 
 def _has_external_inputs(root: Path) -> bool:
-    """Whether the fleet can depend on files that the digest does not cover."""
+    """Return whether the fleet can depend on files that the digest does not cover."""
     if (root / APP).is_file():
         return True  # An app can import or read anything.
     entries = (root / "fleet").rglob("*")

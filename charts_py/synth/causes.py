@@ -1,4 +1,4 @@
-"""Which line of the fleet a finding about the tree comes from: there people can change it."""
+"""Trace a validation finding back to the line of the fleet file that the user must change to fix it."""
 
 from __future__ import annotations
 
@@ -64,18 +64,23 @@ _SETTINGS: Final = (
     (f"StatefulSet.* */{names.DWCP_STORE}", "*.resources*", "store.resources"),
     (f"* */{names.DWCP_STORE}*", "*", "store"),
 )
-"""Setting by object, as findings print it, and field. The first that matches counts."""
+"""Rows of object pattern (as findings print objects), field pattern and fleet setting. The first match
+wins.
+"""
 
 _REGION: Final = f"NovaCronRegion.{names.API_GROUP} "
 _SPEC: Final = re.compile(r"spec((?:\.\w+)+)")
 
 
 def with_causes(findings: Iterable[Finding], fleet: Sequence[FleetSource]) -> list[Finding]:
+    """Return the findings with a `cause` for each one that can be traced and has none yet."""
     return [replace(finding, cause=finding.cause or _find_cause(finding, fleet)) for finding in findings]
 
 
 def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
-    """The setting of a region that decides `field` of an object; () where it is none in particular."""
+    """Return the path of the region setting that controls `field` of an object, or () if no single setting
+    does.
+    """
     if field == PATCHES:
         return (PATCHES, f"{identity.kind}/{identity.name}")
     if field == CHECKS:
@@ -91,7 +96,9 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
 
 
 def locate_setting(file: str, root: Node, region: int, setting_path: KeyPath) -> Cause:
-    """The place of a region's setting in a fleet file. region: its position in the list."""
+    """Return the location of a region's setting in a fleet file. `region` is the index in the list of
+    regions.
+    """
     path, mark = place(root, region, setting_path)
     return _make_cause(file, path, mark)
 
@@ -116,12 +123,12 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
 
 
 def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
-    """The `repoURL` or the `addOns` from which a credential got into one of Argo CD's objects."""
+    """Locate the `repoURL` or `addOns` setting that put a credential into one of Argo CD's objects."""
     for file in fleet:
         if "valuesObject" not in finding.field and has_credential(file.environment.argocd.repo_url or ""):
             return _cause_at(file, ("argocd", "repoURL"))
     regions = [(file, region) for file in fleet for region in file.environment.regions]
-    # The longest name first: region `eu` must not claim the Applications of region `eu-west`.
+    # Try the longest name first, so that region `eu` does not match the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
             return locate_setting(file.source.file, file.root, region.position, ("addOns",))
@@ -129,7 +136,9 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
 
 
 def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
-    """A finding about an environment is about one of its waivers."""
+    """Locate the waiver that a finding refers to. Findings about a whole environment always concern a
+    waiver.
+    """
     for position, waiver in enumerate(file.environment.waivers):
         if waiver.object in (str(finding.object), finding.object.name) and waiver.rule in finding.message:
             return _cause_at(file, ("waivers", position))

@@ -1,4 +1,6 @@
-"""Hands the generated manifests to the cdk8s CLI, in the form that its options ask for."""
+"""Write the generated manifests to the cdk8s CLI's output directory, in the format that its options
+request.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +23,9 @@ REGION_VARIABLE: Final = "NOVACRON_REGION"
 def write_output(root: Path, output: Path, selected_region: str | None) -> None:
     """Write the manifests of the repository at `root` for the CLI, whose CDK8S_OUTDIR is `output`.
 
-    The CLI does not tell an app its options, but they show in the directory. For `--format helm` it is the
-    `templates` directory of a chart. For `--stdout` it already exists, and otherwise the CLI has deleted it.
+    The CLI does not pass its options to an app, so they are inferred from the directory. For `--format helm`
+    it is the `templates` directory of a chart. For `--stdout` it already exists. Otherwise the CLI has
+    deleted it.
     """
     versions = {region.path: region.version for each in read_fleet(root / "fleet") for region in each.regions}
     if selected_region and selected_region not in versions:

@@ -58,7 +58,7 @@ def rebuild(root: Path, regions: Sequence[Region]) -> list[AppObjects]:
 
 
 def differences(cluster: str, first: AppObjects, second: AppObjects) -> Iterator[Finding]:
-    """Yield a finding for each field that differs. Values may be secrets: omit them."""
+    """Yield a finding for each field that differs. The values are omitted because they may be secrets."""
     advice = (
         "so Argo CD would apply a change after every synth. Remove its dependency on time, randomness or the "
         "order of a set. For a Helm chart that generates a value, pass the value or an existing Secret."
@@ -81,7 +81,7 @@ def differences(cluster: str, first: AppObjects, second: AppObjects) -> Iterator
 
 
 def _find_reordered_mapping(first: object, second: object, field: str = "") -> str:
-    """Return the first mapping whose keys are in another order, in two values that are equal."""
+    """Return the path of the first mapping whose key order differs between two equal values."""
     if isinstance(first, dict) and isinstance(second, dict) and list(first) == list(second):
         pairs = [(f"{field}.{key}" if field else key, first[key], second[key]) for key in first]
     elif isinstance(first, list) and isinstance(second, list):

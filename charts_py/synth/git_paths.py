@@ -1,4 +1,4 @@
-"""Where a fleet lies in its Git repository, which is where Argo CD looks for its manifests."""
+"""Locate a fleet within its Git repository. Argo CD needs that path to find the manifests."""
 
 from __future__ import annotations
 
@@ -11,14 +11,16 @@ from charts_py.contract.settings.environment import Environment
 
 
 def find_git_root(directory: Path) -> Path | None:
-    """The top of the Git repository that holds `folder`, None outside of any. Git itself isn't needed."""
+    """Return the root of the Git repository that contains `directory`, or None. This does not run Git."""
     resolved = directory.resolve()
     # In a worktree or a submodule `.git` is a file.
     return next((each for each in (resolved, *resolved.parents) if (each / ".git").exists()), None)
 
 
 def path_in_git_repository(root: Path) -> str:
-    """`root` from the top of its Git repository, `.` for the top itself and outside of Git."""
+    """Return `root` relative to the root of its Git repository, or `.` if it is that root or is not in
+    Git.
+    """
     git_root = find_git_root(root)
     return REPOSITORY_ROOT if git_root is None else root.resolve().relative_to(git_root).as_posix()
 
@@ -26,7 +28,7 @@ def path_in_git_repository(root: Path) -> str:
 def with_default_argocd_folder(
     environments: Sequence[Environment], directory: str
 ) -> tuple[Environment, ...]:
-    """The environments, those that name no folder with this one."""
+    """Return the environments with `argocd.folder` set to `directory` wherever it is unset."""
     return tuple(
         environment
         if environment.argocd.folder is not None

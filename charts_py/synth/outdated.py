@@ -1,4 +1,4 @@
-"""Tells commands that read `generated/` whether it still matches the fleet files."""
+"""Check whether `generated/` still matches the fleet files, for the commands that read it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from charts_py.contract.program.user_error import UserError
 
 
 def outdated_warning(root: Path) -> str:
-    """A warning if the generated manifests do not match the fleet files; otherwise an empty string."""
+    """Return a warning if the generated manifests do not match the fleet files, otherwise an empty string."""
     # Imported here, because most runs never need the generator.
     from charts_py.synth.progress import Progress
     from charts_py.synth.run import Request, run

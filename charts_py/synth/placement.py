@@ -1,4 +1,4 @@
-"""Decides which directory each synthesized object goes to, and applies the fleet's settings to the user's."""
+"""Assigns each synthesized object to a directory, and applies the fleet's settings to the user's objects."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from charts_py.tree.file_names import directory_name
 from charts_py.tree.schemas.check import SchemaCheck
 
 APP_DIRECTORY: Final = "app"
-"""Inside one of NovaCron's layers: the objects that the user's app adds to the chart of that layer."""
+"""The subdirectory of a built-in layer for the objects that the user's app adds to that layer's chart."""
 
 
 class PlacedObject(NamedTuple):
@@ -70,7 +70,7 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
 
 
 def is_built_in(item: Synthesized) -> bool:
-    """Whether an object belongs to one of the components that every RegionApp has."""
+    """Return whether an object belongs to one of the components that every RegionApp has."""
     segments = item.path.split("/")
     return item.original is not None and len(segments) == 3 and segments[1] in LAYERS.get(segments[0], ())
 
@@ -78,10 +78,11 @@ def is_built_in(item: Synthesized) -> bool:
 def user_manifests(
     synthesized: Sequence[Synthesized], others: Sequence[Manifest], kubernetes: str, schemas: SchemaCheck
 ) -> tuple[list[str], list[Manifest]]:
-    """Return construct paths and manifests, treated like the files in `fleet/manifests/`.
+    """Return the construct paths and manifests of the user's objects, processed like the files in
+    `fleet/manifests/`.
 
-    cdk8s writes the namespace of a chart into cluster-scoped objects too, so it is removed from those.
-    others: the remaining objects of the cluster, which may include the CRDs of these.
+    cdk8s writes a chart's namespace into cluster-scoped objects too, so it is removed from those. `others`
+    are the remaining objects of the cluster, which may include the CRDs for the user's objects.
     """
     entries = [
         (each.path, _normalized(each.path, item)) for each in synthesized for item in _items(each.manifest)

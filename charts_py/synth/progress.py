@@ -1,4 +1,4 @@
-"""What a run says while it works: one line that moves on a terminal, plain lines elsewhere."""
+"""Progress output: a single updating line on a terminal, and plain lines in logs and pipes."""
 
 from __future__ import annotations
 
@@ -10,11 +10,12 @@ from charts_py.synth.streams import print_diagnostic
 
 
 class Progress:
-    """Tells of the steps of a run on a stream. Without one it says nothing: for `--json` and for callers of
-    the library.
+    """Reports the steps of a run on a stream. Without a stream it is silent, for `--json` and library
+    callers.
 
-    A terminal, which has columns, gets one line that is rewritten in place: phase, position, item. What stays
-    is printed above it. Logs and pipes get a line for each phase: single items would flood them.
+    On a terminal (`columns` is not 0), one line with the phase, count and item is rewritten in place, and
+    permanent messages are printed above it. Logs and pipes get one line per phase, because a line per item
+    would flood them.
     """
 
     _CLEAR = "\r\x1b[2K"
@@ -26,7 +27,7 @@ class Progress:
         self._completed = 0
 
     def phase(self, name: str, total: int) -> None:
-        """A phase begins, which works through so many items."""
+        """Start a phase that processes `total` items."""
         self._phase, self._completed = (name, total), 0
         if self._columns:
             self._draw("")
@@ -34,18 +35,18 @@ class Progress:
             self.log(f"{name} ({total})")
 
     def advance(self, item: str) -> None:
-        """One item of the phase is done."""
+        """Mark one item of the current phase as done."""
         self._completed += 1
         if self._columns:
             self._draw(item)
 
     def log(self, line: str) -> None:
-        """A line that stays."""
+        """Print a permanent line."""
         if self._stream:
             print_diagnostic(line, self._stream, codes=self._CLEAR if self._columns else "")
 
     def finish(self) -> None:
-        """Nothing more will come: leave the terminal clean."""
+        """Clear the progress line from the terminal."""
         if self._columns:
             print_diagnostic("", self._stream, end="", codes=self._CLEAR)
 
@@ -56,7 +57,7 @@ class Progress:
 
 
 def stderr_progress(*, as_json: bool) -> Progress:
-    """On standard error, as it is."""
+    """Return a `Progress` for standard error, or a silent one for JSON output."""
     if as_json:
         return Progress()
     return Progress(sys.stderr, shutil.get_terminal_size().columns if sys.stderr.isatty() else 0)

@@ -1,4 +1,4 @@
-"""One run: what it is asked to do, and what it answers."""
+"""The entry point of a synth run, with its request and result types."""
 
 from __future__ import annotations
 
@@ -20,52 +20,62 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
+    """The options of one synth run."""
+
     root: Path
-    """The repository: it holds `fleet/`, `schemas/`, `generated/` and `argocd/`."""
+    """The fleet repository, which contains `fleet/`, `schemas/`, `generated/` and `argocd/`."""
     today: datetime.date
-    """Waivers end on a day."""
+    """The date that decides which waivers have expired."""
     check_only: bool = False
-    """Publish nothing; say what differs."""
+    """Write nothing, and report the files that are out of date."""
     environment: str | None = None
-    """Publish this one alone, whatever is wrong with the others. None for all, if all are sound."""
+    """Write only this environment, even if others have errors. None writes all environments if all are
+    valid.
+    """
 
     @property
     def state_dir(self) -> Path:
-        """The run's own folder, which Git ignores."""
+        """The directory for NovaCron's local state, which Git ignores."""
         return self.root / STATE
 
 
 @dataclass(kw_only=True)
 class SynthResult:
-    """What a run did; paths are relative to the root."""
+    """The result of a run. Paths are relative to the root, and the field names are the keys of the `--json`
+    output.
+    """
 
     units: int = 0
     built: int = 0
     objects: int = 0
     findings: list[Finding] = field(default_factory=list)
     blocked: bool = False
-    """Whether they kept everything from being published. They don't where only one environment is wanted, and
-    they are about others."""
+    """Whether the findings prevented all writes. Findings about environments other than the requested one do
+    not.
+    """
     unusable: list[Problem] = field(default_factory=list)
-    """What is wrong with the fleet files of other environments than the one that is wanted."""
+    """The problems in the fleet files of environments other than the requested one."""
     differences: list[Difference] = field(default_factory=list)
-    """What publishing would change; only filled where nothing may be published."""
+    """What a normal run would change. Only set with `check_only`."""
     created: list[str] = field(default_factory=list)
     updated: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """Regions that can't trust each other, what clusters will refuse of the new tree, and data that would be
-    lost or out of sight."""
+    """Non-fatal problems, such as regions that cannot trust each other, updates that a cluster will reject,
+    and data that would be lost or become inaccessible.
+    """
     foreign: list[str] = field(default_factory=list)
-    """Files in our folders that are not ours; they are left alone."""
+    """Files in the output directories that NovaCron did not generate. They are left unchanged."""
 
 
 def run(request: Request, progress: Progress) -> SynthResult:
-    """Do what `request` asks.
+    """Generate, validate and write the manifests, while holding the repository's lock.
 
-    Raises UserError for fleet files that can't be used, for a tree that can't be published, and for tools
-    that are missing or broken. In each of these cases, and with findings, the published tree is as it was.
-    Where one environment is wanted, that goes for what is wrong with it; the rest is only told.
+    After an error or a blocking finding, the generated manifests are unchanged. If `request` selects one
+    environment, this applies to that environment's problems; those of the others are only reported.
+
+    Raises:
+        UserError: A fleet file is invalid, the manifests cannot be written, or a tool is missing or broken.
     """
     if not (request.root / "fleet").is_dir():
         raise UserError(
@@ -75,7 +85,7 @@ def run(request: Request, progress: Progress) -> SynthResult:
     from charts_py.charts.startup import starting_cdk8s
 
     with run_lock(request.state_dir / "lock", report=progress.log), starting_cdk8s() as wait_for_cdk8s:
-        # Imported here, because it takes as long as the start of Node.
+        # Imported here, so that the import overlaps with the startup of Node, which takes as long.
         from charts_py.synth.synthesis import run_pipeline
 
         return run_pipeline(request, progress, wait_for_cdk8s)

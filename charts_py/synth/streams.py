@@ -1,4 +1,4 @@
-"""Writing to streams that may be closed, full, or read by nobody."""
+"""Write to standard output and standard error, which may be closed, on a full disk, or a broken pipe."""
 
 from __future__ import annotations
 
@@ -11,12 +11,17 @@ from charts_py.contract.program import terminal
 
 
 class OutputLostError(Exception):
-    """The answer of a command could not be written. What the command does besides has been done."""
+    """A command's output could not be written. The rest of its work has been done."""
 
 
 def print_output(text: str) -> None:
-    """Print what a command was asked for. AnswerLostError for a full disk, but not for a reader that has
-    gone: it has read what it wanted."""
+    """Print a command's result on standard output.
+
+    A broken pipe is not an error, because the reader has read all that it wanted.
+
+    Raises:
+        OutputLostError: The write failed, for example because the disk is full.
+    """
     try:
         print(text, flush=True)
     except BrokenPipeError:
@@ -27,8 +32,10 @@ def print_output(text: str) -> None:
 
 
 def print_diagnostic(text: str, stream: TextIO | None = None, *, end: str = "\n", codes: str = "") -> None:
-    """Print on standard error, or `stream`, after control sequences of our own. Never raises: a run doesn't
-    fail because nobody can read this."""
+    """Print to standard error or `stream`, preceded by the trusted terminal control sequences in `codes`.
+
+    Write errors are ignored: a run must not fail because its diagnostics cannot be read.
+    """
     stream = stream or sys.stderr
     try:
         terminal.write_control_codes(stream, codes)
@@ -38,11 +45,10 @@ def print_diagnostic(text: str, stream: TextIO | None = None, *, end: str = "\n"
 
 
 def prepare() -> None:
-    """Make the three standard streams usable, and what is printed harmless to terminals.
+    """Make the three standard streams usable, and make printed text safe for terminals.
 
-    A stream that the caller closed is opened again: otherwise the next file that is opened would get its
-    number, and with it what is printed. A character that the stream's encoding doesn't have is written as an
-    escape.
+    A stream that the caller closed is reopened on /dev/null. Otherwise the next file to be opened would get
+    its descriptor and receive the output. Characters that a stream's encoding lacks are written as escapes.
     """
     for descriptor in range(3):
         try:
@@ -59,8 +65,9 @@ def prepare() -> None:
 
 
 def _redirect_to_devnull(stream: TextIO) -> None:
-    """Connect a stream to /dev/null: at its end Python writes what is left in the buffer, and would fail
-    again."""
+    """Point a stream at /dev/null. Python flushes the remaining buffer at exit, which would otherwise fail
+    again.
+    """
     with contextlib.suppress(OSError, ValueError):
         devnull = os.open(os.devnull, os.O_WRONLY)
         os.dup2(devnull, stream.fileno())

@@ -1,4 +1,6 @@
-"""Read the fleet, build everything, check it as a whole, and only then publish."""
+"""The steps of a synth run: read the fleet, build all manifests, validate them together, and only then write
+them.
+"""
 
 from __future__ import annotations
 
@@ -37,6 +39,7 @@ from charts_py.tree.writer import apply_plans, find_output_dirs, plan_writes
 
 
 def run_pipeline(request: Request, progress: Progress, wait_for_cdk8s: Callable[[], None]) -> SynthResult:
+    """Run all steps. The caller holds the repository's lock and has started cdk8s."""
     # First, because the fleet files might use keys that only the newer version knows.
     generator_version.refuse_downgrade(request.root)
     write_cache_file(request.root / EDITOR_SCHEMA, fleet_schema_text().encode())
@@ -87,7 +90,10 @@ def _build(
 
 
 def _write_tree(request: Request, progress: Progress, tree: Tree, outcome: SynthResult) -> bool:
-    """Whether the published tree is now all that the fleet says."""
+    """Write the manifests, or only compare them with `check_only`, and record the changes in `outcome`.
+
+    Return whether the files on disk now match the whole fleet.
+    """
     obsolete = select_units(sorted(_existing_units(request.root) - tree.units.keys()), request.environment)
     emptied: dict[str, Mapping[str, bytes]] = {unit: {} for unit in obsolete}
     progress.phase("write", len(tree.units) + len(emptied))
@@ -128,7 +134,7 @@ def _existing_units(root: Path) -> set[str]:
 def _with_causes(tree: Tree, sources: Sequence[FleetSource]) -> list[Finding]:
     if not tree.findings:
         return []
-    # Only a run that found something needs to know where everything stands.
+    # Imported here, because only a run with findings needs their source locations.
     from charts_py.synth.causes import with_causes
 
     return with_causes(tree.findings, sources)
@@ -144,7 +150,7 @@ def _finding_warnings(tree: Tree, sources: Sequence[FleetSource], environment: s
 
 
 def _fleet_warnings(request: Request, sources: Sequence[FleetSource]) -> list[str]:
-    """What people should know of the fleet files, though nothing is wrong yet."""
+    """Return warnings about fleet files that are valid but may cause problems later."""
     lines = [
         problem.headline()
         for check in (unpinned_warnings, trust_warnings, small_member_warnings)
@@ -170,20 +176,23 @@ ARGOCD_NOT_UPDATED: Final = (
 
 
 def blocks(finding: Finding, environment: str | None) -> bool:
-    """Whether the finding keeps `environment` from being published; None stands for all of them."""
+    """Return whether the finding prevents `environment` from being written. None means all environments."""
     return environment is None or finding.cluster.partition("/")[0] == environment
 
 
 def select_units(units: Iterable[str], environment: str | None) -> list[str]:
-    """The units of `environment`, without what is made for all."""
+    """Return the units of `environment`, which exclude the shared `argocd/`. For None, return all units."""
     return [unit for unit in units if environment is None or unit.startswith(f"{GENERATED}/{environment}/")]
 
 
 def select_plans(
     plans: Mapping[str, WritePlan], environment: str | None, *, all_valid: bool
 ) -> dict[str, WritePlan]:
-    """The plans that a run carries out. What is made from all environments goes with one of them only if the
-    others are sound, and as they are published."""
+    """Return the plans that a run applies.
+
+    `argocd/` is generated from all environments. It is written along with a single environment only if all
+    the others are valid and up to date.
+    """
     selected = select_units(plans, environment)
     others = [plan for unit, plan in plans.items() if unit not in selected and unit != ARGOCD]
     if (
@@ -208,12 +217,15 @@ _REVIEWED_KINDS: Final = (
     "StatefulSet",
     "StorageClass",
 )
-"""Those of which clusters refuse changes that a fleet can make, or whose change can cost data. Looking at all
-objects of a large fleet would take longer than making them."""
+"""The kinds for which a fleet change can be rejected by a cluster or can lose data. Reviewing all objects of
+a large fleet would take longer than generating them.
+"""
 
 
 def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
-    """A line for each thing that the clusters refuse, and for data that would be lost or out of sight."""
+    """Return a line for each update that a cluster will reject, and for data that would be lost or become
+    inaccessible.
+    """
     plans = list(plans)
     destinations = _destinations(root, plans)
     files = [
@@ -239,7 +251,9 @@ def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
 
 
 def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:
-    """What a plan writes, and what stays as it is while its part lands in another cluster."""
+    """Return the files that a plan writes, plus the unchanged files of layers that move to another
+    cluster.
+    """
     directories = {containing_layer_directory(f"{plan.output_dir}/{path}") for path in plan.desired} - {None}
     moved = {
         directory for directory in directories if directory is not None and destinations.moves(directory)
@@ -253,7 +267,7 @@ def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str
 
 
 def _destinations(root: Path, plans: Sequence[WritePlan]) -> Destinations:
-    """Where the parts land as they are published, and as they will be."""
+    """Return the cluster of each layer, as it is on disk and as it will be after the plans are applied."""
     before = read_destination_files(root)
     planned = next((plan for plan in plans if plan.output_dir == ARGOCD), None)
     after = before

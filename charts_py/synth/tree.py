@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Tree:
+    """The generated files of a whole fleet, in memory, with the results of their validation."""
+
     units: Mapping[str, Mapping[str, bytes]]
     """The files of each region and of Argo CD, by output directory."""
     findings: Sequence[Finding]
@@ -134,7 +136,9 @@ def _with_app_causes(
 def _nondeterminism_findings(
     root: Path, regions: Sequence[Region], built: Mapping[str, BuildResult]
 ) -> Iterator[Finding]:
-    """Build the app again where its output is new. Output that equals the last run's is reproducible."""
+    """Rebuild the app for regions whose output changed. Output that equals the last run's is known to be
+    reproducible.
+    """
     from charts_py.synth.determinism import differences, rebuild
 
     changed = [

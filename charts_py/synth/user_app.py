@@ -42,7 +42,7 @@ class AppOutput(NamedTuple):
     app: RegionApp
     objects: list[Synthesized]
     calls: Sequence[Call] = ()
-    """What the user's code did. Empty if there is no user's app."""
+    """The recorded calls of the user's code. Empty if the fleet has no app."""
 
     def error(self, path: str, message: str) -> AppError:
         """Return an error about the construct at `path`, at the line that last patched or created it."""
@@ -124,7 +124,7 @@ class UserApp:
         return (file, code.co_firstlineno) if code and file else (APP, 1)
 
     def _relative_path(self, file: str) -> str | None:
-        """Return the path of a file of the user's in the repository, or None for any other file."""
+        """Return the repository-relative path of one of the user's files, or None for any other file."""
         path = Path(file)
         if not path.is_absolute() or path.is_relative_to(_NOVACRON_DIR):
             return None
@@ -133,7 +133,7 @@ class UserApp:
         return None if relative is None or _INSTALLED.search(relative) else relative
 
     def unload(self, known_modules: set[str]) -> None:
-        """Forget the user's modules, so that a later run in this process reads them again."""
+        """Unload the user's modules, so that a later run in this process reads them again."""
         for name in sys.modules.keys() - known_modules:
             file = getattr(sys.modules[name], "__dict__", {}).get("__file__")
             if isinstance(file, str) and self._relative(file):

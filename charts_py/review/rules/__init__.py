@@ -1,1 +1,5 @@
-"""The rules that find risks, one module per topic. Each rule compares a whole old and new object."""
+"""The rules that detect risks, one module per topic.
+
+Each rule takes an `ObjectReview`, compares the whole old and new object, and yields `Risk`s. Register a new
+rule in `charts_py.review.risks`. `versions.py` is a short example.
+"""

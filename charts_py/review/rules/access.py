@@ -107,8 +107,11 @@ def _subject(subject: Any) -> tuple[str, str]:
 
 
 def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> Risk:
-    """New built-in RBAC is one notice. Wide permissions and access for people still stand out the first time
-    that an environment gets them, because a patch or a fleet setting can be their source."""
+    """Replace the risk with a single notice if it comes from new built-in RBAC.
+
+    Broad permissions and access for users are still reported the first time that an environment gets them,
+    because a patch or a fleet setting can be their source.
+    """
     is_stock = review.old is None and review.built_in and (is_routine or review.exists_in_other_region())
     return _BUILT_IN_RBAC_NOTICE if is_stock else risk
 

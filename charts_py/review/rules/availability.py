@@ -71,7 +71,7 @@ def replicas(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _has_rollout(review: ObjectReview) -> bool:
-    """Whether a Rollout runs the pods of this Deployment, which then has none of its own."""
+    """Return whether a Rollout runs the pods of this Deployment, which then has none of its own."""
     return review.is_a("Deployment.apps") and any(
         (value_at(each, "metadata.namespace"), value_at(each, "spec.workloadRef.name"))
         == (review.object.namespace, review.object.name)

@@ -31,7 +31,7 @@ def sizes(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _volume_sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
-    """The sizes of PVCs, of PVC templates, and of CloudNativePG's `storage` and `walStorage`."""
+    """Return the sizes of PVCs, of PVC templates, and of CloudNativePG's `storage` and `walStorage`."""
     size_by_path = {}
     for path, fields in configuration.items():
         if path.endswith("resources.requests"):
@@ -105,7 +105,7 @@ def crds(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _schema_fields(version: Any) -> set[str]:
-    """The paths of all fields that a version of a CRD declares."""
+    """Return the paths of all fields that a version of a CRD declares."""
     paths, pending = set(), [("", value_at(version, "schema.openAPIV3Schema"))]
     while pending:
         path, schema = pending.pop()

@@ -92,7 +92,7 @@ def hosts(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
-    """The host names that an object serves to clients outside the cluster."""
+    """Return the host names that an object serves to clients outside the cluster."""
     if review.is_a(_INGRESS):
         rule_hosts = {str(value_at(rule, "host") or "*") for rule in list_at(manifest, "spec.rules")}
         return rule_hosts | ({"*"} if value_at(manifest, "spec.defaultBackend") else set())
@@ -145,7 +145,7 @@ def _selector_risks(review: ObjectReview, path: str) -> Iterator[Risk]:
 
 
 def _open_ports(policy: Manifest | None, direction: str, peers: str) -> set[str]:
-    """The ports that a policy opens to every address. A rule without peers matches all of them."""
+    """Return the ports that a policy opens to every address. A rule without peers matches all addresses."""
     return {
         str(value_at(port, "port") or "all")
         for rule in list_at(policy, f"spec.{direction}")
@@ -241,7 +241,7 @@ def _serves_plaintext(gateway: Manifest | None) -> bool:
 
 
 def routes(review: ObjectReview) -> Iterator[Risk]:
-    """Istio uses the first route that matches."""
+    """Detect shadowed routes and changed blocking routes. Istio uses the first route that matches."""
     if not review.is_a(_VIRTUAL_SERVICE):
         return
     before, after = (_reachable_routes(side) for side in (review.old, review.new))
@@ -265,7 +265,7 @@ def routes(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _reachable_routes(service: Manifest | None) -> list[Any]:
-    """The HTTP routes up to and including the first one that matches every request."""
+    """Return the HTTP routes up to and including the first one that matches every request."""
     http_routes = list_at(service, "spec.http")
     for index, route in enumerate(http_routes):
         if any(each in ({}, {"uri": {"prefix": "/"}}) for each in list_at(route, "match") or [{}]):

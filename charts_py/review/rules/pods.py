@@ -1,4 +1,4 @@
-"""Risks of giving pods more privileges, in workloads, custom resources and Helm values alike."""
+"""Risks of giving pods more privileges, whether in workloads, custom resources or Helm values."""
 
 from __future__ import annotations
 
@@ -67,7 +67,9 @@ def root(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _users(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
-    """Whether each container runs as "root", "non-root" or "any" user, given its pod's settings too."""
+    """Classify each container's user as "root", "non-root" or "any", taking its pod's settings into
+    account.
+    """
     users = {}
     for path, fields in configuration.items():
         pod = mapping_at(fields, "podSecurityContext") or mapping_at(fields, "securityContext")

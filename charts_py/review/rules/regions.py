@@ -15,7 +15,7 @@ _HALF_PERCENT: Final = 50
 
 
 def left_behind(review: ObjectReview) -> Iterator[Risk]:
-    """For an object that stays in a cluster although Argo CD no longer syncs it."""
+    """Yield the risks for an object that stays in a cluster although Argo CD no longer syncs it."""
     if review.other_cluster and review.has_volumes:
         yield Risk(
             RiskRule.DATA_LEFT_BEHIND,
@@ -30,7 +30,7 @@ def left_behind(review: ObjectReview) -> Iterator[Risk]:
 
 
 def moved_volumes(review: ObjectReview) -> Iterator[Risk]:
-    """For the volumes that a region finds, or does not find, in its new cluster."""
+    """Yield the risks of a region starting in a new cluster with empty volumes, or with another region's."""
     if not review.has_volumes:
         return
     if review.old is None and review.other_cluster:

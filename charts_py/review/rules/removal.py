@@ -171,7 +171,7 @@ def _loses_data(review: ObjectReview) -> bool:
 
 
 def _conditional_data_loss(review: ObjectReview) -> Iterator[Risk]:
-    """Kinds whose data is deleted only with certain settings."""
+    """Yield the risks for kinds whose data is deleted only with certain settings."""
     spec = mapping_at(review.old, "spec")
     if (
         value_at(spec, "persistentVolumeClaimRetentionPolicy.whenDeleted") == "Delete"
