@@ -1,22 +1,27 @@
-"""ACP: the agent of one consensus member. It keeps an etcd process, and its group odd and healthy.
+"""The consensus agent (ACP): supervises one etcd member and keeps its cluster healthy.
 
-    Agent ─┬─ Startup ──────> may etcd start, and as what?       founder, newcomer, or member that returns
-           ├─ EtcdProcess     the child
-           ├─ Reconciler      once a second while it runs
-           └─ HttpApi         health, status, members; the keys of whoever may have them
+Each pod of the consensus StatefulSet runs one agent. Start reading at `agent.py`.
 
-1. Before etcd starts, `Startup` finds out which group this member is of: by its data folder, by the other
-   members, and by the founding grant, an object that can be made once. So two groups never arise from one.
-   Where something is missing it waits, and the status says for what.
-2. While etcd runs, `Reconciler` takes one step each second: `observe` asks every member how it is,
-   `decisions` turns that into at most one action, `execute` carries it out. All agents observe; only the
-   leader's agent changes the group, and it asks a quorum first whether what it saw still holds.
-3. The decisions are pure and stand alone: who votes (`membership`), the snapshots, space and repairs
-   (`maintenance`), the time-outs that fit the lines (`timing`), one restart at a time.
-4. `ClusterRecorder` writes down which group that is, and ends a member whose group was made anew without it.
-5. When the quorum is lost for good, a person runs `dwcp-runtime consensus recover`. `recovery` plans by what
-   the disks that are left hold, and leaves the plan in a data folder, whose agent carries it out.
+    Agent ─┬─ Startup         decides whether etcd bootstraps a cluster, joins one or restarts
+           ├─ EtcdProcess     the etcd child process
+           ├─ Reconciler      runs once a second while etcd is running
+           └─ HttpApi         serves health, status, members and, to authorized clients, keys
 
-`member` is the own one: how it was started, and what lies on its disk. `etcd` is the process and its
-protocol, `status` what is said of all this.
+1. Before etcd starts, `Startup` determines which cluster this member belongs to. It checks the data
+   directory, the peers and the bootstrap grant, an object that can be created only once. This prevents one
+   cluster from splitting into two. If something is missing, the agent waits and its status gives the reason.
+2. While etcd runs, `Reconciler` takes one step per second: `observe` queries the members, `decisions` chooses
+   at most one action, and `execute` performs it. All agents observe, but only the leader's agent changes the
+   cluster, and it first confirms with a quorum that its view is still current.
+3. The decisions are pure functions. They keep the number of voters odd (`membership`), schedule snapshots,
+   compaction and defragmentation (`maintenance`), and tune the Raft timeouts to the network with rolling
+   restarts (`timing`).
+4. `ClusterRecorder` persists the cluster's identity, and stops a member whose cluster was recovered without
+   it.
+5. If the quorum is permanently lost, an administrator runs `dwcp-runtime consensus recover`. `recovery`
+   builds a plan from the surviving disks and stores it in one member's data directory. That member's agent
+   executes it.
+
+The other subpackages are `member` (the local member's options and files), `etcd` (the etcd process, client
+and file formats), `api` (the HTTP API) and `status` (status and health reports).
 """

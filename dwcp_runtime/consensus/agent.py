@@ -1,4 +1,8 @@
-"""The agent of one member: keeps its etcd running, and changes the group while its member leads."""
+"""The agent's main loop: start etcd, reconcile while it runs, and restart it when it exits.
+
+The agent also serves the HTTP API and takes snapshots. It changes the cluster only while its member is the
+leader.
+"""
 
 from __future__ import annotations
 
@@ -43,13 +47,13 @@ from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, SnapshotS
 from dwcp_runtime.process import fqdn, logs, memory
 
 RECONCILE_INTERVAL_SECONDS: Final = 1.0
-"""Between the end of one reconciliation and the next one."""
+"""Delay between the end of one reconciliation and the start of the next."""
 
 START_RETRY_SECONDS: Final = 2.0
-"""Between two attempts to start etcd, while something is missing."""
+"""Delay between attempts to start etcd while a precondition is not met."""
 
 MIN_UPTIME_SECONDS: Final = 10.0
-"""An etcd that ends earlier after its start is started again only after a pause, which doubles each time."""
+"""If etcd exits sooner than this after starting, it is restarted with exponential backoff."""
 
 MAX_BACKOFF_SECONDS: Final = 15.0
 
@@ -57,7 +61,7 @@ _log = logs.logger("consensus")
 
 
 class Agent:
-    """One agent from its start to its end. Raises UserError at its start."""
+    """Supervises one etcd member. Raises UserError if the agent cannot start."""
 
     def __init__(self, options: MemberOptions, *, clock: Callable[[], float] = time.monotonic) -> None:
         self.member = member = LocalMember(options)
@@ -74,7 +78,7 @@ class Agent:
         )
         self._snapshot_task: asyncio.Task[None] | None = None
         self._snapshot_problem = ""
-        """Why the last one that was due has failed."""
+        """The error of the last scheduled snapshot, or empty if a snapshot has succeeded since."""
         self._observer = Observer(
             options.local_url,
             options.peers,
@@ -107,8 +111,11 @@ class Agent:
         self._http = HttpApi(self, access=guard)
 
     async def run(self, *, signals: bool = True) -> bool:
-        """Serve until there was a signal to end and etcd has ended; whether that was in good order. A second
-        signal kills etcd."""
+        """Serve until a termination signal arrives and etcd has exited.
+
+        Returns:
+            True after a graceful shutdown, or False if a second signal killed etcd.
+        """
         member, options = self.member, self.member.options
         member.data.open()
         private_files.restrict_to_owner(member.data.root)
@@ -143,7 +150,7 @@ class Agent:
             await self._close()
 
     def stop(self) -> None:
-        """For each signal to end: the first hands leadership over and stops etcd, the second kills it."""
+        """Handle a termination signal. The first transfers leadership and stops etcd; the second kills it."""
         if self._stop.is_set():
             self._kill.set()
         self._stop.set()
@@ -176,8 +183,10 @@ class Agent:
         )
 
     def _disk_state(self) -> DiskState:
-        """What is written down of the disk. Where that can't be read, `waiting_for` says so, and a member
-        that runs goes on serving."""
+        """Return the recorded disk state, or an empty state if it cannot be read.
+
+        The error is reported in `waiting_for`, and a running member continues to serve.
+        """
         try:
             return self.member.data.state()
         except DataDirError:
@@ -229,7 +238,7 @@ class Agent:
             logs.event(_log, "snapshot-failed", level=logging.WARNING, error=str(error))
 
     async def _run_etcd(self) -> None:
-        """Start etcd, attend to it, and start it again, until the agent is to stop."""
+        """Start, supervise and restart etcd until the agent is stopped."""
         state, backoff = self._state, 0.0
         while (ready := await self._wait_until_ready()) is not None:
             started_at, kills = self._clock(), memory.oom_kills()
@@ -266,13 +275,14 @@ class Agent:
             await self._sleep(backoff)
 
     async def _wait_until_ready(self) -> StartConfig | None:
-        """Go through the steps of `Startup` until etcd can be started; None when the agent is to stop."""
+        """Run `Startup` steps until etcd can start. Return None if the agent is stopped first."""
         while not self._stop.is_set():
             if self.member.trust is not None:
                 self.member.trust.refresh()
             step: StartConfig | NotReady
             try:
-                # It may take minutes, and a signal to end cuts it short. The next agent goes on with it.
+                # A recovery can take minutes, so a termination signal interrupts it. The next agent resumes
+                # it.
                 await self._run_until(self._stop, self._recovery.execute())
                 if self._stop.is_set():
                     return None
@@ -285,13 +295,13 @@ class Agent:
                 return step
             if not step.retry_now:
                 self._log_waiting(step)
-                # Meanwhile the others may have to know what lies here.
+                # While this member waits, a recovery plan may need to know what its disk holds.
                 await self._data_monitor.update(has_leader=False)
                 await self._sleep(START_RETRY_SECONDS)
         return None
 
     async def _record_exit(self, ready: StartConfig) -> None:
-        """Wait until the disk, which may be full, has taken it: else it would be given another name."""
+        """Record that etcd exited, retrying while the disk is full. Otherwise the disk would get a new ID."""
         while True:
             try:
                 self._startup.record_exit(ready)
@@ -303,7 +313,7 @@ class Agent:
                 await self._sleep(START_RETRY_SECONDS)
 
     async def _supervise(self, process: EtcdProcess) -> bool:
-        """Reconcile while etcd runs. True: etcd is to be stopped; False: it ended by itself."""
+        """Reconcile while etcd runs. Return True if etcd must be stopped, or False if it exited by itself."""
         exited = asyncio.create_task(process.wait())
         stopped = asyncio.create_task(self._stop.wait())
         try:
@@ -326,9 +336,11 @@ class Agent:
             await asyncio.gather(exited, stopped, return_exceptions=True)
 
     async def _run_until_any(self, events: set[asyncio.Task[Any]], work: Coroutine[Any, Any, object]) -> bool:
-        """Whether `work` gave True; False if one of `events` comes first, and `work` is cancelled then. A
-        reconciliation may take two minutes, while a store is defragmented. The next one goes on from
-        there."""
+        """Return whether `work` returned True. If one of `events` finishes first, cancel it and return False.
+
+        A reconciliation can take two minutes while a database is defragmented. If it is cancelled, the next
+        one continues from the resulting state.
+        """
         task = asyncio.create_task(work)
         try:
             await asyncio.wait({task, *events}, return_when=asyncio.FIRST_COMPLETED)
@@ -338,7 +350,7 @@ class Agent:
             await asyncio.gather(task, return_exceptions=True)
 
     async def _run_until(self, event: asyncio.Event, work: Coroutine[Any, Any, object]) -> None:
-        """Do `work` unless `event` is set before it is done."""
+        """Run `work`, and cancel it if `event` is set first."""
         event_task = asyncio.create_task(event.wait())
         try:
             await self._run_until_any({event_task}, work)
@@ -346,7 +358,7 @@ class Agent:
             event_task.cancel()
 
     async def _reconcile_once(self) -> bool:
-        """Reconcile once. True if etcd is to be restarted, or stopped for a recovery."""
+        """Reconcile once. Return True if etcd must be restarted, or stopped for a recovery."""
         trust, state = self.member.trust, self._state
         if trust is not None and trust.refresh():
             return True
@@ -365,13 +377,13 @@ class Agent:
             )
             state.on_disk = await self._cluster_on_disk() if observation is None else None
         except Exception as error:
-            # A fault of the agent must not end a healthy member.
+            # A bug in the agent must not take down a healthy member.
             logs.fault(_log, "reconcile-fault", error)
             restart = False
         return restart or await self._recovery.is_due()
 
     async def _cluster_on_disk(self) -> ClusterOnDisk | None:
-        """The group of an etcd that answers nobody; None before it has been silent for a while."""
+        """Return the membership stored on disk, or None until etcd has been unresponsive for a while."""
         stored = self._data_monitor.latest
         if stored is None or stored.store is None or stored.foreign is not None:
             return None

@@ -1,4 +1,4 @@
-"""What a member with certificates answers to whom, on the port that everybody knows."""
+"""Test which clients may use which routes on the HTTP port of a member that has TLS."""
 
 import http.client
 import json
@@ -18,7 +18,7 @@ PUBLIC_ROUTES = {("GET", path) for path in ("/livez", "/ready", "/health", "/sta
 
 
 class PlainKeysLab(CertifiedLab):
-    """Members for programs that know no certificates."""
+    """Runs members that also serve clients without certificates."""
 
     def member_args(self, ordinal):
         return [*super().member_args(ordinal), "--plain-keys", "--allow-host", "member.example"]
@@ -36,13 +36,13 @@ def started(lab):
 
 @pytest.fixture(scope="module")
 def member(tools, tmp_path_factory):
-    """A group of one, for all tests here."""
+    """Start a single-member cluster that all tests in this module share."""
     with started(CertifiedLab(tools, tmp_path_factory.mktemp("lab"))) as lab:
         yield lab
 
 
 def plain_request(lab, method, path, body=b"", host="x", port=9090):
-    """In plain HTTP."""
+    """Send a request without TLS and return the response status and body."""
     connection = http.client.HTTPConnection(f"{lab.net}.1", port, timeout=10)
     connection.request(method, path, body, {"Host": host})
     response = connection.getresponse()
@@ -79,7 +79,7 @@ def test_tls_port_accepts_only_certificates_from_the_cluster_ca(member, tmp_path
     for _ in range(2):
         connection.request("GET", "/v1/keys/a")
         assert connection.getresponse().read() == b"1"
-    # From its first other request on, a connection is served otherwise.
+    # After its first request to another route, a connection is served by a different code path.
     connection.request("GET", "/v1/members")
     assert json.loads(connection.getresponse().read())["wanted_voters"] is None
 

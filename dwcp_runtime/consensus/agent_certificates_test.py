@@ -1,4 +1,4 @@
-"""Agents as processes, with real etcd, between which nobody is trusted without a certificate."""
+"""Test mutual TLS and certificate rotation with agent processes and a real etcd."""
 
 import socket
 import ssl
@@ -32,7 +32,7 @@ def ca():
 
 @pytest.fixture
 def cluster(lab, ca):
-    """Three members."""
+    """Start a three-member cluster."""
     lab.trust(ca)
     lab.issue(ca, 0, 1, 2)
     lab.start_cluster(0, 1, 2)
@@ -40,7 +40,7 @@ def cluster(lab, ca):
 
 
 def is_rejected(host: str, port: int, context: ssl.SSLContext | None) -> bool:
-    """Whether a request gets no answer."""
+    """Return whether etcd refuses to respond to a request."""
     with socket.create_connection((host, port), timeout=5) as connection:
         try:
             stream = connection if context is None else context.wrap_socket(connection, server_hostname=host)
@@ -108,7 +108,7 @@ def test_certificates_without_the_region_name_are_rejected_once_all_members_have
 
 
 def rejects_after_restart(host, context):
-    """Whether a port that may be away for a moment refuses the certificate."""
+    """Return whether the client port rejects the certificate. Return False while the port is down."""
     try:
         return is_rejected(host, CLIENT, context)
     except ConnectionRefusedError:
@@ -144,7 +144,7 @@ def test_ca_rotation_keeps_the_cluster_available(cluster, ca):
         number = 0
         while [cluster.status(ordinal).get("ca_digest") for ordinal in range(3)] != [digest] * 3:
             assert time.monotonic() < deadline
-            # 504: this member's etcd was restarted under the write, which may be repeated as it is.
+            # 504 means that this member's etcd restarted during the write, which is safe to retry.
             put(cluster, number % 3, "a", b"%d" % number, retry_on=(503, 504))
             number += 1
             time.sleep(0.1)

@@ -1,4 +1,4 @@
-"""What agents make of their disks, of an etcd that fails and of signals, in the process of the test."""
+"""Test how in-process agents handle disk problems, etcd failures and signals."""
 
 import asyncio
 import errno
@@ -29,7 +29,7 @@ def short_intervals(monkeypatch):
 
 
 def replace_etcd(directory, script):
-    """Have this shell script as etcd."""
+    """Replace the etcd binary with a shell script."""
     (directory / "new").write_text(f"#!/bin/sh\n{script}\n")
     (directory / "new").chmod(0o755)
     (directory / "new").rename(directory / "etcd")
@@ -37,7 +37,7 @@ def replace_etcd(directory, script):
 
 @pytest.fixture
 def replaceable_tools(tools, tmp_path):
-    """Tools whose etcd can be replaced."""
+    """Return a tools directory in which the etcd binary can be replaced."""
     directory = tmp_path / "tools"
     directory.mkdir()
     (directory / "etcdutl").symlink_to(tools / "etcdutl")
@@ -47,13 +47,13 @@ def replaceable_tools(tools, tmp_path):
 
 @pytest.fixture
 def member(tools, tmp_path):
-    """The options of one that founds a group."""
+    """Return the options of a member that bootstraps a cluster."""
     return options_of(tmp_path / "0", tools=tools, grant=tmp_path / "grant")
 
 
 @asynccontextmanager
 async def serving(*options):
-    """Agents that run until the context ends."""
+    """Run one agent per set of options until the context exits."""
     agents = [Agent(item) for item in options]
     running = [asyncio.create_task(item.run(signals=False)) for item in agents]
     try:
@@ -65,7 +65,7 @@ async def serving(*options):
 
 
 async def until(condition, running):
-    """Wait for something that agents do; the error of one that ends meanwhile is raised."""
+    """Wait for a condition. Fail if an agent exits in the meantime."""
     async with asyncio.timeout(60):
         while not condition():
             done, _ = await asyncio.wait(running, timeout=0.02, return_when=asyncio.FIRST_COMPLETED)
@@ -75,7 +75,7 @@ async def until(condition, running):
 
 @pytest.fixture
 def pair(member, replaceable_tools, tmp_path):
-    """Its options and those of one that joins it, whose etcd can be replaced."""
+    """Return the options of the first member and of a joining member whose etcd can be replaced."""
     joining = address(1)
     peers = PeerMap(members=(member.me, joining))
     second = options_of(tmp_path / "1", joining, peers=peers, tools=replaceable_tools, grant=member.grant)
@@ -106,7 +106,7 @@ async def test_disk_keeps_its_id_while_joining_etcd_cannot_start(pair, tools, re
         replace_etcd(replaceable_tools, f'exec "{tools}/etcd" "$@"')
         await until(is_member(joining), running)
         assert disk_id(second) == before
-        # A group that is recovered from a disk of the next seconds would add it as one more member.
+        # A cluster recovered from a disk that still held the join request would add the member twice.
         assert not (await first_agent.etcd.range(cluster_keys.joining_key(second.me.name))).kvs
 
 
@@ -123,7 +123,7 @@ async def test_disk_that_is_full_during_first_join_keeps_its_id(pair, tools, rep
 
     monkeypatch.setattr(data_dir, "write_synced", write_unless_full)
     async with serving(first, second) as ((_, joining), running):
-        # As etcd ends where it can't begin its log.
+        # Exit as etcd does when it cannot create its write-ahead log.
         replace_etcd(replaceable_tools, "sleep 0.3; exit 1")
         await until(lambda: joining._state.process, running)
         full = True
@@ -136,7 +136,7 @@ async def test_disk_that_is_full_during_first_join_keeps_its_id(pair, tools, rep
 
 
 def condition_message(agent, kind):
-    """What the agent says of this, while something is wrong with it."""
+    """Return the message of a status condition, or an empty string if the condition is absent."""
     return next((each.message for each in agent.status().conditions if each.type == kind), "")
 
 
@@ -222,7 +222,7 @@ async def test_single_voter_applies_new_timings(member):
 
 
 class BlockingReconciler:
-    """As one that waits for a store to be defragmented."""
+    """Blocks like a reconciler that is waiting for a defragmentation."""
 
     def __init__(self):
         self.started, self.cancelled = asyncio.Event(), False
@@ -238,7 +238,7 @@ class BlockingReconciler:
 
 @asynccontextmanager
 async def reconciling_agent(member):
-    """An agent that reconciles, and its end."""
+    """Yield an agent that is stuck in a reconciliation, and the task that runs it."""
     agent, reconciler = Agent(member), BlockingReconciler()
     agent._reconciler = reconciler
     running = asyncio.create_task(agent.run(signals=False))

@@ -1,4 +1,4 @@
-"""A store that was filled and emptied, by agents as processes, with real etcd."""
+"""Test recovery from a full database with agent processes and a real etcd."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Leases of agents as processes, with real etcd: through a new leader and through a recovery."""
+"""Test leases across a leader change and a recovery, with agent processes and a real etcd."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Two groups with the same names on one network, each within the other's pattern of addresses."""
+"""Test two clusters that share a network and member names, and whose peer address ranges overlap."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from tests.fakes.key_client import get, put
 
 @pytest.fixture
 def neighbor(lab, tools, tmp_path):
-    """Its members are where `lab` looks for lab-8 and so on."""
+    """Return a second lab whose members use the addresses at which `lab` expects lab-8 and above."""
     root = tmp_path / "neighbour"
     root.mkdir()
     with killing_agents_on_exit(Lab(tools, root, beside=lab, first=9)) as other_lab:

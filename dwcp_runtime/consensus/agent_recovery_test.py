@@ -1,5 +1,7 @@
-"""Recoveries by agents as processes, with real etcd: after a power cut, one more on another host, with
-certificates, with a learner."""
+"""Test recovery from quorum loss with agent processes and a real etcd.
+
+The cases are a power failure, a leftover plan on another host, a learner, and TLS.
+"""
 
 import json
 
@@ -13,7 +15,7 @@ from tests.fakes.key_client import get, put
 
 
 def create_plan(lab, ordinal, *args):
-    """A plan of this member's, saved."""
+    """Create and save a recovery plan on one member. Return its path and the command's output."""
     path = lab.root / f"plan{ordinal}.json"
     result = lab.run("recover", *lab.member_args(ordinal), *args, "--save", str(path))
     assert result.returncode == 0, result.stderr
@@ -34,7 +36,7 @@ def wait_for_log_end(lab, ordinal):
 
 
 def kill_two_and_plan(lab, *, at):
-    """After a write of `a`, by agent `at`: the last voter is what is recovered from."""
+    """Write key `a`, kill two voters and create a plan on member `at`. The last voter is its source."""
     put(lab, 0, "a", b"1")
     lab.kill(0, 1)
     wait_for_log_end(lab, 2)

@@ -1,4 +1,4 @@
-"""Backups that are restored one after another by agents as processes, with real etcd."""
+"""Test successive restores from backups with agent processes and a real etcd."""
 
 import json
 import urllib.request
@@ -10,7 +10,7 @@ from tests.fakes.key_client import put
 
 
 def save_backup(lab, name):
-    """A backup, as `consensus save` makes it."""
+    """Create a backup with `consensus save` and return the snapshot's path."""
     path = lab.root / name
     path.mkdir()
     result = lab.save(path)
@@ -20,7 +20,7 @@ def save_backup(lab, name):
 
 
 def restore_backup(lab, snapshot, *, elsewhere):
-    """After everything was lost, the grant too if `elsewhere`."""
+    """Delete all data and restore `snapshot`. With `elsewhere`, also delete the bootstrap grant."""
     lab.kill(0, gone=[0])
     (lab.root / "0").mkdir()
     if elsewhere:
@@ -31,12 +31,12 @@ def restore_backup(lab, snapshot, *, elsewhere):
 
 
 def next_fencing_token(lab):
-    """What a lock that is taken now gives its holder."""
+    """Take a lock and return its fencing token."""
     return json.loads(put(lab, 0, "lock", b"me"))["revision"]
 
 
 def last_watch_event(lab, revision):
-    """The last line of one that goes on from `revision`."""
+    """Resume a watch from `revision` and return the last line that it sends."""
     with urllib.request.urlopen(
         f"{lab.agent_url(0)}/v1/watch?prefix=&revision={revision}", timeout=20
     ) as lines:

@@ -1,4 +1,7 @@
-"""Agents as processes, with real etcd: whatever people put beside a member, its region has one group."""
+"""Test that manual changes to a member's data or environment never create a second cluster.
+
+These tests use agent processes and a real etcd.
+"""
 
 import shutil
 import subprocess
@@ -23,7 +26,7 @@ def test_etcd_environment_variables_are_ignored(lab, monkeypatch):
 
 
 def restore(lab, ordinal, snapshot):
-    """As etcd's manual says."""
+    """Restore a snapshot with etcdutl, as the etcd documentation describes."""
     data = lab.root / str(ordinal) / "etcd"
     shutil.rmtree(data, ignore_errors=True)
     command = [lab.tools / "etcdutl", "snapshot", "restore", snapshot, "--data-dir", data]

@@ -1,4 +1,4 @@
-"""What an agent knows from one reconciliation to the next. Its status is made from it at any time."""
+"""The state that an agent keeps between reconciliations, and the status report built from it."""
 
 from __future__ import annotations
 
@@ -18,25 +18,27 @@ from dwcp_runtime.consensus_client.status import ClusterStatus, EtcdId, MemberSt
 @dataclass(kw_only=True)
 class AgentState:
     local_status: ClusterStatus = field(default_factory=lambda: ClusterStatus(name="", phase=Phase.STARTING))
-    """What it knows of its member without asking etcd."""
+    """The part of the member's status that is known without querying etcd."""
     observation: Observation | None = None
-    """The last one; None while the own etcd doesn't answer."""
+    """The latest observation, or None while the local etcd is not responding."""
     on_disk: ClusterOnDisk | None = None
-    """The group by the own database, while an etcd runs that doesn't answer for lack of a quorum."""
+    """The membership from the local database, while etcd is running but unresponsive for lack of a quorum."""
     phase: Phase = Phase.STARTING
     waiting: tuple[str, ...] = ()
-    """Why the agent does nothing now, a sentence each."""
+    """The reasons why the agent is not acting, one sentence each."""
     memory: Memory = field(default_factory=Memory)
     leaders: list[int] = field(default_factory=list)
-    """Member ids of all leaders since the agent started, one after another."""
+    """The member IDs of all leaders since the agent started, in order."""
     process: EtcdProcess | None = None
-    """The own etcd, once it was started and until it has ended."""
+    """The local etcd process, from its start until it exits."""
     hang_detector: HangDetector = field(default_factory=HangDetector)
-    """What it has not answered."""
+    """Tracks how long the local etcd has been unresponsive."""
 
     @property
     def view(self) -> View | None:
-        """The group as the own member last saw it. None for a learner, whose etcd gives no member list."""
+        """The latest view of the cluster. None for a learner, because its etcd does not serve the member
+        list.
+        """
         return self.observation.view if self.observation is not None else None
 
     def record_observation(self, observation: Observation) -> None:
@@ -53,7 +55,7 @@ class AgentState:
         self.waiting = (f"the local etcd is not responding: {reason}",)
 
     def record_waiting(self, step: NotReady) -> bool:
-        """Keep why etcd can't be started yet. True if that is another reason than before."""
+        """Record why etcd cannot start yet. Return True if the reason has changed."""
         self.phase = Phase.RETIRED if step.retired else Phase.JOINING if step.joining else Phase.WAITING
         before, self.waiting = self.waiting, (step.reason,)
         return before != self.waiting
@@ -64,7 +66,7 @@ class AgentState:
         self.hang_detector = HangDetector()
 
     def status(self, disk: DiskState) -> ClusterStatus:
-        """The agent's status, as far as it follows from all this."""
+        """Build the agent's status from this state and the recorded disk state."""
         last, view = self.observation, self.view
         status = replace(
             self.local_status,
@@ -106,6 +108,6 @@ class AgentState:
 def _from_voter_report(
     observation: Observation,
 ) -> tuple[str | None, tuple[MemberStatus, ...], Quorum | None]:
-    """The leader, the members and the quorum, by a voter's report."""
+    """Return the leader, the members and the quorum as a voter's agent reported them."""
     report = observation.voter_report
     return (report.leader, report.members, report.quorum) if report is not None else (None, (), None)

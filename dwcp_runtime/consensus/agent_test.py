@@ -1,4 +1,4 @@
-"""Agents as processes, with real etcd. Cuts and load are in tests/acp."""
+"""Test agent processes with a real etcd. Network partitions and load are tested in tests/acp."""
 
 import json
 import urllib.error
@@ -56,7 +56,7 @@ def test_scale_down_to_desired_voters_retires_the_other_members(lab):
 
 
 def health(lab, ordinal):
-    """What an agent answers: the status, and the reason of the quorum's condition."""
+    """Return the HTTP status of /health and the reason of its quorum condition."""
     try:
         response = urllib.request.urlopen(f"{lab.agent_url(ordinal)}/health", timeout=10)
     except urllib.error.HTTPError as error:

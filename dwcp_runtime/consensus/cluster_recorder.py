@@ -1,5 +1,8 @@
-"""Which group the member is in: written down on its own disk, in the group and in the grant, and compared
-with what the grant and the others say."""
+"""Persist the cluster's identity, and detect that the cluster was recovered without this member.
+
+The mark and the epoch are written to the local disk, to the cluster's keys and to the bootstrap grant. If the
+grant or the peers show a newer epoch, the local etcd must stop voting.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +21,13 @@ from dwcp_runtime.consensus.observe import Observation
 from dwcp_runtime.process import logs
 
 FENCE_CHECK_INTERVAL_SECONDS: Final = 10.0
-"""Between two looks whether the group was made anew."""
+"""The interval between checks for a newer epoch."""
 
 _log = logs.logger("consensus")
 
 
 class ClusterRecorder:
-    """Of the own member's group."""
+    """Records which cluster the local member belongs to."""
 
     def __init__(self, member: LocalMember, *, clock: Callable[[], float] = time.monotonic) -> None:
         self._member = member
@@ -32,11 +35,15 @@ class ClusterRecorder:
         self._clock = clock
         self._checked_at = float("-inf")
         self.bootstrap_pending = False
-        """Whether the grant is still to say that the group is founded."""
+        """Whether the grant still has to be updated to show that the cluster is bootstrapped."""
 
     async def write(self, observation: Observation, running: Timings) -> None:
-        """After each observation, as far as something has changed. Nothing while there is no leader. Raises
-        EtcdError and DataDirError."""
+        """Persist whatever an observation shows to have changed. Do nothing while there is no leader.
+
+        Raises:
+            EtcdError: A request to etcd failed.
+            DataDirError: The disk state cannot be read or written.
+        """
         status, view = observation.status, observation.view
         if not status.leader:
             return
@@ -55,7 +62,7 @@ class ClusterRecorder:
         )
         if status.leader == status.member_id:
             if observation.shared.epoch != state.epoch:
-                # A recovery has made the group from data in which the old epoch is written.
+                # The cluster was recovered from data that still contains the old epoch.
                 await self._member.etcd.put(cluster_keys.EPOCH, str(state.epoch).encode())
             if observation.shared.mark is None:
                 state = await self._write_mark(state, status.cluster_id)
@@ -63,8 +70,10 @@ class ClusterRecorder:
             await self._record_bootstrap(state)
 
     async def _write_mark(self, state: DiskState, cluster_id: int) -> DiskState:
-        """Write the mark into a group that was founded or made anew with it, or give one to a group that has
-        none. Whoever leads next at the same moment doesn't write another one."""
+        """Write the disk's mark to a new or recovered cluster, or assign a mark if the disk has none.
+
+        The write is a compare-and-swap, so a concurrently elected leader cannot store a different mark.
+        """
         etcd = self._member.etcd
         entry = next(iter((await etcd.range(cluster_keys.MARK)).kvs), KeyValue())
         mark = cluster_keys.parse_mark(entry.value, cluster_id)
@@ -73,7 +82,7 @@ class ClusterRecorder:
             compare = [compare_revision(cluster_keys.MARK, entry.mod_revision)]
             put_mark = put_op(cluster_keys.MARK, cluster_keys.mark_value(mark, cluster_id))
             if not (await etcd.txn(compare, [put_mark])).succeeded:
-                # The next observation has it.
+                # Another agent wrote the mark first. The next observation will include it.
                 return state
         return self._data.update(mark=mark)
 
@@ -90,18 +99,17 @@ class ClusterRecorder:
                 mark=state.mark,
             )
         except GrantError as error:
-            # The group works without it. `outdated` notices that it is missing.
+            # The cluster works without the grant, and `is_outdated` will notice that it is missing.
             logs.event(_log, "bootstrap-not-recorded", level=logging.WARNING, error=str(error))
             return
         logs.event(_log, "bootstrap-recorded", epoch=epoch)
 
     async def is_outdated(self, *, has_leader: bool) -> bool:
-        """Whether the group was made anew without this member, so that its etcd must not go on voting: by the
-        epoch of the grant, or of the group that others are in. False without a look if the last one was a
-        moment ago.
+        """Return whether the cluster was recovered without this member, whose etcd must then stop voting.
 
-        `led`: whether the own member knows a leader. If it doesn't, or there is no grant, the others are
-        asked, too.
+        The member's epoch is compared with the grant's. If the member has no leader or there is no grant, it
+        is also compared with the peers'. Within `FENCE_CHECK_INTERVAL_SECONDS` of the last check, this
+        returns False without checking.
         """
         now = self._clock()
         if now - self._checked_at < FENCE_CHECK_INTERVAL_SECONDS:
@@ -111,7 +119,7 @@ class ClusterRecorder:
         epoch, grant_exists = disk.epoch or 1, grant.state is GrantState.GIVEN
         newest = grant.epoch if grant_exists else 0
         finder = self._member.finder
-        # Strangers are asked again, so that the status doesn't speak of them for longer than they are there.
+        # Query other clusters again, so that the status stops reporting them once they are gone.
         if not has_leader or not grant_exists or finder.foreign_addresses:
             discovered = (await finder.find(disk, grant)).own
             newest = max(newest, discovered.epoch if discovered is not None else 0)

@@ -16,7 +16,9 @@ RUNNING = Timings(heartbeat_ms=150, election_ms=1500)
 
 @pytest.fixture
 def recording(etcd, tools, tmp_path):
-    """The record of a member with this name of its disk, whose etcd runs, and what it sees of its group."""
+    """Return a context manager that yields a member with a running etcd, and a function that records its
+    cluster.
+    """
 
     @asynccontextmanager
     async def made(disk="disk", **disk_state):
@@ -26,7 +28,7 @@ def recording(etcd, tools, tmp_path):
             member.data.update(instance=disk, **disk_state)
 
             async def write(recorder):
-                """By what was seen before anybody has written."""
+                """Record the observation made before any member wrote, and return the cluster's mark."""
                 await recorder.write(observation, RUNNING)
                 return (await observer.observe(LOCAL_STATUS)).shared.mark
 
@@ -73,7 +75,7 @@ async def test_running_cluster_is_recorded_on_disk_in_etcd_and_in_the_grant(reco
 
 
 class FakeFinder:
-    """Others that answer as a group of some epoch."""
+    """Finds a cluster at a given epoch."""
 
     foreign_addresses = ()
 
@@ -86,13 +88,16 @@ class FakeFinder:
         return DiscoveredClusters(own=self.cluster)
 
     async def close(self):
-        """As a finder."""
+        """Do nothing."""
 
 
 @pytest.fixture
 def check_outdated(tools, tmp_path):
-    """Whether a member of epoch 2 finds itself outdated, and is to record its founding again, where the grant
-    says this and the others are of that epoch; and how often these were asked."""
+    """Return a function that runs the epoch check for a member at epoch 2.
+
+    The function takes the grant's content and the peers' epoch. It returns whether the member is outdated,
+    whether it must record the bootstrap again, and how many times the peers were queried.
+    """
 
     async def check(grant_text, peer_epoch, *, has_leader=True, mark=None):
         if grant_text:

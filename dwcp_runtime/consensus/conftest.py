@@ -1,4 +1,7 @@
-"""Real etcd for the tests beside: `make test` builds it, `python tools/build.py consensus` by hand."""
+"""Fixtures that run a real etcd, and `Lab`, which runs agents as processes.
+
+`make test` builds etcd. To build it manually, run `python tools/build.py consensus`.
+"""
 
 import asyncio
 import json
@@ -35,7 +38,7 @@ class Etcd:
 
 
 FAST_ELECTION_ARGS = ("--heartbeat-interval", "20", "--election-timeout", "200")
-"""A group of one elects itself after a part of its election timeout."""
+"""Short timeouts, because a single-member cluster waits for part of its election timeout before it leads."""
 
 
 @pytest.fixture(scope="session")
@@ -48,7 +51,10 @@ def tools() -> Path:
 
 @pytest.fixture
 def start_etcd(tools: Path, tmp_path: Path) -> Iterator[Callable[..., Etcd]]:
-    """Starts members. `cluster`: the other members of a group to join, as etcd's option spells them."""
+    """Return a function that starts an etcd member.
+
+    Its `cluster` argument lists the other members of a cluster to join, in the format of `--initial-cluster`.
+    """
     running: list[subprocess.Popen[bytes]] = []
 
     def start(name: str = "only", *args: str, cluster: str = "", client: int = 0, peer: int = 0) -> Etcd:
@@ -73,7 +79,7 @@ def start_etcd(tools: Path, tmp_path: Path) -> Iterator[Callable[..., Etcd]]:
 
 @pytest.fixture
 def etcd(start_etcd: Callable[..., Etcd]) -> Etcd:
-    """lab-0, a group of one."""
+    """Start lab-0 as a single-member cluster."""
     started = start_etcd("lab-0", *FAST_ELECTION_ARGS)
     _wait_for_url(f"{started.client_url}/health")
     return started
@@ -82,7 +88,9 @@ def etcd(start_etcd: Callable[..., Etcd]) -> Etcd:
 async def add_voter(
     client: EtcdClient, start: Callable[..., Etcd], name: str, *others: Etcd, options: Sequence[str] = ()
 ) -> Etcd:
-    """Start one more member that votes. A voter that is added before it runs would stop a small group."""
+    """Start a member as a learner and promote it. Adding a voter before it runs would stall a small
+    cluster.
+    """
     peer = worker.port()
     learner = await client.add_learner(f"http://127.0.0.1:{peer}")
     cluster = ",".join(f"{each.data.name}={each.peer_url}" for each in others)
@@ -108,13 +116,17 @@ def _wait_for_url(url: str, seconds: float = 20.0) -> None:
 
 
 LAB_METRICS_PORT = 18081
-"""On 8081, the default, the API of a page's example may listen, on all addresses."""
+"""Not the default of 8081, on which the API from a documentation example may be listening on all
+addresses.
+"""
 
 
 class Lab:
-    """Agents as processes of their own, each with a loopback address of its own.
+    """Runs agents as separate processes, each on its own loopback address.
 
-    `beside`: a lab on whose network this one is, too. `first`: where lab-0 is on it.
+    Args:
+        beside: Another lab whose network this one shares.
+        first: The last octet of the address of lab-0.
     """
 
     def __init__(self, tools: Path, root: Path, *, beside: "Lab | None" = None, first: int = 1) -> None:
@@ -133,7 +145,7 @@ class Lab:
         ]
 
     def run(self, *args: str) -> subprocess.CompletedProcess[str]:
-        """A command of `dwcp-runtime consensus`, to its end."""
+        """Run a `dwcp-runtime consensus` command to completion."""
         command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", *args]
         environment = {**os.environ, "PYTHONPATH": str(CHECKOUT)}
         return subprocess.run(
@@ -151,8 +163,9 @@ class Lab:
             )
 
     def start_cluster(self, *ordinals: int) -> Any:
-        """Start agents, until each of them says that they are the voters of one group. Returns the status of
-        the first."""
+        """Start agents and wait until each reports them as the cluster's voters. Return the first one's
+        status.
+        """
         self.start(*ordinals)
         first, *_ = [self.wait_for_voters(each, *sorted(ordinals)) for each in ordinals]
         return first
@@ -162,14 +175,14 @@ class Lab:
         self.agents[ordinal].wait(30)
 
     def kill(self, *ordinals: int, gone: Sequence[int] = ()) -> None:
-        """`gone`: those of them that lose their disks."""
+        """Kill agents, and delete the data directories of those in `gone`."""
         for ordinal in ordinals:
             self.stop(ordinal, signal.SIGKILL)
         for ordinal in gone:
             shutil.rmtree(self.root / str(ordinal))
 
     def save(self, directory: Path) -> subprocess.CompletedProcess[str]:
-        """Save a snapshot there, as a backup does."""
+        """Save a snapshot to `directory`, as the backup job does."""
         peer_args = ("--peers", f"lab-{{i}}={self.net}.{{i+{self.first}}}", "--tools", str(self.tools))
         return self.run("save", "--insecure", *peer_args, "--to", str(directory), "--json")
 
@@ -177,11 +190,11 @@ class Lab:
         return f"http://{self.net}.{ordinal + self.first}:9090"
 
     def client_endpoint(self, ordinal: int) -> tuple[str, ssl.SSLContext | None]:
-        """The URL of an agent for those who may use all of it, and what they show there."""
+        """Return the URL and TLS context of a client that has full access to an agent."""
         return self.agent_url(ordinal), None
 
     def status(self, ordinal: int) -> dict[str, Any]:
-        """What an agent says of itself; empty while it says nothing."""
+        """Return an agent's status, or an empty dict if the agent does not respond."""
         try:
             with urllib.request.urlopen(self.agent_url(ordinal) + "/status", timeout=5) as response:
                 status: dict[str, Any] = json.load(response)
@@ -190,7 +203,7 @@ class Lab:
             return {}
 
     def wait(self, ordinal: int, condition: Callable[[dict[str, Any]], bool], seconds: float = 60.0) -> Any:
-        """Wait until an agent says something; returns its status then."""
+        """Wait until an agent's status satisfies `condition`, and return that status."""
         deadline = time.monotonic() + seconds
         while not condition(status := self.status(ordinal)):
             if time.monotonic() > deadline:
@@ -200,7 +213,7 @@ class Lab:
         return status
 
     def wait_for_voters(self, ordinal: int, *names: int) -> Any:
-        """Wait until the group has exactly these voters, and all of them answer."""
+        """Wait until the cluster has exactly these voters and all of them are reachable."""
 
         def has_voters(status: dict[str, Any]) -> bool:
             reachable = [m["name"] for m in status.get("members", ()) if m["reachable"] and not m["learner"]]
@@ -215,7 +228,7 @@ class Lab:
 
 @contextmanager
 def killing_agents_on_exit(lab: Lab) -> Iterator[Lab]:
-    """Its agents end with the context."""
+    """Kill the lab's agents when the context exits."""
     try:
         yield lab
     finally:
@@ -226,7 +239,7 @@ def killing_agents_on_exit(lab: Lab) -> Iterator[Lab]:
 
 @pytest.fixture
 def lab_kind() -> type[Lab]:
-    """What `lab` is, for a module that wants more of it."""
+    """Return the class of the `lab` fixture. Override this fixture to use a subclass."""
     return Lab
 
 
@@ -238,13 +251,13 @@ def lab(lab_kind: type[Lab], tools: Path, tmp_path: Path) -> Iterator[Lab]:
 
 @pytest.fixture
 def client(etcd: Etcd) -> EtcdClient:
-    """Of that group."""
+    """Return a client for the `etcd` fixture."""
     return EtcdClient(etcd.client_url)
 
 
 @pytest.fixture
 def run() -> Callable[[Awaitable[Any]], Any]:
-    """Run a coroutine to its end, on a loop of its own."""
+    """Return a function that runs a coroutine to completion on a new event loop."""
 
     def runner(work: Awaitable[Any]) -> Any:
         async def bounded() -> Any:

@@ -1,8 +1,8 @@
-"""Carries out what the leader's agent has decided, through its own member. Each action may be cut short.
+"""Perform a decided action through the local etcd member. Any action may be interrupted.
 
-Before an action it is checked that the decision still holds. An observation takes seconds when members are
-slow, and etcd forwards the requests of a former leader to the new one. So an action is dropped if the term or
-the members have changed since, and the next reconciliation decides anew.
+The leader's agent first checks that its decision is still valid, because an observation takes seconds when
+members are slow, and etcd forwards a former leader's requests to the new leader. If the term or the
+membership has changed, the action is dropped and the next reconciliation decides again.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ from dwcp_runtime.consensus.etcd.formats.messages import (
 from dwcp_runtime.process import logs
 
 MOVE_WINDOW_SECONDS: Final = 3600
-"""How long a move of leadership counts among the last ones: the lease of its key."""
+"""How long a leadership transfer counts toward the hourly limit. This is the TTL of its key's lease."""
 
 
 async def execute(
@@ -52,7 +52,17 @@ async def execute(
     member: Callable[[int], EtcdClient | None],
     snapshot: Callable[[], Awaitable[object]],
 ) -> None:
-    """`own` is the leader; `member` gives the client of another member by its id. Raises EtcdError."""
+    """Perform one action.
+
+    Args:
+        action: The action to perform.
+        local: The client of the local member.
+        member: Returns the client of another member, given its ID.
+        snapshot: Starts a snapshot of the local member.
+
+    Raises:
+        EtcdError: A request failed.
+    """
     match action:
         case AddLearner(peer_url=peer_url, instance=instance):
             added = await local.add_learner(peer_url)
@@ -64,7 +74,8 @@ async def execute(
             await local.delete(cluster_keys.admitted_key(removed_id))
         case MoveLeader(to=to, for_placement=counted):
             if counted:
-                # Counted before the move, after which this member doesn't lead. A failed move counts, too.
+                # Count the transfer first, because this member is not the leader afterward. Failed transfers
+                # count too.
                 lease = (await local.grant_lease(MOVE_WINDOW_SECONDS)).id
                 await local.put(cluster_keys.MOVES + f"{lease:x}".encode(), b"", lease=lease)
             await local.move_leader(to)
@@ -78,7 +89,7 @@ async def execute(
         case TakeSnapshot():
             await snapshot()
         case Compact(revision=revision):
-            # etcd may have done it meanwhile, by its clock.
+            # etcd's periodic compaction may have passed this revision in the meantime.
             with suppress(CompactedError):
                 await local.compact(revision)
         case Defragment(id=fragmented_id):
@@ -90,19 +101,25 @@ async def execute(
 
 
 CHECK_TIMEOUT_SECONDS: Final = 1.5
-"""How long each of the check's two requests may take. Without an answer the action is not carried out."""
+"""The timeout for each of the two requests in `check_view`. If either times out, the action is not
+performed.
+"""
 
 
 async def check_view(view: View, etcd: EtcdClient) -> str | None:
-    """Asks the own member and a quorum why `view` is out of date; None if it isn't. Raises EtcdError."""
+    """Query a quorum and the local member, and return why `view` is stale, or None if it is current.
+
+    Raises:
+        EtcdError: A request failed.
+    """
     entries = await etcd.members(linearizable=True, timeout=CHECK_TIMEOUT_SECONDS)
-    # Asked last: leadership may have changed while the quorum was asked.
+    # Get the status last, because leadership may have changed during the quorum read.
     status = await etcd.status(timeout=CHECK_TIMEOUT_SECONDS)
     return stale_reason(view, status, entries)
 
 
 def stale_reason(view: View, status: EtcdStatus, entries: tuple[MemberEntry, ...]) -> str | None:
-    """What has changed since `view` and matters for a leader's decision; None if nothing has."""
+    """Return the change since `view` that invalidates a leader's decision, or None if there is none."""
     if status.term != view.term:
         return f"the Raft term changed from {view.term} to {status.term}"
     if status.leader != status.member_id:
@@ -113,14 +130,15 @@ def stale_reason(view: View, status: EtcdStatus, entries: tuple[MemberEntry, ...
 
 
 TRANSFER_TIMEOUT_SECONDS: Final = 5.0
-"""How long leadership may take to go to another member before etcd is stopped anyway."""
+"""How long to wait for a leadership transfer before stopping etcd anyway."""
 
 _log = logs.logger("consensus")
 
 
 def successor(view: View | None) -> Member | None:
-    """The next leader: of the other voters that answer, the one with the newest log. None if there is none,
-    or if the own member doesn't lead."""
+    """Return the other reachable voter with the newest log, or None if there is none or this is not the
+    leader.
+    """
     if view is None or not view.leading:
         return None
     others = [m for m in view.voters if m.id != view.me and m.reachable]
@@ -128,7 +146,9 @@ def successor(view: View | None) -> Member | None:
 
 
 async def transfer_leadership(view: View | None, etcd: EtcdClient) -> None:
-    """Hand leadership over through the own member. If that fails, the others elect a leader."""
+    """Transfer leadership away from the local member. If that fails, the other members will hold an
+    election.
+    """
     new_leader = successor(view)
     if new_leader is None:
         return

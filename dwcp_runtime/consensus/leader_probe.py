@@ -1,8 +1,8 @@
-"""Whether the leader answers what the own member asks it.
+"""Check that the leader responds to requests from the local member.
 
-A follower may hear its leader while nothing that it says arrives there, as behind a firewall that closes one
-direction. Its etcd then names the leader as ever, and every read and write waits in vain. So the agent reads
-something itself, again and again, that only the leader can confirm.
+A follower can receive its leader's messages while its own never arrive, for example behind a firewall that
+blocks one direction. Its etcd still reports the leader, but every read and write hangs. To detect this, the
+agent repeatedly makes a linearizable read, which only the leader can confirm.
 """
 
 from __future__ import annotations
@@ -18,15 +18,18 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 
 RESPONSE_TIMEOUT_SECONDS: Final = 3.0
-"""How long a leader that has answered may leave the member without an answer. An election is mostly over
-earlier, and the new leader answers what was asked of the former one."""
+"""How long a previously responsive leader may take to respond. An election usually finishes sooner, and the
+new leader then responds to the requests sent to the old one.
+"""
 
 FIRST_RESPONSE_TIMEOUT_SECONDS: Final = 1.0
-"""How long to wait for the first answer. A member that has just got a leader is not called ready before."""
+"""How long to wait for the first response. A member that has just found a leader is not ready until it
+arrives.
+"""
 
 
 class LeaderProbe:
-    """Of one member. Belongs to one event loop."""
+    """Probes the leader through one member. Use it from a single event loop."""
 
     def __init__(self, etcd: EtcdClient, *, clock: Callable[[], float] = time.monotonic) -> None:
         self._etcd = etcd
@@ -36,12 +39,14 @@ class LeaderProbe:
         self._pending_since: float | None = None
 
     def reset(self) -> None:
-        """Call it while the member has no leader, or leads."""
+        """Forget earlier responses. Call this while the member has no leader or is the leader."""
         self._responded.clear()
 
     async def is_responsive(self) -> bool:
-        """Whether the leader has answered lately. It asks again, and waits for no answer but the first: call
-        it every second or so."""
+        """Return whether the leader has responded recently, and start another probe.
+
+        This waits only for the first response. Call it about once a second.
+        """
         now = self._clock()
         since = self._pending_since = now if self._pending_since is None else self._pending_since
         if self._request is None or self._request.done():

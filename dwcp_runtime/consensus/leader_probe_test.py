@@ -9,7 +9,7 @@ from tests.fakes.clock import Clock
 
 
 class FakeEtcd:
-    """An etcd whose leader answers at once, or not before the test says so."""
+    """An etcd client whose reads either return immediately or block until the test completes them."""
 
     def __init__(self):
         self.responsive = True
@@ -23,7 +23,7 @@ class FakeEtcd:
 
 @pytest.fixture
 def follower(monkeypatch):
-    """The own etcd, a clock, and what is tested."""
+    """Return the fake etcd, a clock and the probe under test."""
     monkeypatch.setattr(leader_probe, "FIRST_RESPONSE_TIMEOUT_SECONDS", 0.01)
     member, clock = FakeEtcd(), Clock()
     return member, clock, LeaderProbe(member, clock=clock)

@@ -1,4 +1,4 @@
-"""Measures the round trips to the other members, and how fast the own disk is, again and again."""
+"""Periodically measure the round-trip times to the other members and the local disk's fsync latency."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _log = logs.logger("consensus")
 
 
 class Measurements:
-    """The last measurements."""
+    """Holds the latest measurements."""
 
     def __init__(self, peers: PeerMap, etcd: EtcdClient) -> None:
         self._peers = peers
@@ -31,7 +31,7 @@ class Measurements:
         self.fsync_latency = FsyncLatency()
 
     async def run(self, state: AgentState) -> None:
-        """Until cancelled. `state` says who is a member."""
+        """Measure until cancelled, taking the current members from `state`."""
         while True:
             view = state.view
             others = {member.name for member in view.members if member.id != view.me} if view else set()
@@ -42,22 +42,22 @@ class Measurements:
             except EtcdError:
                 pass
             except Exception as error:
-                # One failed measurement must not be the last.
+                # One failed measurement must not stop the loop.
                 logs.fault(_log, "measuring-fault", error)
             await asyncio.sleep(MEASURE_INTERVAL_SECONDS)
 
 
 MEDIAN_WINDOW: Final = 9
-"""The median is taken of so many measurements. Up to four disturbed ones don't change it much."""
+"""The number of samples in the median. Up to four outliers have little effect on it."""
 
 MEASURE_INTERVAL_SECONDS: Final = 5.0
 
 CONNECT_TIMEOUT_SECONDS: Final = 4.0
-"""How long a connection may take to open. A member that takes longer is not measured."""
+"""A member that takes longer than this to accept a connection is not measured."""
 
 
 class RoundTrips:
-    """Medians by member, of those that are still measured."""
+    """Tracks the median round-trip time to each current member."""
 
     def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
         self._clock = clock
@@ -65,19 +65,22 @@ class RoundTrips:
 
     @property
     def medians(self) -> Mapping[str, float]:
-        """Seconds there and back, by name."""
+        """The round-trip times in seconds, by member name."""
         return {name: statistics.median(samples) for name, samples in self._samples.items() if samples}
 
     def add_sample(self, name: str, seconds: float) -> None:
         self._samples.setdefault(name, deque(maxlen=MEDIAN_WINDOW)).append(seconds)
 
     async def measure(self, peers: Iterable[PeerAddress]) -> None:
-        """Measure each member once, all at the same time, by a connection to its metrics port: in a mesh,
-        one to its other port for HTTP ends at the own sidecar."""
+        """Measure all members concurrently by timing a TCP connection to each one's metrics port.
+
+        The other HTTP port is unsuitable, because in a service mesh that connection ends at the local
+        sidecar.
+        """
         peers = tuple(peers)
         for name in self._samples.keys() - {peer.name for peer in peers}:
             del self._samples[name]
-        # The time that DNS takes must not count, so `_measure` looks an address up before it takes the time.
+        # `_measure` resolves the address before it starts timing, so that DNS latency is excluded.
         await asyncio.gather(*(self._measure(peer) for peer in peers))
 
     async def _measure(self, peer: PeerAddress) -> None:
@@ -99,23 +102,25 @@ _SUM: Final = re.compile(rb"^etcd_disk_wal_fsync_duration_seconds_sum (\S+)$", r
 _COUNT: Final = re.compile(rb"^etcd_disk_wal_fsync_duration_seconds_count (\S+)$", re.MULTILINE)
 
 MIN_FSYNCS: Final = 16
-"""A mean is taken of at least so many flushes."""
+"""The minimum number of fsync calls from which a mean is computed."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class FsyncLatency:
-    """The mean time of the last flushes, and from where the next ones are counted."""
+    """The mean duration of etcd's recent write-ahead log fsyncs, and the baseline for the next mean."""
 
     seconds: float | None = None
-    """The mean; None before there were enough flushes."""
+    """The mean, or None until there have been enough fsync calls."""
     total: float = 0.0
-    """etcd's sum of seconds when the mean was taken."""
+    """The sum of etcd's histogram, in seconds, when the mean was computed."""
     count: float = 0.0
-    """etcd's number of flushes at the same time."""
+    """The count of etcd's histogram at the same time."""
 
     def updated(self, metrics: bytes) -> FsyncLatency:
-        """The new value, by etcd's metrics of now. Unchanged if they don't have the histogram. If etcd has
-        restarted since, its sums begin at zero, and the next mean begins there, too."""
+        """Return the latency updated from etcd's metrics, or unchanged if they lack the histogram.
+
+        A restart of etcd resets its counters, so the baseline is reset too.
+        """
         total, count = _SUM.search(metrics), _COUNT.search(metrics)
         if total is None or count is None:
             return self

@@ -1,4 +1,6 @@
-"""Observes the group from one of its members: joins what etcd and the agents say into a view."""
+"""Observe the cluster from one member, and combine the responses of etcd and the other agents into a
+`View`.
+"""
 
 from __future__ import annotations
 
@@ -29,18 +31,21 @@ from dwcp_runtime.consensus.status import cluster_status, health
 from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, read_status
 
 STATUS_TIMEOUT_SECONDS: Final = 1.5
-"""How long a member may take to give its status. A slower one counts as unreachable in that observation."""
+"""The timeout for a member's status. A slower member counts as unreachable in that observation."""
 
 QUORUM_READ_TIMEOUT_SECONDS: Final = 3.0
-"""How long a quorum may take to confirm what the leader knows."""
+"""The timeout for a read that a quorum must confirm."""
 
 PEER_POLL_INTERVAL_SECONDS: Final = 5.0
-"""A follower asks the other members for their status no more often than that while all follow one leader, and
-every agent the other agents. The leader asks the members each time."""
+"""The minimum interval between polls of the other agents, and of the other etcd members.
+
+The leader polls the etcd members in every observation, and so does a follower while they disagree on the
+leader.
+"""
 
 
 _EMPTY_REPORT: Final = ClusterStatus(name="", phase=Phase.WAITING)
-"""Of a member whose agent says nothing."""
+"""Stands in for the report of an agent that does not respond."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,15 +53,17 @@ class Observation:
     status: EtcdStatus
     shared: SharedState
     view: View | None
-    """None for a learner, whose etcd gives no member list."""
+    """None for a learner, because its etcd does not serve the member list."""
     leader_responsive: bool = True
-    """Whether the leader answers the own member: see `leader_answers`."""
+    """Whether the leader responds to the local member. See `leader_probe`."""
     voter_report: ClusterStatus | None = None
-    """For a learner: what a voter's agent says of the group. It is shown, and no decision uses it."""
+    """For a learner, the cluster status from a voter's agent. It is only displayed, never used for
+    decisions.
+    """
 
 
 class Observer:
-    """Observes from the member whose client URL is `own_url`. Close it."""
+    """Observes the cluster through the etcd at `local_url`. Call `close` when done."""
 
     def __init__(
         self,
@@ -92,15 +99,22 @@ class Observer:
         return self._clients.setdefault(url, EtcdClient(url, self._contexts))
 
     def member(self, name: str) -> EtcdClient | None:
-        """The client of another member; None if nobody knows where it is."""
+        """Return the client of another member, or None if its address is unknown."""
         peer = self._peers.by_name(name)
         return (
             self.etcd(peer.client_url(tls=self._local_url.startswith("https"))) if peer is not None else None
         )
 
     async def observe(self, local_status: ClusterStatus, *, snapshot_age: float | None = None) -> Observation:
-        """`own`: what the agent knows of its member without asking etcd. `snapshot_age`: see `View`. Raises
-        EtcdError when the own member doesn't answer."""
+        """Observe the cluster once.
+
+        Args:
+            local_status: What the agent knows about its member without querying etcd.
+            snapshot_age: See `View.snapshot_age`.
+
+        Raises:
+            EtcdError: The local member did not respond.
+        """
         etcd = self.etcd(self._local_url)
         status = await etcd.status(timeout=STATUS_TIMEOUT_SECONDS)
         leading = status.leader == status.member_id != 0
@@ -113,7 +127,7 @@ class Observer:
         except EtcdError:
             if not leading:
                 raise
-            # A leader that has lost its quorum and doesn't know it yet. It must not decide anything.
+            # This leader has lost its quorum but has not noticed yet. It must not make decisions.
             status = structs.replace(status, leader=0)
             leading = False
             entries, shared = await self._read_cluster(etcd, confirmed=False)
@@ -123,7 +137,8 @@ class Observer:
         else:
             leader_responsive = await self._leader_probe.is_responsive()
         now = self._clock()
-        # After a change of leaders old answers name the former one, as if nobody followed the new one.
+        # After a leader change, cached statuses still name the old leader, as if the new one had no
+        # followers.
         outdated = status.leader and any(
             each is not None and each.leader != status.leader for each in self._statuses.values()
         )
@@ -146,7 +161,7 @@ class Observer:
     async def _read_cluster(
         self, etcd: EtcdClient, *, confirmed: bool
     ) -> tuple[tuple[MemberEntry, ...], SharedState]:
-        """The member list and the shared state, `confirmed` by a quorum or as the own member has them."""
+        """Read the member list and the shared state, through a quorum if `confirmed`, or else locally."""
         entries = await etcd.members(linearizable=confirmed, timeout=QUORUM_READ_TIMEOUT_SECONDS)
         return entries, await etcd.shared_state(
             serializable=not confirmed, timeout=QUORUM_READ_TIMEOUT_SECONDS
@@ -164,23 +179,25 @@ class Observer:
             status = await self.etcd(entry.client_urls[0]).status(timeout=STATUS_TIMEOUT_SECONDS)
         except EtcdError:
             return None
-        # Another member may be at the address by now, of this group or of another one.
+        # The address may now belong to a different member of this or another cluster.
         return status if status.member_id == entry.id else None
 
     async def _voter_report(self, learner: EtcdStatus) -> ClusterStatus | None:
         before = cluster_status.best_report(self._reports.values(), learner)
-        # The members by the last report, or else every address, though there are pods at few of them.
+        # Poll the members in the last report. Without one, poll every address, although few of them have a
+        # pod.
         await self._poll_agents((each.name for each in (before or self._peers).members), learner.cluster_id)
         return cluster_status.best_report(self._reports.values(), learner)
 
     async def reports(self, members: Iterable[str], cluster_id: int | None) -> Mapping[str, ClusterStatus]:
-        """What the agents of these members of the group say, by name. They are asked while the own etcd
-        doesn't answer."""
+        """Return the reports of these members' agents, by name. Used while the local etcd is not
+        responding.
+        """
         await self._poll_agents(members, cluster_id)
         return self._reports
 
     async def _poll_agents(self, members: Iterable[str], cluster_id: int | None) -> None:
-        """Unless they were asked a moment ago. What an agent of another group says is left out."""
+        """Poll the agents unless they were polled recently. Ignore reports from other clusters."""
         if self._clock() - self._agents_polled_at < PEER_POLL_INTERVAL_SECONDS:
             return
         self._agents_polled_at = self._clock()
@@ -216,7 +233,7 @@ class Observer:
             report = (
                 local_status if entry.id == status.member_id else self._reports.get(entry.name, _EMPTY_REPORT)
             )
-            # One that hears the leader, and that the leader does not hear, has no vote that counts.
+            # A member that receives from the leader but cannot reach it has no effective vote.
             reaches_leader = report.leader != leader or not health.leader_unresponsive(report)
             raised = frozenset(each.alarm for each in alarms if each.member == entry.id)
             member = self._build_member(entry, report, leader=status.leader if reaches_leader else None)
@@ -239,14 +256,17 @@ class Observer:
                 replace(each, unreachable_since=self._unreachable_since.get(each.id)) for each in members
             ),
             revision=status.header.revision,
-            # etcd 3.5 doesn't say it.
+            # etcd 3.5 does not report its quota.
             quota=status.db_quota or self._store_bytes,
             removed_without_space=tuple(sorted(full - {entry.id for entry in entries})),
         )
 
     def _build_member(self, entry: MemberEntry, report: ClusterStatus, *, leader: int | None) -> Member:
-        """By what its etcd and its agent have said. `leader`: whom it must name to be reachable. 0 is for one
-        who knows of none either: it would vote in an election."""
+        """Build a `Member` from its etcd status and its agent's report.
+
+        It counts as reachable only if it reports `leader`. A `leader` of 0 matches a member that also knows
+        of no leader, and would therefore vote in an election.
+        """
         status = self._statuses.get(entry.id)
         peer_url = next(iter(entry.peer_urls), "")
         return Member(
@@ -269,7 +289,7 @@ class Observer:
 
 
 async def fetch_agent_status(peer: PeerAddress, session: aiohttp.ClientSession) -> ClusterStatus | None:
-    """None if the agent doesn't answer within the session's time, or with something else."""
+    """Return an agent's status, or None if the request fails or times out, or the response is invalid."""
     try:
         async with session.get(peer.http_url + http_paths.CONSENSUS_STATUS) as response:
             return read_status(await response.read())

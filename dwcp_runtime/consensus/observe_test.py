@@ -36,7 +36,7 @@ async def observing(url, **options):
 
 @pytest.fixture
 def observer(etcd):
-    """Of lab-0."""
+    """Return an observer for lab-0."""
     return observing(etcd.client_url)
 
 
@@ -83,7 +83,7 @@ async def test_different_member_at_a_removed_members_address_is_ignored(client, 
 
 
 async def test_leader_without_quorum_stops_leading_and_counts_itself_as_healthy(client, observer):
-    # A second voter that isn't there: from now on two are needed.
+    # Add a second voter that does not exist, so that a quorum requires two.
     await client.call("/v3/cluster/member/add", {"peerURLs": ["http://127.0.0.2:2380"]})
     assert not (await observer.observe(LOCAL_STATUS)).view.leading, (
         "it may decide nothing, though it doesn't know yet"
@@ -128,7 +128,7 @@ async def test_quota_falls_back_to_the_configured_value_if_etcd_does_not_report_
 
 async def test_follower_immediately_sees_other_members_follow_a_new_leader(start_etcd):
     async def lead(etcd, other):
-        """Make `etcd` the leader of both."""
+        """Make `etcd` the leader of both members."""
         me = (await etcd.status()).member_id
         while not (await etcd.status()).leader == (await other.status()).leader == me:
             with suppress(EtcdError):

@@ -1,4 +1,6 @@
-"""One reconciliation by an agent whose etcd runs: it observes the group, and takes at most one action."""
+"""Run one reconciliation while etcd is running: observe the cluster, decide, and perform at most one
+action.
+"""
 
 from __future__ import annotations
 
@@ -26,26 +28,31 @@ from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.process import logs
 
 OBSERVE_INTERVAL_SECONDS: Final = 1.0
-"""Between two looks at the group while an action is carried out."""
+"""The interval between observations while an action is running."""
 
 _log = logs.logger("consensus")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Reconciler:
+    """Reconciles the cluster on behalf of one agent."""
+
     member: LocalMember
     state: AgentState
     observer: Observer
     recorder: ClusterRecorder
     snapshot: Callable[[], Awaitable[None]]
-    """Begins to take a snapshot."""
+    """Starts a snapshot in the background."""
     snapshot_age: Callable[[], float | None] = lambda: None
-    """See `View`."""
+    """Returns the value for `View.snapshot_age`."""
     decide: Callable[[View, Memory], Decision] = decide
     clock: Callable[[], float] = time.monotonic
 
     async def reconcile(self) -> bool:
-        """True when etcd is to be restarted. Errors are in `state.waiting`, and the next call tries again."""
+        """Reconcile once, and return True if etcd must be restarted.
+
+        Errors are reported in `state.waiting`, and the next call retries.
+        """
         state = self.state
         observation = await self._observe()
         if observation is None:
@@ -57,14 +64,14 @@ class Reconciler:
                     "this member is a learner; it will be promoted when it has caught up and the number of "
                     "voters can stay odd",
                 )
-                # A learner goes on naming a leader that has died: that is no sign of a quorum.
+                # A learner keeps reporting a leader that has died, so its leader is no evidence of a quorum.
                 return await self._should_restart(observation) or await self.recorder.is_outdated(
                     has_leader=False
                 )
             decision = self.decide(observation.view, state.memory)
             state.memory, state.waiting = decision.memory, (*decision.reasons, *write_errors)
             if write_errors and isinstance(decision.action, AddLearner):
-                # A new member takes its epoch from the group, where it isn't written yet.
+                # A new member takes its epoch from the cluster, where it has not been written yet.
                 return False
             if decision.action is not None and not await self._execute_if_current(
                 decision.action, observation.view
@@ -91,8 +98,10 @@ class Reconciler:
         return observation
 
     def _check_identity(self, status: EtcdStatus) -> None:
-        """Raises NoAnswerError if it is another member that answers at the own address. Nothing may be
-        written down of it, nor be decided for its group."""
+        """Raise NoAnswerError if a different member responds at the local address.
+
+        The agent must neither record that member's identity nor make decisions for its cluster.
+        """
         try:
             disk = self.member.data.state()
         except DataDirError:
@@ -106,7 +115,7 @@ class Reconciler:
             )
 
     def _is_hung(self) -> bool:
-        """Whether the own etcd, which has just not answered, is to be restarted for that."""
+        """Record that the local etcd did not respond, and return whether it must be restarted."""
         state, now = self.state, self.clock()
         state.hang_detector = state.hang_detector.after_failure(
             now, state.process.activity if state.process else None
@@ -119,8 +128,10 @@ class Reconciler:
         return True
 
     async def _outdated_without_etcd(self) -> bool:
-        """Whether the group was made anew while the own etcd answers nobody, as one does that was started
-        without a quorum."""
+        """Return whether the cluster was recovered without this member while its etcd is unresponsive.
+
+        An etcd that was started without a quorum does not respond to any client.
+        """
         try:
             return await self.recorder.is_outdated(has_leader=False)
         except DataDirError as error:
@@ -128,8 +139,11 @@ class Reconciler:
             return False
 
     async def _record(self, observation: Observation) -> tuple[str, ...]:
-        """Write down which group it is. Returns what the group has refused to store. The reconciliation goes
-        on then: a group without space refuses every write, and must be given space."""
+        """Persist the cluster's identity, and return a message if etcd rejected the write.
+
+        The reconciliation continues in that case, because a full cluster rejects every write until space is
+        freed.
+        """
         try:
             await self.recorder.write(observation, self._running_timings())
         except EtcdError as error:
@@ -138,11 +152,13 @@ class Reconciler:
         return ()
 
     def _running_timings(self) -> Timings:
-        """Those that the own etcd runs with."""
+        """Return the timings that the local etcd is running with."""
         return cluster_status.timings_from_status(self.state.local_status.timings_running) or DEFAULT_TIMINGS
 
     async def _execute_if_current(self, action: Action, view: View) -> bool:
-        """Carry out what was decided for `view`; False if the group has changed since."""
+        """Perform the action that was decided for `view`. Return False instead if the cluster has changed
+        since.
+        """
         stale = await check_view(view, self.member.etcd) if view.leading else None
         if stale is not None:
             logs.event(_log, "action-dropped", action=str(action), why=stale)
@@ -160,8 +176,10 @@ class Reconciler:
         return True
 
     async def _run_while_observing(self, work: Coroutine[Any, Any, None]) -> None:
-        """Look at the group all along: an action may take two minutes, and the last look decides whether
-        clients are served."""
+        """Run `work` while continuing to observe the cluster.
+
+        An action can take two minutes, and the latest observation determines whether clients are served.
+        """
         task = asyncio.create_task(work)
         try:
             while not (await asyncio.wait({task}, timeout=OBSERVE_INTERVAL_SECONDS))[0]:
@@ -172,7 +190,7 @@ class Reconciler:
             await asyncio.gather(task, return_exceptions=True)
 
     async def _should_restart(self, observation: Observation) -> bool:
-        """Whether this member is to restart now, for new timings or a new authority."""
+        """Return whether this member must restart now to apply new timings or a new CA."""
         local_status, name = self.state.local_status, self.member.name
         timings = timings_for_restart(
             name=name,
@@ -186,7 +204,8 @@ class Reconciler:
         if timings is None:
             return False
         if not observation.status.learner:
-            # A quorum must confirm that it may. A learner can't ask a quorum, which also doesn't need it.
+            # Confirm the permission with a quorum. A learner cannot do that, but the quorum does not depend
+            # on it.
             allowed = (await self.member.etcd.range(cluster_keys.RESTARTING)).kvs
             if not allowed or allowed[0].value != name.encode():
                 return False

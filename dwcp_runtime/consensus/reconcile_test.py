@@ -33,11 +33,11 @@ PORTS = ("peer_port", "http_port", "metrics_port")
 
 
 async def no_snapshot():
-    """A snapshot that nobody wants."""
+    """Do nothing."""
 
 
 class StaleObserver(Observer):
-    """Looks before an election, and is done after it."""
+    """Returns a view from the previous term, as if an election happened during the observation."""
 
     async def observe(self, local_status, **kwargs):
         observation = await super().observe(local_status, **kwargs)
@@ -46,8 +46,9 @@ class StaleObserver(Observer):
 
 @asynccontextmanager
 async def reconciling(url, directory, *, name="lab-0", observer=Observer, clock=time.monotonic, **overrides):
-    """A reconciler of the member whose etcd is at `url`, with its data and its grant in `folder`, and the
-    grant."""
+    """Yield a reconciler for the etcd at `url`, and its grant. Its data and grant are stored in
+    `directory`.
+    """
     port = URL(url).port
     me = PeerAddress(name=name, ordinal=0, host="127.0.0.1", client_port=port, **dict.fromkeys(PORTS, 1))
     options = MemberOptions(
@@ -73,7 +74,7 @@ async def reconciling(url, directory, *, name="lab-0", observer=Observer, clock=
 
 
 def always_decide(action, **kwargs):
-    """This, whatever is seen."""
+    """Return a decision function that always chooses `action`."""
     return lambda _view, memory: Decision(action=action, memory=memory, **kwargs)
 
 
@@ -113,7 +114,7 @@ async def test_quorum_loss_during_a_long_action_is_noticed_immediately(start_etc
         reconciliation = asyncio.ensure_future(reconciler.reconcile())
         await started.wait()
         assert reconciler.state.view.leading
-        # Two voters from here on, one of which was never there.
+        # Add a second voter that never starts.
         await reconciler.member.etcd.call("/v3/cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"]})
         while reconciler.state.view.leading:
             await asyncio.sleep(0.05)
@@ -205,10 +206,10 @@ async def test_no_learner_is_added_until_the_epoch_is_stored(start_etcd, tmp_pat
 
 
 class FakeReportObserver(Observer):
-    """What the agents of the others would say: there are none."""
+    """Fakes the reports of the other members' agents, which are not running."""
 
     trips: ClassVar[dict[str, float]] = {"lab-0": 0.1, "lab-1": 0.01, "lab-2": 0.01}
-    """Seconds from lab-1 and lab-2 to each; lab-0 is far from both."""
+    """The round-trip times in seconds from lab-1 and lab-2 to each member. lab-0 is far from both."""
     disks: ClassVar[dict[str, float]] = {"lab-0": 0.001, "lab-1": 0.02, "lab-2": 0.001}
 
     async def _fetch_report(self, name):
@@ -221,7 +222,8 @@ class FakeReportObserver(Observer):
 
 @pytest.mark.long(seconds=10)
 async def test_leadership_moves_to_the_lowest_commit_latency_and_stays_there(start_etcd, tmp_path):
-    # Else one is promoted only when those before have been connected for 5 s.
+    # With the strict check, etcd promotes a learner only after the existing voters have been connected for 5
+    # s.
     etcds, clock, reconcilers = [start_etcd("lab-0", "--strict-reconfig-check=false")], Clock(), []
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(EtcdClient(etcds[0].client_url))
@@ -239,7 +241,7 @@ async def test_leadership_moves_to_the_lowest_commit_latency_and_stays_there(sta
             reconcilers.append(reconciler)
 
         async def leader_after(rounds):
-            """Every agent has its turn so many times, ten seconds after one another."""
+            """Let every agent reconcile `rounds` times, ten seconds apart, and return the leader's name."""
             for _ in range(rounds):
                 for each in reconcilers:
                     assert not await each.reconcile(), each.state.waiting

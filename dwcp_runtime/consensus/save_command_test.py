@@ -1,4 +1,4 @@
-"""What backups keep, taken from a real group and given back to one that lost everything."""
+"""Test `consensus save`, which stores the snapshot for backups, against a real cluster."""
 
 import json
 import subprocess

@@ -1,4 +1,4 @@
-"""Decisions against random schedules: what fails, when, and how many voters are wanted meanwhile."""
+"""Test the decisions against random schedules of failures and changes to the desired number of voters."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from dwcp_runtime.consensus.decisions.timing import DEFAULT_TIMINGS
 from tests.fakes.simulated_cluster import QUOTA, InvariantError, Pod, SimulatedCluster, wipe_disk
 
 SCHEDULES = int(os.environ.get("ACP_SCHEDULES", "300"))
-"""They take a few seconds; `make simulate-acp` tries 50,000."""
+"""The default takes a few seconds. `make simulate-acp` runs 50,000."""
 
 SHARDS = 5
 PODS = 12
@@ -21,7 +21,7 @@ MAX_SETTLE_ROUNDS = 400
 
 
 def crash(cluster: SimulatedCluster, pod: Pod, seconds: float) -> None:
-    """A pod goes away for a while; its etcd goes with it."""
+    """Take a pod and its etcd down for `seconds`."""
     if pod.etcd_up and cluster.up(pod):
         cluster.failures += 1
     pod.etcd_up = False
@@ -29,16 +29,18 @@ def crash(cluster: SimulatedCluster, pod: Pod, seconds: float) -> None:
 
 
 def lose_disk(cluster: SimulatedCluster, pod: Pod) -> None:
-    """A volume is lost, unless that ends the group for good: the grant's holder never founds again."""
+    """Lose a volume, unless that would destroy the cluster permanently: a grant holder never bootstraps
+    twice.
+    """
     if pod.instance is not None and pod.instance == cluster.grant.holder and not cluster.grant.founded:
         return
     voters = [entry.pod for entry in cluster.voters()]
     if any(entry.pod is pod for entry in cluster.entries.values()):
         needed = cluster.quorum()
         if pod not in voters:
-            needed = (len(voters) + 1) // 2 + 1  # It may be promoted in this moment.
+            needed = (len(voters) + 1) // 2 + 1  # The learner may be promoted at any moment.
         elif cluster.desired_voters == 1:
-            needed = len(voters)  # On the way to one there is no voter to spare.
+            needed = len(voters)  # While scaling down to one, no voter can be spared.
         holders = [
             e for e in cluster.voters() if e.pod is not pod and e.pod.member_id == e.id == e.pod.log_member_id
         ]
@@ -49,14 +51,14 @@ def lose_disk(cluster: SimulatedCluster, pod: Pod) -> None:
     if kind < 0.5:
         wipe_disk(pod)
     elif kind < 0.8 or not pod.has_data:
-        # The log alone: the disk still knows its name.
+        # Lose only the log. The disk keeps its ID.
         pod.has_data, pod.member_id, pod.log_member_id = False, None, None
     else:
-        pod.log_member_id = 0  # People have put other data there.
+        pod.log_member_id = 0  # The data was replaced manually.
 
 
 def lose_quorum(cluster: SimulatedCluster) -> None:
-    """Disks are lost for good, one at most is left, and people make the group anew of it or of a snapshot."""
+    """Lose disks permanently, then recover the cluster from one surviving disk or from a snapshot."""
     holders = [e for e in cluster.voters() if e.pod.member_id == e.id == e.pod.log_member_id]
     if not cluster.grant.founded or not holders:
         return
@@ -71,8 +73,11 @@ def lose_quorum(cluster: SimulatedCluster) -> None:
 
 
 def readdress(cluster: SimulatedCluster) -> None:
-    """Its members take addresses at which the neighbour expects its own. Both groups have marks by then: data
-    without one can't be told from another group's there."""
+    """Move the members to addresses at which the neighboring cluster expects its own.
+
+    This happens only if both clusters have marks, because unmarked data cannot be distinguished from the
+    other cluster's at those addresses.
+    """
     known = [
         each.grant.mark for each in (cluster, cluster.neighbour) if each is not None and each.grant.founded
     ]
@@ -80,7 +85,7 @@ def readdress(cluster: SimulatedCluster) -> None:
 
 
 def partition(cluster: SimulatedCluster, sides: dict[int, int]) -> None:
-    """The network is cut between pods of different sides, or heals when all are on one."""
+    """Partition the network between pods on different sides. It heals when all pods are on the same side."""
     for pod in cluster.pods:
         side = sides.get(pod.ordinal, 0)
         if side != pod.side and pod.etcd_up:
@@ -89,7 +94,7 @@ def partition(cluster: SimulatedCluster, sides: dict[int, int]) -> None:
 
 
 def scale(cluster: SimulatedCluster, replicas: int) -> None:
-    """Pods appear, or vanish with their volumes kept."""
+    """Add or remove pods, keeping their volumes."""
     for pod in cluster.pods:
         if pod.exists and pod.ordinal >= replicas:
             crash(cluster, pod, 0.0)
@@ -97,7 +102,7 @@ def scale(cluster: SimulatedCluster, replicas: int) -> None:
 
 
 def random_event(cluster: SimulatedCluster) -> None:
-    """One thing that people, machines or networks do."""
+    """Apply one random administrator action, node failure or network event."""
     random = cluster.random
     pod = cluster.pods[random.randrange(PODS)]
     kind = random.random()
@@ -140,9 +145,10 @@ def storm(cluster: SimulatedCluster, rounds: int) -> None:
 
 
 def settle(cluster: SimulatedCluster) -> None:
-    """Everything that can come back does, and stays until the group is at rest.
+    """End all failures and reconcile until the cluster is stable.
 
-    If a number of voters is wanted, there are as many pods. Else there are as many as before, or one more.
+    If a number of voters is desired, that many pods run. Otherwise the number of pods stays the same or grows
+    by one.
     """
     partition(cluster, {})
     for pod in cluster.pods:
@@ -163,7 +169,7 @@ def settle(cluster: SimulatedCluster) -> None:
 
 
 def assert_stable(cluster: SimulatedCluster, size: int) -> None:
-    """A group at rest stays as it is, but for timings and the leader's place."""
+    """Check that the membership of a stable cluster does not change. Timings and leadership may."""
     members = [(entry.id, entry.learner) for entry in cluster.entries.values()]
     for _ in range(4):
         cluster.now += 70.0
@@ -177,14 +183,14 @@ def highest_voter(cluster: SimulatedCluster) -> int:
 
 
 def unsettled_reason(cluster: SimulatedCluster, pods: int) -> str:
-    """What keeps the group from being whole, odd, as many as wanted, and up to date."""
+    """Return why the cluster is not yet complete, odd-sized and up to date, or an empty string if it is."""
     if cluster.current_leader() is None:
         return "no leader"
     members = sorted(entry.pod.ordinal for entry in cluster.entries.values())
     if members != list(range(pods)):
         return f"members {members} of {pods} pods"
     voters = len(cluster.voters())
-    # Two voters never become one unless that is wanted, and a learner waits for a second one.
+    # Two voters never shrink to one unless that is desired, and a single learner waits for a second one.
     if voters != pods - (pods + 1) % 2 and not (pods == 2 and cluster.desired_voters is None):
         return f"{voters} voters of {pods} pods"
     if any(not cluster.alive(entry) for entry in cluster.entries.values()):
@@ -198,7 +204,9 @@ def unsettled_reason(cluster: SimulatedCluster, pods: int) -> str:
 
 
 def two_clusters(random: Random) -> tuple[SimulatedCluster, SimulatedCluster]:
-    """Their pods have the same names, and each answers at addresses where the other looks for its peers."""
+    """Create two clusters with the same pod names. Each responds at addresses where the other looks for
+    peers.
+    """
     one, other = (
         SimulatedCluster(
             random=random,

@@ -1,4 +1,4 @@
-"""The commands of the page that undoes a deletion, against an agent as a process, with real etcd."""
+"""Run the commands of the undo-deleted-keys runbook against an agent process with a real etcd."""
 
 import json
 import re
@@ -17,7 +17,7 @@ BINARY = bytes(range(256))
 
 @pytest.fixture
 def run_examples(lab, tmp_path):
-    """Runs examples of the page as a person does who has put in where the agent is, and the revision."""
+    """Return a function that runs runbook examples with the agent's address and the revision filled in."""
 
     def run(*keywords, good_revision="1206"):
         scripts = [example for keyword in keywords for example in examples(RUNBOOK, keyword)]

@@ -1,8 +1,8 @@
-"""How a member starts: it founds the group, goes on, joins, waits, or gives up what it holds.
+"""Decide how a member starts: bootstrap a cluster, restart, join, wait, or set its data aside.
 
-A disk gets a name of its own, its *instance*, before anything else is done with it. The grant to found a
-group is given to one instance, and a learner is admitted for one instance; so a disk that was lost and came
-back empty can claim neither.
+Every disk gets a unique ID, called its *instance*, before it is used. The bootstrap grant is issued to one
+instance, and each learner is admitted for one instance. A disk that was lost and replaced with an empty one
+can therefore claim neither.
 """
 
 from __future__ import annotations
@@ -20,127 +20,133 @@ GRANT_UNREADABLE: Final = "the bootstrap grant cannot be read"
 
 @dataclass(frozen=True, kw_only=True)
 class DiskState:
-    """What the agent writes down of a disk."""
+    """What the agent records about a disk. The field names are the keys of `disk.json`."""
 
     instance: str | None = None
-    """None: nobody has named this disk yet."""
+    """The disk's unique ID, or None if none has been assigned yet."""
     started: bool = False
-    """Whether an etcd was ever started on it as a member that joined. It is written down before the start."""
+    """Whether etcd was ever started on this disk as a joining member. Recorded before etcd starts."""
     epoch: int | None = None
-    """Of the group that the data belongs to: see `Grant.epoch`."""
+    """The epoch of the cluster that the data belongs to. See `Grant.epoch`."""
     mark: str | None = None
-    """That group's: see `kinship`. None: no agent has written it down yet."""
+    """That cluster's mark (see `cluster_identity`), or None if no agent has recorded it yet."""
     cluster_id: int | None = None
     member_id: int | None = None
     member_name: str | None = None
-    """The member whose disk it is. None: an agent that doesn't write it down was the last one here."""
+    """The member that owns the disk. None if the disk was last used by an agent that does not record it."""
     runs: int = 0
-    """Counts the starts and ends of etcd on this disk."""
+    """The number of times that etcd has started or exited on this disk."""
     timings: Timings | None = None
-    """With which etcd starts next."""
+    """The timings for the next start of etcd."""
     voters: tuple[str, ...] = ()
-    """Names of the group's voters when the member last saw them."""
+    """The names of the cluster's voters when the member last observed them."""
     learners: tuple[str, ...] = ()
-    """Names of its learners, likewise."""
+    """The names of the cluster's learners at the same time."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Disk(DiskState):
-    """The same, with what etcd's own files say."""
+    """The recorded disk state, combined with what etcd's own files contain."""
 
     has_data: bool = False
     log_cluster_id: int | None = None
-    """Like `cluster_id`, but by etcd's log itself, which people may have put there. None: it doesn't say."""
+    """The cluster ID in etcd's write-ahead log, which may have been copied there manually. None if
+    unknown.
+    """
     log_member_id: int | None = None
     database_members: frozenset[int] = frozenset()
-    """Ids of all members that etcd's database has ever known. Empty: it doesn't say."""
+    """The IDs of all members that etcd's database has ever known. Empty if unknown."""
     log_runs: int | None = None
-    """The same as it is written beside the log. It is behind if people have put back older data."""
+    """The copy of `runs` stored next to the log. It is lower than `runs` if older data was restored
+    manually.
+    """
 
 
 class GrantState(StrEnum):
     ABSENT = "absent"
-    """It was looked for and isn't there."""
+    """The grant does not exist."""
     GIVEN = "given"
     UNKNOWN = "unknown"
-    """It could not be read."""
+    """The grant could not be read."""
     UNUSED = "unused"
-    """Nobody has said where it is: such a member founds nothing, and only what its peers say fences it."""
+    """No grant is configured. Such a member never bootstraps a cluster, and only its peers can fence it."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Grant:
-    """The grant to found the group: given once, and it outlives pods and volumes."""
+    """The permission to bootstrap the cluster. It is issued once, and outlives pods and volumes."""
 
     state: GrantState
     holder: str | None = None
-    """The instance that it was given to."""
+    """The instance that the grant was issued to."""
     epoch: int = 1
-    """Raised when the group is made anew out of what an outage left."""
+    """Incremented each time the cluster is recovered from surviving data."""
     mark: str | None = None
-    """Of the group that was founded with it: see `kinship`. None: an agent without marks has written it."""
+    """The mark of the cluster bootstrapped with it (see `cluster_identity`). None if an older agent wrote
+    it.
+    """
     founded: bool = False
-    """Whether the holder's group has had a leader: then nobody founds it a second time."""
+    """Whether the holder's cluster has had a leader. If so, it is never bootstrapped again."""
     problem: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ListedMember:
-    """An entry of the group's member list."""
+    """An entry in etcd's member list."""
 
     id: int
     name: str
-    """Empty for one that has never started."""
+    """Empty if the member has never started."""
     peer_url: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster(SharedState):
-    """A group that answered a linearizable member list, so a quorum of it stands."""
+    """A cluster that served a linearizable member list, and therefore has a quorum."""
 
     cluster_id: int
     members: tuple[ListedMember, ...]
     matches_peers: bool = True
-    """Whether its members are where those of the own pattern are to be."""
+    """Whether its members have the addresses that the local member's `--peers` pattern assigns to them."""
     responder: PeerAddress | None = None
-    """Who has answered for it."""
+    """The peer that responded for the cluster."""
 
     @property
     def label(self) -> str:
-        """What people call it: its mark, or its id as long as it has none."""
+        """The name to use in messages: the cluster's mark, or its ID if it has no mark."""
         return self.mark or f"{self.cluster_id:x}"
 
     def admitted_for(self, instance: str | None) -> ListedMember | None:
-        """The member that was admitted for this disk."""
+        """Return the member that was admitted for this disk, if any."""
         matches = (member for member in self.members if self.admitted.get(member.id) == instance)
         return next(matches, None) if instance is not None else None
 
 
 @dataclass(frozen=True, kw_only=True)
 class DiscoveredClusters:
-    """The groups that answer at the peers' addresses, by what they are to a member: see `kinship`."""
+    """The clusters that respond at the peer addresses, classified by `cluster_identity`."""
 
     own: Cluster | None = None
     unclear: Cluster | None = None
-    """One that may be the own group."""
+    """A cluster that may or may not be the local member's."""
     others: tuple[Cluster, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
 class AssignDiskId:
-    """Give the empty disk an instance, and have it on the disk before anything else is done."""
+    """Assign an instance to the empty disk, and persist it before doing anything else."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TakeGrant:
-    """Ask for the grant on behalf of this instance; whoever creates it has it."""
+    """Try to create the grant for this instance. The instance that creates it holds it."""
 
     instance: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class StartNewCluster:
-    """Start etcd as the only member of a new group, then record that the group is founded."""
+    """Start etcd as the only member of a new cluster, then record the bootstrap in the grant."""
 
     epoch: int
     mark: str
@@ -148,40 +154,44 @@ class StartNewCluster:
 
 @dataclass(frozen=True, kw_only=True)
 class Restart:
-    """Start etcd with the data that it has."""
+    """Start etcd with its existing data."""
 
     record_grant: bool = False
-    """The grant is gone, or doesn't say yet that its group lives: once there is a leader, write that."""
+    """Whether to record the bootstrap once there is a leader, because the grant is missing or does not show
+    it.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class RequestJoin:
-    """Ask the group to admit this instance as a learner, and keep asking."""
+    """Ask the cluster to admit this instance as a learner, and keep the request alive."""
 
     instance: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class StartAdmitted:
-    """Sync that this disk was started, then start etcd as the member that was added for it."""
+    """Persist that this disk was started, then start etcd as the member that was added for it."""
 
     member_id: int
 
 
 @dataclass(frozen=True, kw_only=True)
 class SetAside:
-    """Move the data away, so that it can't come back by itself, and begin with an empty, unnamed disk."""
+    """Move the data aside so that it cannot be reused by accident, and continue with an empty disk without an
+    ID.
+    """
 
     reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class Wait:
-    """Change nothing, and decide again later."""
+    """Change nothing and decide again later."""
 
     reason: str
     retired: bool = False
-    """Whether it waits because the group wants fewer voters, and not because something is missing."""
+    """Whether the member waits because fewer voters are desired, rather than because something is missing."""
 
 
 StartAction = (
@@ -190,7 +200,7 @@ StartAction = (
 
 
 def decide_start(name: str, disk: Disk, grant: Grant, discovered: DiscoveredClusters) -> StartAction:
-    """What the member `name` does next on its way up."""
+    """Return the next startup action for the member `name`."""
     ordinal, cluster, unclear = ordinal_of(name), discovered.own, discovered.unclear
     if disk.has_data:
         foreign = foreign_data_reason(name, disk, cluster)
@@ -214,11 +224,14 @@ def decide_start(name: str, disk: Disk, grant: Grant, discovered: DiscoveredClus
 
 
 def foreign_data_reason(name: str, disk: Disk, cluster: Cluster | None = None) -> str | None:
-    """Why the data is not what the member `name` had when its etcd ended, as a part of a sentence; None if
-    nothing speaks against it. Such data was put there by people. Started, it would be a second group, another
-    member twice, or a voter that has forgotten what it acknowledged.
+    """Explain why the data is not what the member `name` had when its etcd last exited.
 
-    Names are compared by their ordinals: the members of a group may all be renamed.
+    Such data was copied there manually. Starting etcd with it would create a second cluster, a duplicate of
+    another member, or a voter that has lost acknowledged writes. Names are compared by ordinal, because all
+    members of a cluster may be renamed.
+
+    Returns:
+        A clause for an error message, or None if there is no sign that the data was replaced.
     """
     recorded_ids, log_ids = (disk.member_id, disk.cluster_id), (disk.log_member_id, disk.log_cluster_id)
     if disk.instance is None or (disk.cluster_id is None and disk.epoch is None):
@@ -311,7 +324,10 @@ def _decide_join(
 def _decide_without_cluster(
     ordinal: int | None, instance: str, grant: Grant, other_cluster: Cluster | None
 ) -> StartAction:
-    """`there`: a group that is not known to be the own one, and whose members are in the own ones' places."""
+    """Decide for an empty disk when the member's own cluster does not respond.
+
+    `other_cluster` is a cluster that occupies the peer addresses but is not known to be this member's.
+    """
     if other_cluster is not None:
         return Wait(
             reason=f"the peers belong to cluster {other_cluster.label}, and this member is not known to belong to it. "

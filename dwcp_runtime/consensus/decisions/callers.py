@@ -1,4 +1,4 @@
-"""What whoever shows a certificate is to a member's API. Pure."""
+"""Classify a client of the member's API by the names in its certificate. No I/O."""
 
 from __future__ import annotations
 
@@ -15,23 +15,31 @@ _REDIS: Final = frozenset(REDIS_SERVICES)
 
 class CallerKind(Enum):
     MEMBER = auto()
-    """Or who got its certificate to do what members do: the operator, a backup, people in a member's pod."""
+    """A member, or a client with a member's certificate: the operator, a backup job, or a user in a member's
+    pod.
+    """
     API = auto()
-    """The region's own."""
+    """The API server of this region."""
     PLATFORM = auto()
-    """Another part of the platform, or a host that brings copies. None of them has any business here."""
+    """Another platform component, or an enrolled hypervisor host. These have no reason to use this API."""
     ELSEWHERE = auto()
-    """Whatever belongs to another region. One authority may sign for several."""
+    """Any client from another region. One CA may sign for several regions."""
     PROGRAM = auto()
-    """Of users."""
+    """A user's application."""
 
 
 @lru_cache(maxsize=256)
 def classify_caller(
     certified: frozenset[str], *, members: frozenset[str], me: Identity | None, hosts: frozenset[str]
 ) -> CallerKind:
-    """By the names in the certificate. `me`: the own member's role and region, None for a group that was
-    started by hand. `hosts`: those that may bring copies, whose older certificates don't say so."""
+    """Classify the client whose certificate has the names `certified`.
+
+    Args:
+        certified: The names in the client's certificate.
+        members: The names that identify a member's certificate.
+        me: The local member's role and region, or None for a manually started cluster.
+        hosts: The names of enrolled hosts, whose older certificates do not include their role.
+    """
     identities = parse_identities(certified)
     if (
         me is not None

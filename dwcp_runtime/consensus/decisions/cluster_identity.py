@@ -1,9 +1,11 @@
-"""Whether a group that answers is the member's own. An address only says where to ask.
+"""Decide whether a responding etcd cluster is the one that this member belongs to.
 
-A group's *mark* is decided at its founding: the name of the disk that founded it. It lies in the founding
-grant, in the group's data and on each member's disk, and a recovery keeps it. Versions before the mark left
-none. What they wrote is compared by what else can't be equal by chance, and where that says nothing, by
-nothing.
+An address does not identify a cluster, and etcd's cluster ID changes with each recovery. Every cluster
+therefore has a *mark*: the ID of the disk that bootstrapped it. The mark is stored in the bootstrap grant, in
+the cluster's keys and on each member's disk, and a recovery preserves it.
+
+Older agents wrote no mark. Their data is matched by other values that cannot be equal by chance. If those are
+inconclusive, the match is unclear.
 """
 
 from __future__ import annotations
@@ -29,17 +31,19 @@ class ClusterMatch(Enum):
     OWN = auto()
     OTHER = auto()
     UNCLEAR = auto()
-    """It may be either. Then neither its members nor its data may be taken for the own ones."""
+    """The cluster may or may not be this member's, so neither its members nor its data can be trusted."""
 
 
 def classify_clusters(clusters: Iterable[Cluster], disk: Disk, grant: Grant) -> DiscoveredClusters:
-    """Of several answers of the own group that of the highest epoch counts."""
+    """Sort clusters into own, unclear and other. Among responses from the own cluster, the highest epoch
+    wins.
+    """
     by_match: dict[ClusterMatch, list[Cluster]] = {match: [] for match in ClusterMatch}
     for cluster in clusters:
         by_match[match_cluster(cluster, disk, grant)].append(cluster)
     own = by_match[ClusterMatch.OWN]
     if len({cluster.mark for cluster in own}) > 1:
-        # Nothing tells which of the two it is.
+        # There is no way to tell which of them is this member's cluster.
         by_match[ClusterMatch.UNCLEAR] += own
         own = []
     return DiscoveredClusters(
@@ -50,7 +54,7 @@ def classify_clusters(clusters: Iterable[Cluster], disk: Disk, grant: Grant) -> 
 
 
 def match_cluster(cluster: Cluster, disk: Disk, grant: Grant) -> ClusterMatch:
-    """What the group is to the member with this disk and this grant."""
+    """Return whether the cluster is that of the member with this disk and grant."""
     mark = disk.mark or grant.mark
     if mark is not None and cluster.mark is not None:
         return ClusterMatch.OWN if mark == cluster.mark else ClusterMatch.OTHER
@@ -67,7 +71,7 @@ def match_cluster(cluster: Cluster, disk: Disk, grant: Grant) -> ClusterMatch:
 
 
 def _match_for_empty_disk(cluster: Cluster, disk: Disk, grant: Grant) -> ClusterMatch:
-    """Without a grant that says which group it is, the disk is invited by the pattern of its peers."""
+    """Match by admission or by the `--peers` pattern, because no grant identifies the cluster."""
     if cluster.admitted_for(disk.instance) is not None:
         return ClusterMatch.OWN
     if not cluster.matches_peers:
@@ -76,26 +80,33 @@ def _match_for_empty_disk(cluster: Cluster, disk: Disk, grant: Grant) -> Cluster
 
 
 def _may_share_members(disk: Disk, cluster: Cluster) -> bool:
-    """Groups that were founded without a mark at the same address have the same id, and so have their
-    founders. The ids of all other members have the time of their admission in them. So a disk whose database
-    knows none of the others is of another group with the same id."""
+    """Return False if the disk's data evidently belongs to another cluster with the same ID.
+
+    Clusters bootstrapped at the same address without a mark have the same ID, and so do their first members.
+    The IDs of all later members depend on the time of their admission. If the disk's database knows none of
+    those members, it belongs to a different cluster.
+    """
     others = {member.id for member in cluster.members if cluster_id_for(member.id) != cluster.cluster_id}
     return not others or not disk.database_members or not others.isdisjoint(disk.database_members)
 
 
 def cluster_id_for(member_id: int) -> int:
-    """The id of the group that this member founds alone: `genID` in etcd's membership/cluster.go."""
+    """Return the ID of the cluster that this member bootstraps alone. See `genID` in etcd's
+    membership/cluster.go.
+    """
     return etcd_id_hash(member_id.to_bytes(8))
 
 
 def etcd_id_hash(content: bytes) -> int:
-    """How etcd makes ids."""
+    """Hash `content` in the way that etcd derives member and cluster IDs."""
     return int.from_bytes(hashlib.sha1(content, usedforsecurity=False).digest()[:8])
 
 
 def grant_for_disk(grant: Grant, disk: DiskState) -> Grant:
-    """The grant as far as it says something of the group that the disk's data is of. One with which nobody
-    has founded a group yet is free for a group that lives."""
+    """Return the grant, or an unknown grant if it belongs to a different cluster than the disk's data.
+
+    A running cluster may take over a grant with which no cluster has been bootstrapped yet.
+    """
     if grant.mark is None or disk.mark is None or grant.mark == disk.mark or not grant.founded:
         return grant
     reason = (
@@ -107,18 +118,21 @@ def grant_for_disk(grant: Grant, disk: DiskState) -> Grant:
 
 
 def members_match_peers(members: Iterable[ListedMember], peers: PeerMap) -> bool:
-    """Whether each member is where the own pattern has the one with its ordinal. One that has never started
-    has no name."""
+    """Return whether every member has the address that the `--peers` pattern assigns to its ordinal.
+
+    Members that have never started have no name and are skipped.
+    """
     return all(
         peers.ordinal_of_url(member.peer_url) == ordinal_of(member.name) for member in members if member.name
     )
 
 
 def join_refusal(joiner: Joiner, mark: str | None, peers: PeerMap) -> str | None:
-    """Why a pod that asks to join is not one of this group's; None if it may be. `peers`: the leader's own.
+    """Return why a pod that requests to join does not belong to this cluster, or None if it may.
 
-    A disk without a grant says the mark of whichever group answers it, so that alone proves nothing. An agent
-    that knows of no marks says none.
+    A matching mark alone proves nothing: a disk without a grant sends the mark of whichever cluster responded
+    to it, and an older agent sends no mark. The pod must therefore also be at the address listed in `peers`,
+    the leader's own peer map.
     """
     prefix = f"{joiner.name} at {joiner.peer_url} requested to join, but"
     if None not in (joiner.mark, mark) and joiner.mark != mark:

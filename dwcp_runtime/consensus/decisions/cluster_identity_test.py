@@ -103,7 +103,7 @@ class TestLegacyDataWithoutMark:
         assert match_cluster(replace(UNMARKED, matches_peers=False), LEGACY, UNUSED) is ClusterMatch.OTHER
 
     def test_is_unclear_for_a_cluster_with_the_same_id_but_unknown_members(self):
-        """Two groups that were founded at one address have the same id."""
+        """Two clusters that were bootstrapped at the same address have the same ID."""
         others = tuple(ListedMember(id=each, name="", peer_url="") for each in (FIRST_MEMBER_ID, 201, 202))
         cluster = replace(CLUSTER, members=others)
         related = replace(LEGACY, database_members=frozenset({FIRST_MEMBER_ID, 202, 203}))

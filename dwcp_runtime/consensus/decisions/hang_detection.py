@@ -1,9 +1,9 @@
-"""Whether an etcd that answers nothing hangs, so that only a restart helps. Pure.
+"""Decide whether an unresponsive etcd has hung and must be restarted. No I/O.
 
-Many an etcd is silent and well: it reads its data after a start, waits for a quorum before it takes its first
-request, defragments its store, or has a share of a busy processor. All of these work, if little: one that
-only waits still looks at its clock several times a second. One that was stopped by a signal or waits for
-itself does nothing at all.
+A healthy etcd can be unresponsive while it loads its data, waits for a quorum before serving its first
+request, defragments its database, or competes for a busy CPU. In all of these cases it still does some work:
+even a waiting etcd checks its timers several times a second. An etcd that was stopped by a signal or is
+deadlocked does none.
 """
 
 from __future__ import annotations
@@ -12,27 +12,28 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 IDLE_TIMEOUT_SECONDS: Final = 20.0
-"""How long an etcd may be silent and do nothing."""
+"""How long etcd may be both unresponsive and idle."""
 
 BUSY_TIMEOUT_SECONDS: Final = 600.0
-"""How long one may be silent that works, and has answered since its start. To defragment a full store takes a
-slow disk some minutes."""
+"""How long etcd may be unresponsive but busy, if it has responded since it started. Defragmenting a full
+database takes several minutes on a slow disk.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HangDetector:
-    """What is known of an etcd that was started. Times are seconds of one clock that never goes back."""
+    """Tracks the responsiveness of one etcd process. Times are in seconds on a monotonic clock."""
 
     has_responded: bool = False
     unresponsive_since: float | None = None
-    """Since when it has answered nothing; None: it answered when it was last asked, or was never asked."""
+    """When etcd stopped responding. None if it responded to the last request or has not been queried yet."""
     idle_since: float | None = None
-    """Since when it has done nothing either."""
+    """When the unresponsive etcd was last seen doing any work."""
     work: int | None = None
-    """A number that changes whenever it does something; None: unknown."""
+    """A counter that changes whenever the process does any work, or None if unknown."""
 
     def after_failure(self, now: float, work: int | None) -> HangDetector:
-        """After it was asked in vain."""
+        """Return the state after a request that got no response."""
         idle = self.unresponsive_since is not None and work is not None and work == self.work
         return replace(
             self,
@@ -42,7 +43,7 @@ class HangDetector:
         )
 
     def hang_reason(self, now: float) -> str | None:
-        """Why it is to be restarted; None: it may yet answer."""
+        """Return why etcd must be restarted, or None if it may still respond."""
         if self.unresponsive_since is None or self.idle_since is None:
             return None
         if now - self.idle_since >= IDLE_TIMEOUT_SECONDS:

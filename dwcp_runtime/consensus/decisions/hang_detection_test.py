@@ -9,7 +9,7 @@ from dwcp_runtime.consensus.decisions.hang_detection import (
 
 
 def restarted_after(detector, work_counters):
-    """The second at which it is restarted, asked once a second; None: not within an hour."""
+    """Poll once a second and return the second at which etcd is restarted, or None if not within an hour."""
     for now, work in zip(range(3600), work_counters, strict=False):
         detector = detector.after_failure(now, work)
         if detector.hang_reason(now):

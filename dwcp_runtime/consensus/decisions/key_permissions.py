@@ -1,4 +1,4 @@
-"""Which certificate may read and change which keys."""
+"""Parse `--right` values, which permit a client certificate to read or write a key prefix."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ _PATTERN: Final = re.compile(r"([^:\s]+):(read|write):((?:[^%\s]|%[0-9A-Fa-f]{2}
 
 @dataclass(frozen=True, kw_only=True)
 class KeyPermission:
-    """Whoever has a certificate for `name` may read keys that begin with `prefix`, and change them, too, if
-    it `writes`."""
+    """Permits a certificate for `name` to read keys under `prefix`, and to change them if `writes` is
+    true.
+    """
 
     name: str
     writes: bool
@@ -27,7 +28,11 @@ class KeyPermission:
 
 
 def parse(text: str) -> KeyPermission:
-    """A right as text, with a percent-encoded prefix. Raises UserError."""
+    """Parse NAME:read:PREFIX or NAME:write:PREFIX, where the prefix is percent-encoded.
+
+    Raises:
+        UserError: The text does not have this form.
+    """
     match = _PATTERN.fullmatch(text)
     if match is None:
         raise UserError(

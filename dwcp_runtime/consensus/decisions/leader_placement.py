@@ -1,4 +1,4 @@
-"""Which member should lead: the one whose commits take the least time."""
+"""Move Raft leadership to the voter that would give the lowest commit latency."""
 
 from __future__ import annotations
 
@@ -12,21 +12,24 @@ from dwcp_runtime.consensus.decisions.timing import round_trip
 from dwcp_runtime.consensus.decisions.view import Decision, Member, Memory, MoveLeader, View
 
 MIN_GAIN_SHARE: Final = 0.2
-"""Leadership moves only if commits take shorter by this share of their time, since a move delays writes."""
+"""Leadership moves only if commit latency drops by this fraction, because a transfer delays writes."""
 
 MIN_GAIN_SECONDS: Final = 0.005
-"""Commits must also take shorter by so much: a fifth of 1 ms is worth no move."""
+"""Latency must also drop by this absolute amount: a fifth of 1 ms is not worth a transfer."""
 
 MIN_STABLE_SECONDS: Final = 60.0
-"""The same candidate must have been better for so long."""
+"""The same candidate must have been better for this long."""
 
 MAX_MOVES_PER_HOUR: Final = 3
-"""Moves for the sake of placement; others are not counted."""
+"""Only transfers made to reduce latency count toward this limit."""
 
 
 def commit_seconds(view: View, leader: Member) -> float:
-    """How long a commit takes with this leader. A quorum must have the entry on its disks: the leader, and
-    the fastest of the others, which get it after a round trip. Infinite when too few of them are measured."""
+    """Estimate the commit latency under `leader`, or return infinity if too few voters are measured.
+
+    An entry is committed when it is on the disks of a quorum: the leader and the fastest other voters, each
+    of which adds a round trip.
+    """
     others = []
     for voter in view.voters:
         rtt = round_trip(leader, voter)
@@ -39,7 +42,7 @@ def commit_seconds(view: View, leader: Member) -> float:
 
 
 def place_leader(view: View, memory: Memory) -> Decision:
-    """Compares the leader with the best voter that has caught up and stays."""
+    """Compare the leader with the best voter that has caught up and is not about to be removed."""
     candidate, since = memory.placement_candidate, memory.placement_since
     memory = replace(memory, placement_candidate=None, placement_since=None)
     leader = view.member(view.leader)

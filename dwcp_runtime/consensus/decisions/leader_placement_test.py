@@ -15,7 +15,7 @@ def waited(candidate, since):
 
 
 def voters_at(*seconds, **overrides):
-    """Voters along a line, so far from the first one; c-0 leads."""
+    """Return a view of voters on a line, at these round-trip times from the first. The leader is c-0."""
     members = []
     for ordinal, position in enumerate(seconds):
         trips = {f"c-{o}": abs(position - other_position) for o, other_position in enumerate(seconds)}

@@ -1,12 +1,12 @@
-"""What stores need from time to time: a snapshot, their unused pages given back, an alarm ended.
+"""Decide on etcd database maintenance: snapshots, compaction, defragmentation and clearing alarms.
 
-What keys were is kept for an hour: each member is started with `--auto-compaction-retention`. Where that
-would fill the store, it is kept for minutes.
+Every member keeps an hour of key history through `--auto-compaction-retention`. If that would fill the
+database, the leader compacts the history to a few minutes.
 
-A learner's store is left as it is. etcd refuses to defragment it (isRPCSupportedForLearner in
-server/etcdserver/api/v3rpc/util.go), and no write is refused for its size: only the member that a client
-writes to compares its store with the quota, and a learner takes no writes. Once it votes it counts like any
-other.
+A learner's database is left alone. etcd refuses to defragment it (isRPCSupportedForLearner in
+server/etcdserver/api/v3rpc/util.go), and its size never causes a write to be rejected: only the member that
+receives a write checks the quota, and a learner accepts no writes. After promotion, it is treated like any
+other voter.
 """
 
 from __future__ import annotations
@@ -29,48 +29,55 @@ from dwcp_runtime.consensus.decisions.view import (
 )
 
 SNAPSHOT_INTERVAL_SECONDS: Final = 3600.0
-"""The age at which the last snapshot is followed by another one."""
+"""A new snapshot is due when the last one reaches this age."""
 
 SNAPSHOT_RETRY_SECONDS: Final = 300.0
-"""Between two attempts, when the first one failed."""
+"""Delay before a failed snapshot is retried."""
 
 MIN_DEFRAGMENT_BYTES: Final = 64 << 20
-"""A smaller store is not defragmented: its member would answer nothing meanwhile, for little space."""
+"""Smaller databases are not defragmented, because the member would be unresponsive for little gain."""
 
 DEFRAGMENT_IN_USE_SHARE: Final = 0.5
-"""A store is defragmented when at most this share of it is in use: its size is then at least halved."""
+"""A database is defragmented when at most this fraction is in use, which at least halves its size."""
 
 FILLING_SHARE: Final = 0.6
-"""From this share of the quota on, space counts more than history, and than an answer that comes late."""
+"""Above this fraction of the quota, a database is *filling*: space takes priority over history and
+latency.
+"""
 
 FILLING_IN_USE_SHARE: Final = 0.8
-"""`DEFRAGMENT_IN_USE_SHARE` of a store that is filling."""
+"""Replaces `DEFRAGMENT_IN_USE_SHARE` for a database that is filling."""
 
 FILLING_RETENTION_SECONDS: Final = 300.0
-"""How long a filling store keeps what keys were: a watch that breaks goes on within that time."""
+"""How long a filling database keeps key history. An interrupted watch can resume within this time."""
 
 FULL_RETENTION_SECONDS: Final = 60.0
-"""The same where it is all but full."""
+"""How long a nearly full database keeps key history."""
 
 DEFRAGMENT_RETRY_SECONDS: Final = 3600.0
-"""Between two attempts at the same store."""
+"""Minimum delay between two attempts to defragment the same database."""
 
 NO_SPACE_IN_USE_SHARE: Final = 0.9
-"""The same share while NOSPACE is raised. Every write is refused then, so a tenth of the store is enough."""
+"""Replaces `DEFRAGMENT_IN_USE_SHARE` during NOSPACE. All writes are rejected, so a 10% gain is worthwhile."""
 
 NO_SPACE_RETRY_SECONDS: Final = 60.0
-"""Between two attempts at the same store meanwhile. It may be full for the second time within an hour."""
+"""Replaces `DEFRAGMENT_RETRY_SECONDS` during NOSPACE, because a database can fill up twice within an hour."""
 
 DISARM_SHARE: Final = 0.8
-"""The alarm is ended when each store is below this share of the quota. With more it would soon come again."""
+"""NOSPACE is cleared when every database is below this fraction of the quota. Otherwise it would soon
+recur.
+"""
 
 MEMBER_GONE_AFTER_SECONDS: Final = 60.0
-"""A member that has been away for so long doesn't keep the alarm raised. Its disk may be lost, and a new disk
-can't ask to join while every write is refused. A member that comes back full raises the alarm again."""
+"""A member that has been unreachable for this long does not keep NOSPACE raised.
+
+Its disk may be lost, and a new disk cannot request to join while all writes are rejected. A member that
+returns with a full database raises the alarm again.
+"""
 
 
 def snapshot(view: View, memory: Memory) -> Decision:
-    """A snapshot of the agent's own member, whenever the last one is an hour old."""
+    """Take a snapshot of the local member if there is none or the last one is an hour old."""
     key = ("snapshot", view.me)
     if view.snapshot_age is not None and view.snapshot_age < SNAPSHOT_INTERVAL_SECONDS:
         return Decision(memory=memory)
@@ -80,8 +87,11 @@ def snapshot(view: View, memory: Memory) -> Decision:
 
 
 def report_corruption(view: View, memory: Memory) -> Decision:
-    """Says whose store differs from the others'. People decide whether its disk is given up, and end the
-    alarm themselves: while it is raised etcd refuses the write by which a new disk asks to join."""
+    """Report members that have a CORRUPT alarm.
+
+    An administrator must decide whether to discard the disk, and must clear the alarm. While it is raised,
+    etcd rejects the write with which a new disk requests to join.
+    """
     names = [m.label for m in view.members if "CORRUPT" in m.alarms]
     if not names:
         return Decision(memory=memory)
@@ -94,8 +104,10 @@ def report_corruption(view: View, memory: Memory) -> Decision:
 
 
 def compact_history(view: View, memory: Memory) -> Decision:
-    """In a store that is filling, forget what keys were some minutes ago. Else an hour of large writes, long
-    deleted, would fill it."""
+    """Compact a filling database to a few minutes of history.
+
+    Otherwise an hour of large writes could fill it, even though the keys were deleted long ago.
+    """
     memory = _record_revision(view, memory)
     in_use = max((m.db_in_use or 0 for m in view.voters), default=0)
     if not view.quota or in_use < FILLING_SHARE * view.quota:
@@ -110,7 +122,7 @@ def compact_history(view: View, memory: Memory) -> Decision:
 
 
 def _record_revision(view: View, memory: Memory) -> Memory:
-    """Once within `FULL_RETENTION_SECONDS`, for as long as it can be needed."""
+    """Sample the revision once per `FULL_RETENTION_SECONDS`, and drop samples that are no longer needed."""
     recorded = memory.revisions
     if recorded and view.now - recorded[-1][0] < FULL_RETENTION_SECONDS:
         return memory
@@ -121,8 +133,10 @@ def _record_revision(view: View, memory: Memory) -> Memory:
 
 
 def resolve_no_space(view: View, memory: Memory) -> Decision:
-    """What ends NOSPACE, once each voter's store is small enough. It doesn't wait for a membership change:
-    that may be waiting for a write itself."""
+    """Defragment until every voter's database is small enough, then clear the NOSPACE alarm.
+
+    This does not wait for a membership change, which may itself be waiting for a write.
+    """
     alarmed = [m for m in view.members if "NOSPACE" in m.alarms]
     ids = (*(m.id for m in alarmed), *view.removed_without_space)
     if not ids:
@@ -140,13 +154,14 @@ def resolve_no_space(view: View, memory: Memory) -> Decision:
     ]
     voter_may_return = any(not m.reachable and not _is_gone(view, m) for m in view.voters)
     if voter_may_return and QuorumHealth.from_voters(view.voters).tolerance < 1:
-        # The group would stand still meanwhile. For a member that is gone, see GONE_SECONDS, nobody waits.
+        # Defragmenting now would stall the cluster. Do not wait for a member that is gone, though: see
+        # MEMBER_GONE_AFTER_SECONDS.
         return full
     return _defragment_next(view, memory, mostly_unused, NO_SPACE_RETRY_SECONDS) or full
 
 
 def defragment(view: View, memory: Memory, *, in_progress: bool) -> Decision:
-    """The next member whose store is mostly unused: one at a time, the leader last and only as a follower."""
+    """Defragment the next mostly unused database. The leader goes last, after transferring leadership."""
     mostly_unused = [
         m
         for m in view.voters
@@ -173,7 +188,7 @@ def defragment(view: View, memory: Memory, *, in_progress: bool) -> Decision:
 def _defragment_next(
     view: View, memory: Memory, mostly_unused: list[Member], retry_seconds: float
 ) -> Decision | None:
-    """`pause`: seconds between two attempts at the same store."""
+    """Choose the next database to defragment, skipping any attempted within `retry_seconds`."""
     due = [m for m in mostly_unused if not _tried_within(view, memory, ("defragment", m.id), retry_seconds)]
     if not due:
         return None
@@ -185,7 +200,7 @@ def _defragment_next(
 
 
 def _attempt(view: View, memory: Memory, action: Action, key: tuple[str, int]) -> Decision:
-    """`key`: under which the time of the attempt is remembered."""
+    """Return a decision for `action`, and remember the time of the attempt under `key`."""
     return Decision(action=action, memory=replace(memory, tried={**memory.tried, key: view.now}))
 
 

@@ -56,8 +56,10 @@ def test_failed_snapshot_is_retried_after_a_delay():
 
 
 def compactions(share, *, alarms=frozenset()):
-    """When a store with one write a second is compacted within ten minutes, and up to which revision.
-    `share`: how much of the quota is in use."""
+    """Return the time and revision of each compaction during ten minutes of one write per second.
+
+    `share` is the fraction of the quota that is in use.
+    """
     memory, events = FRESH, []
     for second in range(600):
         member = voter(0, db_size=QUOTA, db_in_use=int(QUOTA * share), alarms=alarms)

@@ -1,8 +1,8 @@
-"""By which names in its certificate a member is known. Pure.
+"""Decide which certificate names identify a cluster member. No I/O.
 
-One authority signs for members and for many others: hosts, agents, programs of users, and members of other
-regions. So what only members may do, as everything at etcd's ports, needs a certificate with one of these
-names.
+One CA signs for members and for many other clients: hosts, agents, user applications and members in other
+regions. Operations reserved for members, including all access to etcd's ports, therefore require a
+certificate with one of these names.
 """
 
 from __future__ import annotations
@@ -13,19 +13,25 @@ from ipaddress import ip_address
 from typing import Final
 
 LOOPBACK_NAMES: Final = frozenset({"localhost", "127.0.0.1", "::1"})
-"""Each machine calls itself so: certificates of others have these names, too."""
+"""These names do not identify a member, because other clients' certificates contain them too."""
 
 
 @lru_cache(maxsize=4)
 def allowed_names(
     hosts: frozenset[str], local_names: frozenset[str], *, role: str | None = None, rolled_out: bool = True
 ) -> frozenset[str]:
-    """`role`: the name that no other region's members have. `spread`: whether all members show a certificate
-    that was made as the own one was.
+    """Return the names of which a member's certificate must contain at least one.
 
-    It counts alone once all members have it. Else `hosts` do, where the members are dialled, as `spelled`
-    gives them: each one's certificate is for its host, or no other member could speak to it. And the names in
-    the `own` certificate: a member alone may have any, and Kubernetes' pods share one with wildcards.
+    Once all members have `role`, it is the only accepted name. Until then, `hosts` and the local
+    certificate's names are accepted too.
+
+    Args:
+        hosts: The members' hosts, as returned by `normalize_host`. Each member's certificate must cover its
+            host, or the other members could not connect to it.
+        local_names: The names in the local certificate. A single member may have any name, and Kubernetes
+            pods share one certificate with wildcards.
+        role: The name that only the members in this region have.
+        rolled_out: Whether all members present a certificate of the same kind as the local one.
     """
     role_names = frozenset({role} if role is not None else ())
     if role_names and role_names <= local_names and rolled_out:
@@ -34,7 +40,7 @@ def allowed_names(
 
 
 def matches_any(members: Collection[str], certified: Collection[str]) -> bool:
-    """Whether a certificate with the names `certified` is for one of `members`, as etcd compares them."""
+    """Return whether a certificate with the names `certified` matches one of `members`, by etcd's rules."""
     if not frozenset(members).isdisjoint(certified):
         return True
     domains = {name[2:] for name in certified if name.startswith("*.")}
@@ -42,7 +48,7 @@ def matches_any(members: Collection[str], certified: Collection[str]) -> bool:
 
 
 def normalize_host(host: str) -> str:
-    """A host as certificates spell it."""
+    """Return a host in the form that certificates use: a canonical IP address or a lowercase name."""
     try:
         return str(ip_address(host))
     except ValueError:

@@ -1,15 +1,16 @@
-"""Who belongs to the group: the next single step towards the wanted voters, or why there is none.
+"""Decide the next membership change toward the desired number of voters, or explain why there is none.
 
-Nothing is remembered of a change under way: each step follows from the members that there are. So a change
-that was cut short is finished, or undone, by whoever leads next.
+No state is kept about a change in progress: each step follows from the current members. The next leader can
+therefore finish or undo an interrupted change.
 
-- Up: a pod that asks becomes a learner, and votes once it has caught up. Two must have before the first of
-  them votes, so that the group is even only for a moment.
-- Down: the voters above the wanted number go, the highest ordinal first. A leader hands over before it goes.
-- A pod that lost its disk asks with an empty one. Its old member goes, and it joins anew. A voter that is
-  merely away is never removed for that.
-- Without a wanted number the voters follow the pods up to the largest odd number, and never down.
-- No step leaves a group that one more failure would stop: `quorum.step_refusal`.
+- Scale up: a pod that requests to join becomes a learner, and is promoted when it has caught up. Two learners
+  must be ready before the first is promoted, so that the number of voters is even only briefly.
+- Scale down: surplus voters are removed, highest ordinal first. A leader transfers leadership before it is
+  removed.
+- Lost disk: when a pod requests to join with an empty disk, its old member is removed and it joins again. A
+  voter is never removed just because it is unreachable.
+- If no number is set, the voters grow to the largest odd number that the pods allow, and never shrink.
+- No step leaves a cluster that one more failure would stop. See `quorum.step_refusal`.
 """
 
 from __future__ import annotations
@@ -42,18 +43,22 @@ from dwcp_runtime.consensus.decisions.view import (
 MAX_VOTERS: Final = CONSENSUS_SIZES[-1]
 
 MAX_LEARNERS: Final = MAX_VOTERS - 1
-"""All pods beside the founder may ask to join at once. etcd is started with a limit that allows as many."""
+"""All pods except the first may request to join at once. etcd is started with a limit that allows this."""
 
 LEARNER_TIMEOUT_SECONDS: Final = 300.0
-"""A learner that has been away for so long is removed. Its agent asks to join again when it is back."""
+"""A learner that is unreachable for this long is removed. Its agent requests to join again when it
+returns.
+"""
 
 EVEN_VOTERS_TIMEOUT_SECONDS: Final = 120.0
-"""How long an even number of voters waits for one more when no pod is about to join. Then one is removed. A
-pod that was rescheduled is back within that time."""
+"""How long an even number of voters waits for another one when no pod is joining, before one is removed.
+
+A rescheduled pod is back within this time.
+"""
 
 
 def voter_count_refusal(desired: int) -> str | None:
-    """Why a group can't have `wanted` voters, or None if it can."""
+    """Return why a cluster cannot have `desired` voters, or None if it can."""
     if desired in CONSENSUS_SIZES:
         return None
     allowed = ", ".join(map(str, CONSENSUS_SIZES))
@@ -71,7 +76,7 @@ def voter_count_refusal(desired: int) -> str | None:
 
 
 def next_step(view: View, memory: Memory) -> Decision:
-    """The next membership step of the leader."""
+    """Return the leader's next membership step."""
     even_since, memory = memory.even_since, replace(memory, even_since=None)
     if view.desired_voters is not None and (refusal := voter_count_refusal(view.desired_voters)) is not None:
         return Decision(memory=memory, reasons=(refusal,))
@@ -95,7 +100,7 @@ def _same_pod(joiner: Joiner, member: Member) -> bool:
 
 
 class _Planner:
-    """The steps that may follow from one view; `reasons` says why some of them were not taken."""
+    """Evaluates the possible steps for one view, and collects in `reasons` why some were not taken."""
 
     def __init__(self, view: View, memory: Memory) -> None:
         self.view = view
@@ -124,7 +129,9 @@ class _Planner:
         return next((m for m in self.view.members if _same_pod(joiner, m)), None)
 
     def replace_lost_disks(self) -> Decision | None:
-        """A pod has lost its disk when it asks to join with another one than its member was admitted for."""
+        """Remove the old member of a pod that requests to join with a different disk than it was admitted
+        for.
+        """
         for joiner in self.joiners:
             old = self.old_member(joiner)
             if old is None or old.instance == joiner.instance:
@@ -167,8 +174,10 @@ class _Planner:
         return self.remove_blocking_voter() or Decision(memory=self.memory, reasons=self.mismatch_reasons())
 
     def remove_blocking_voter(self) -> Decision | None:
-        """Removes a voter that is above the wanted number and stays away. Nobody is added while a voter is
-        away, so the pod that is to replace it could not join."""
+        """Remove a surplus voter that has been unreachable for too long.
+
+        No member can be added while a voter is down, so the pod that replaces it could not join otherwise.
+        """
         if not any(self.may_join(joiner) and self.old_member(joiner) is None for joiner in self.joiners):
             return None
         for voter in self.surplus:
@@ -178,7 +187,7 @@ class _Planner:
         return None
 
     def mismatch_reasons(self) -> tuple[str, ...]:
-        """Why a group at rest has other voters than wanted."""
+        """Explain why a stable cluster does not have the desired voters."""
         desired, voters = self.view.desired_voters, self.health.voters
         if desired is not None and voters < desired:
             learners = f"{len(self.ready)} learner{'' if len(self.ready) == 1 else 's'} caught up"
@@ -205,7 +214,7 @@ class _Planner:
         return Decision(memory=self.memory, action=Promote(id=learner.id), in_progress=True)
 
     def complete_or_undo(self, goal: int, even_since: float | None) -> Decision:
-        """The number of voters is even: a change was cut short, or a lost disk is being replaced."""
+        """Resolve an even number of voters, left by an interrupted change or by replacing a lost disk."""
         voters = self.health.voters
         if self.surplus:
             return self.remove_first(self.surplus, target=goal)
@@ -238,8 +247,11 @@ class _Planner:
         return replace(step, memory=replace(self.memory, even_since=since))
 
     def remove_first(self, candidates: Iterable[Member], *, target: int) -> Decision:
-        """Removes the first of `candidates` that may be removed. One that is down may be where a healthy one
-        may not. It stops at the one that may restart now: that one is away for a moment only."""
+        """Remove the first candidate that can be removed safely.
+
+        An unreachable voter may be removable when a healthy one is not. The search stops at a member that is
+        about to restart, because that member will be down only briefly.
+        """
         before = len(self.reasons)
         for candidate in candidates:
             if candidate.reachable and not stays_available(self.view, candidate):
@@ -290,7 +302,7 @@ class _Planner:
                 continue
             down = [m.label for m in self.view.voters if not stays_available(self.view, m)]
             if down:
-                # etcd's strict-reconfig-check refuses it too.
+                # etcd's strict-reconfig-check would also reject it.
                 reasons.append(f"cannot admit {joiner.name} until {', '.join(down)} responds")
                 continue
             action = AddLearner(name=joiner.name, peer_url=joiner.peer_url, instance=joiner.instance)

@@ -29,7 +29,7 @@ def removed(action):
     return action.id - 100
 
 
-# How many voters may be wanted.
+# Valid numbers of voters.
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_stored_invalid_voter_count_changes_nothing():
     assert "even" in decision.reasons[0]
 
 
-# Up.
+# Scaling up.
 
 
 def test_joiners_become_learners_lowest_ordinal_first():
@@ -122,7 +122,7 @@ def test_learners_are_not_added_beyond_the_etcd_limit():
     assert decision.action is None
 
 
-# Down.
+# Scaling down.
 
 
 def test_scale_down_removes_the_highest_ordinal_first():
@@ -264,7 +264,7 @@ def test_reachable_member_is_not_removed_for_a_joiner_with_its_name():
     assert "still responding" in decision.reasons[0]
 
 
-# Swaps.
+# Replacing voters.
 
 
 def test_surplus_voter_is_replaced_by_a_pod_with_a_lower_ordinal():

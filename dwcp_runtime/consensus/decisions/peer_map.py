@@ -1,6 +1,6 @@
-"""Where the members of a group are: a pure map from ordinals to names and addresses.
+"""Expand the `--peers` pattern into the name, host and ports of every member. No I/O.
 
-Members are numbered from 0, as the pods of a StatefulSet are. The pattern of `--peers` gives all of them.
+Members are numbered from 0, like the pods of a StatefulSet.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 MAX_MEMBERS: Final = CONSENSUS_SIZES[-1]
 
 LISTED_ORDINALS: Final = 2 * MAX_MEMBERS
-"""How many pods are known by address. There may be more pods than members; the others wait."""
+"""The number of pods whose addresses are known. There may be more pods than members; the extra pods wait."""
 
 _PLACEHOLDER: Final = re.compile(r"\{i(?:\*(\d{1,5}))?(?:\+(\d{1,5}))?\}")
 _ORDINAL: Final = re.compile(r"(?a:^(.*)-(\d{1,4})$)")
@@ -38,7 +38,7 @@ class PeerAddress:
 
     @property
     def address(self) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-        """The host as an address; None for a name."""
+        """The host as an IP address, or None if it is a DNS name."""
         try:
             return ipaddress.ip_address(self.host)
         except ValueError:
@@ -48,16 +48,16 @@ class PeerAddress:
         return f"{'https' if tls else 'http'}://{bracketed(self.host)}:{port}"
 
     def peer_url(self, *, tls: bool) -> str:
-        """Where other members send Raft's messages."""
+        """Return the URL to which other members send Raft messages."""
         return self.url(self.peer_port, tls=tls)
 
     def client_url(self, *, tls: bool) -> str:
-        """Where its etcd serves clients."""
+        """Return the URL at which the member's etcd serves clients."""
         return self.url(self.client_port, tls=tls)
 
     @property
     def http_url(self) -> str:
-        """Where its agent serves its API."""
+        """The URL at which the member's agent serves its API."""
         return self.url(self.http_port, tls=False)
 
 
@@ -77,21 +77,24 @@ class PeerMap:
 
 
 def ordinal_of(name: str) -> int | None:
-    """The number at the end of a pod's name; None where there is none."""
+    """Return the number at the end of a pod name, or None if there is none."""
     match = _ORDINAL.match(name)
     return int(match[2]) if match else None
 
 
 def bracketed(host: str) -> str:
-    """A host as it stands in a URL."""
+    """Return a host as written in a URL, with brackets around an IPv6 address."""
     return f"[{host}]" if ":" in host else host
 
 
 def parse(pattern: str, *, count: int = LISTED_ORDINALS) -> PeerMap:
-    """The members of a pattern such as `a-{i}=127.0.0.1:{i*10+42380}:{i*10+42379}`.
+    """Expand a pattern such as `a-{i}=127.0.0.1:{i*10+42380}:{i*10+42379}`.
 
-    `{i}` is the ordinal; `{i+N}`, `{i*M}` and `{i*M+N}` count with it. Ports that are left out are the
-    contract's. Raises UserError.
+    `{i}` is the ordinal, and `{i+N}`, `{i*M}` and `{i*M+N}` are computed from it. Omitted ports default to
+    those in `charts_py.contract`.
+
+    Raises:
+        UserError: The pattern is malformed or assigns an address twice.
     """
     if _PLACEHOLDER.search(pattern.partition("=")[0]) is None:
         raise UserError(
@@ -118,7 +121,7 @@ def parse(pattern: str, *, count: int = LISTED_ORDINALS) -> PeerMap:
 
 
 def in_namespace(namespace: str) -> PeerMap:
-    """The pods of the StatefulSet, by the names that their headless Service gives them."""
+    """Return the StatefulSet's pods, addressed through their headless Service."""
     service = f"{names.CONSENSUS_HEADLESS}.{namespace}.svc.{certificates.CLUSTER_DOMAIN}"
     return parse(f"{names.CONSENSUS}-{{i}}={names.CONSENSUS}-{{i}}.{service}")
 

@@ -1,6 +1,6 @@
-"""The order of concerns: of everything that could be done for the group, one action at a time.
+"""Evaluate all decisions in priority order and choose at most one action.
 
-Only the leader changes the group. Every other agent looks after nothing but its own member.
+Only the leader's agent changes the cluster. Every other agent maintains only its own member.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from dwcp_runtime.consensus.decisions.view import Decision, Memory, View
 
 
 def decide(view: View, memory: Memory) -> Decision:
-    """What the agent does now, why it does nothing else, and what it remembers for the next decision.
+    """Return the next action, the reasons for waiting, and the memory for the next decision.
 
-    The action must have been carried out, or have failed, before the next decision.
+    The action must have completed or failed before this function is called again.
     """
     if memory.term != view.term or not view.leading:
         memory = Memory(term=view.term, tried=memory.tried)

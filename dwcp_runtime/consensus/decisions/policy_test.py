@@ -65,7 +65,7 @@ WAN = Timings(heartbeat_ms=200, election_ms=2000)
 
 
 def view_with_all_work():
-    """A leader with something of every kind to do, each in the way of none but the ones after it."""
+    """Return a leader's view with every kind of work due. Each kind blocks only those of lower priority."""
     sparse = {"db_size": 1 << 30, "db_in_use": 1 << 20}
     trips = {0: {"c-1": 0.2, "c-2": 0.2}, 1: {"c-0": 0.2, "c-2": 0.01}, 2: {}}
     members = [voter(o, timings=DEFAULT_TIMINGS, round_trips=trips[o], **sparse) for o in range(3)]

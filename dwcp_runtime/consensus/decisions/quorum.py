@@ -1,4 +1,4 @@
-"""How many failures a group survives, and whether a step may be taken."""
+"""Compute a cluster's fault tolerance, and decide whether a membership change is safe."""
 
 from __future__ import annotations
 
@@ -12,18 +12,20 @@ from dwcp_runtime.consensus.decisions.view import Member, View
 
 @dataclass(frozen=True, kw_only=True)
 class QuorumHealth:
+    """The number of voters, and how many of them are healthy."""
+
     voters: int
     healthy: int
 
     @classmethod
     def from_voters(cls, voters: Iterable[Member]) -> Self:
-        """Counts voters; one that doesn't answer isn't healthy."""
+        """Count the voters. An unreachable voter is not healthy."""
         reachable = [voter.reachable for voter in voters]
         return cls(voters=len(reachable), healthy=sum(reachable))
 
     @property
     def tolerance(self) -> int:
-        """How many healthy voters may still fail before the group stops. Below 0 it has stopped."""
+        """How many more voters can fail before the quorum is lost. Negative if it is already lost."""
         return self.healthy - quorum(self.voters)
 
     @property
@@ -38,12 +40,14 @@ class QuorumHealth:
 
 
 def step_refusal(before: QuorumHealth, after: QuorumHealth, *, target: int) -> str | None:
-    """Why the group may not go from `before` to `after` on its way to `target` voters, or None if it may.
+    """Return why the step from `before` to `after`, toward `target` voters, is unsafe, or None if it is safe.
 
-    A step counts as if it took effect at once. It may be taken while a quorum stands and if one more failure
-    is survived after it. That much is asked of no group which doesn't survive a failure before the step
-    (three voters, one of them dead, whose dead one is replaced), nor on the way to a target which survives
-    none when it is whole (one voter, and two on the way there).
+    A step is treated as taking effect immediately. It requires a quorum, and the cluster must tolerate one
+    more failure afterward. That tolerance is not required in two cases:
+
+    - The cluster tolerates no failure before the step, such as three voters whose dead voter is being
+      replaced.
+    - The target tolerates no failure even when healthy: one voter, and two on the way there.
     """
     if not before.has_quorum:
         return f"only {before.healthy} of {before.voters} voters are reachable, which is not a quorum"
@@ -56,12 +60,14 @@ def step_refusal(before: QuorumHealth, after: QuorumHealth, *, target: int) -> s
 
 
 MAX_LEARNER_LAG_ENTRIES: Final = 1000
-"""A learner votes only when it is at most this many log entries behind the leader: at 10,000 entries a
-second it catches up within 0.1 s, so it doesn't slow down the quorum that it becomes a part of."""
+"""A learner is promoted only if it is at most this many log entries behind the leader.
+
+At 10,000 entries per second it catches up within 0.1 s, so it does not slow down the quorum that it joins.
+"""
 
 
 def lag(view: View, member: Member) -> int | None:
-    """How many log entries `member` is behind the leader; None when one of the two doesn't say."""
+    """Return how many log entries `member` is behind the leader, or None if either index is unknown."""
     leader = view.member(view.leader)
     if leader is None or leader.raft_index is None or member.raft_index is None:
         return None
@@ -69,7 +75,7 @@ def lag(view: View, member: Member) -> int | None:
 
 
 def caught_up(view: View, member: Member) -> bool:
-    """Whether `member` has started, answers, and is near enough to the leader to vote."""
+    """Return whether `member` has started, is reachable, and is close enough to the leader to vote."""
     entries = lag(view, member)
     return (
         member.reachable and bool(member.name) and entries is not None and entries <= MAX_LEARNER_LAG_ENTRIES
@@ -77,24 +83,28 @@ def caught_up(view: View, member: Member) -> bool:
 
 
 def stays_available(view: View, member: Member) -> bool:
-    """Whether `member` answers and goes on to: the one that may restart now can be away at any moment."""
+    """Return whether `member` is reachable and is not the one that may restart at any moment."""
     return member.reachable and (not member.name or member.name != view.restarting)
 
 
 def is_desired(view: View, member: Member) -> bool:
-    """Whether the wanted voters include `member`: those with the lowest ordinals, which are also the pods
-    that stay when the StatefulSet shrinks to that number."""
+    """Return whether `member` is one of the desired voters.
+
+    These have the lowest ordinals, like the pods that remain when the StatefulSet scales down to that number.
+    """
     return view.desired_voters is None or member.rank < view.desired_voters
 
 
 def unhealthy_members(view: View) -> tuple[str, ...]:
-    """Members, learners among them, that are away or have not caught up: while there are any, nobody else
-    is restarted or kept busy."""
+    """Return the labels of the voters and learners that are unreachable or lagging.
+
+    While there are any, no other member is restarted or given disruptive work.
+    """
     return tuple(m.label for m in (*view.voters, *view.learners) if not caught_up(view, m))
 
 
 def next_leader(view: View, outgoing: Member) -> Member | None:
-    """Who leads when `leaver` does no more: of the voters that stay, the first that has caught up."""
+    """Choose the successor of `outgoing`: the lowest-ordinal voter that has caught up and stays available."""
     eligible = [
         m for m in view.voters if m.id != outgoing.id and caught_up(view, m) and stays_available(view, m)
     ]

@@ -1,8 +1,8 @@
-"""What to make a new group of when the quorum is lost for good, and what that may cost.
+"""Plan a recovery from permanent quorum loss: choose the data to rebuild from, and state what may be lost.
 
-A plan is only ever made here. It is carried out when a person has read it, on the one host that holds its
-source, with every other old member fenced: the new group has another cluster id, and a higher epoch in the
-grant makes each old member set its data aside before its etcd starts.
+This module only creates the plan. An administrator reviews it and executes it on the host that holds the
+source. All other old members are fenced: the new cluster has a different cluster ID, and the higher epoch in
+the bootstrap grant makes each old member set its data aside before its etcd starts.
 """
 
 from __future__ import annotations
@@ -21,61 +21,67 @@ SurvivorKind = Literal["data-dir", "snapshot"]
 
 @dataclass(frozen=True, kw_only=True)
 class Survivor:
-    """Something that still holds the group's data: a member's data directory, or a snapshot file."""
+    """A surviving copy of the cluster's data: a member's data directory or a snapshot file."""
 
     kind: SurvivorKind
     name: str
-    """The member that it belongs to, or that it was taken of."""
+    """The member that owns the directory, or that the snapshot was taken from."""
     path: str
     intact: bool
-    """Whether its hash, or its log, was read without an error."""
+    """Whether its hash or its log was read without errors."""
     epoch: int
     whole: bool = True
-    """Whether it has everything that it knows to be committed: else its log is damaged before its end, and
-    its etcd doesn't start."""
+    """Whether it has every entry that it knows to be committed. If not, its log is damaged before the end and
+    etcd cannot start with it.
+    """
     voter: bool = True
     revision: int
-    """Of the store; at least that much was committed."""
+    """The database revision. Everything up to it was committed."""
     raft_term: int | None = None
-    """Of the last entry that its log holds. None for a snapshot, and for a member that runs and didn't say
-    where its log ends: `raft_index` is then what it knows to be committed, and its log may hold more."""
+    """The term of the last log entry. None for a snapshot, and for a running member that did not report the
+    end of its log. In that case `raft_index` is its commit index, and the log may hold later entries.
+    """
     raft_index: int | None = None
     age: float | None = None
-    """Seconds since a snapshot was taken. None for one that people have named, and for a data directory."""
+    """Seconds since the snapshot was taken. None for a snapshot that the user specified, and for a data
+    directory.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class RecoveryPlan:
     source: Survivor
     epoch: int
-    """Of the new group, one above every old one."""
+    """The epoch of the new cluster, one above the highest previous epoch."""
     may_lose: str
     fenced: tuple[str, ...]
-    """Old members, learners among them, that set their data aside and join the new group as learners."""
+    """The old voters and learners that will set their data aside and join the new cluster as learners."""
     steps: tuple[str, ...]
     mark: str | None = None
-    """Of the group that it is for: see `kinship`. None: the member that made it is of none that has one."""
+    """The cluster's mark (see `cluster_identity`), or None if the member that created the plan knows of
+    none.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class SurvivingState:
-    """What is left of a group. Members are given by name."""
+    """What is left of a cluster. Members are identified by name."""
 
     voters: tuple[str, ...] = ()
     learners: tuple[str, ...] = ()
     leader: str | None = None
-    """The leader that any voter still names."""
+    """The leader that any voter still reports."""
     survivors: tuple[Survivor, ...] = ()
     problems: tuple[str, ...] = ()
-    """What could not be read, or is of another group, a sentence each."""
+    """One sentence for each source that is unreadable or belongs to another cluster."""
     mark: str | None = None
-    """The group's; None: nothing says it."""
+    """The cluster's mark, or None if it is unknown."""
 
 
 def plan(surviving: SurvivingState, *, grant_epoch: int = 1) -> RecoveryPlan | str:
-    """Chooses the source that lost least. A text says why there is no plan, and what to do instead.
+    """Return a plan based on the most complete source, or a message that explains what to do instead.
 
-    `granted`: the epoch that the grant is of. The new one must be above it, too.
+    The new epoch is higher than that of any intact survivor, and higher than `grant_epoch`.
     """
     voters, leader = surviving.voters, surviving.leader
     if leader is not None:
@@ -125,16 +131,19 @@ def plan(surviving: SurvivingState, *, grant_epoch: int = 1) -> RecoveryPlan | s
 
 
 def _choose_source(candidates: list[Survivor], epoch: int) -> Survivor:
-    """The voter's disk with the newest log, if one of `epoch` is whole. Else what is of the newest revision.
+    """Choose the voter's disk with the newest log if one from `epoch` is complete, or else the highest
+    revision.
 
-    Logs compare as in Raft's elections, the last entry's term before its index (section 5.4.1). Revisions
-    don't tell whether a snapshot is ahead of a log: after a power cut a database is behind its log.
+    Logs are compared as in Raft elections: by the last entry's term, then by its index (section 5.4.1).
+    Revisions cannot show whether a snapshot is ahead of a log, because a database lags its log after a power
+    failure.
 
-    All else was part of no quorum, or is of another moment. It compares by revision, whatever its epoch: a
-    new group's revisions are above those of the old one, and who has just joined may hold nothing yet.
+    The other candidates were not part of a quorum, or date from another time. They are compared by revision
+    regardless of epoch, because a new cluster's revisions are above the old one's, and a member that has just
+    joined may hold no data yet.
     """
     voters = [s for s in candidates if s.kind == "data-dir" and s.voter and s.epoch == epoch]
-    # Whose last entry isn't known is taken to be of the newest term: what it has committed counts at least.
+    # If a member's last term is unknown, assume the newest term, so that at least its commit index counts.
     newest = max((s.raft_term or 0 for s in voters), default=0)
     newest_log = max(
         voters,
@@ -183,7 +192,7 @@ def _may_lose(source: Survivor, voters_with_data: list[str], voters: int, log_en
 
 
 def _unreachable_voters_warning(source: Survivor, voters: tuple[str, ...], candidates: list[Survivor]) -> str:
-    """Of the voters whose disk may be whole, which a snapshot must not take the place of."""
+    """Warn if the source is a snapshot although the disks of unreachable voters may have survived."""
     unreachable = sorted({*voters} - {s.name for s in candidates if s.kind == "data-dir"} - {""})
     if source.kind == "data-dir" or not unreachable:
         return ""
@@ -194,7 +203,7 @@ def _unreachable_voters_warning(source: Survivor, voters: tuple[str, ...], candi
 
 
 def _newer_snapshot_warning(source: Survivor, candidates: list[Survivor]) -> str:
-    """Of the snapshots that people have named, the one that may have more than the disk that was chosen."""
+    """Warn if a snapshot that the user specified may be newer than the chosen disk."""
     named = [s for s in candidates if s.kind == "snapshot" and s.age is None]
     newest = _newest_snapshot(named)
     if source.kind == "snapshot" or newest is None or newest.revision <= source.revision:
@@ -207,7 +216,7 @@ def _newer_snapshot_warning(source: Survivor, candidates: list[Survivor]) -> str
 
 
 def _steps(source: Survivor, epoch: int) -> tuple[str, ...]:
-    """Each begins with who does it."""
+    """Return the steps of the plan. Each one starts with who performs it."""
     source_phrase = "the snapshot" if source.kind == "snapshot" else "everything in"
     return (
         f"You run this plan with `--execute` where {source.name} runs. Leave all members running",
@@ -227,7 +236,11 @@ def as_json(plan: RecoveryPlan) -> dict[str, Any]:
 
 
 def parse(document: bytes) -> RecoveryPlan:
-    """A plan that `as_json` gave. Raises UserError."""
+    """Parse a plan that was serialized with `as_json`.
+
+    Raises:
+        UserError: The document is not a valid plan.
+    """
     try:
         return msgspec.json.decode(document, type=RecoveryPlan)
     except (ValueError, RecursionError) as error:
@@ -237,26 +250,33 @@ def parse(document: bytes) -> RecoveryPlan:
 
 
 FALLBACK_REVISION_BUMP: Final = 1_000_000_000
-"""By how much revisions are raised where the clock is behind the store, as after it was set back. A thousand
-writes a second take eleven days for so many."""
+"""The increase to use if the clock is behind the revision, for example after the clock was set back. It
+covers eleven days at 1,000 writes per second.
+"""
 
 MIN_PLAUSIBLE_TIME: Final = datetime(2026, 1, 1, tzinfo=UTC)
-"""A clock that is earlier was never set."""
+"""A clock that shows an earlier time was never set."""
 
 MAX_PLAUSIBLE_TIME: Final = datetime(2200, 1, 1, tzinfo=UTC)
-"""A clock that is later is wrong, and would use up the revisions that are left."""
+"""A clock that shows a later time is wrong, and would use up the remaining revisions."""
 
 
 def revision_bump(revision: int, now: float) -> int:
-    """By how much to raise a store that is at `revision`, of which a new group is made. `now`: seconds since
-    1970. Raises UserError.
+    """Return how much to add to the revision of a database from which a cluster is recovered.
 
-    Clients use revisions as fencing tokens and as the places at which their watches go on. So a group that is
-    made anew begins above every revision that any group before it gave out, whichever backup it is made of
-    and whichever backups were restored before. No disk may be left that knows those groups; but the time has
-    gone on. So revisions go on at the microseconds since 1970: no group writes a million revisions a second,
-    so none has come as far as the clock. Until the year 2255 they stay below 2^53, above which readers of
-    JSON that have floating-point numbers alone lose digits.
+    Clients use revisions as fencing tokens and to resume watches. A recovered cluster must therefore start
+    above every revision that an earlier cluster issued, regardless of which backups were restored and in
+    which order. No disk may remember those clusters, but time has advanced, so revisions continue from the
+    Unix time in microseconds. No cluster writes a million revisions per second, so none can overtake the
+    clock. Until the year 2255, revisions stay below 2^53, above which JSON parsers that use only
+    floating-point numbers lose precision.
+
+    Args:
+        revision: The database's current revision.
+        now: The Unix time in seconds.
+
+    Raises:
+        UserError: The clock is implausible.
     """
     if not MIN_PLAUSIBLE_TIME.timestamp() <= now < MAX_PLAUSIBLE_TIME.timestamp():
         raise UserError(
@@ -264,5 +284,6 @@ def revision_bump(revision: int, now: float) -> int:
             "cluster derives its revisions, which serve as fencing tokens, from the current time"
         )
     ahead = int(now * 1e6) - revision
-    # Only where it must: a store that is raised above the clock is above what the next restore begins with.
+    # Use the fallback only if necessary: a revision ahead of the clock is above where the next restore would
+    # start.
     return ahead if ahead > 0 else FALLBACK_REVISION_BUMP

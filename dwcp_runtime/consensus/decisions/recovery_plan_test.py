@@ -210,7 +210,7 @@ MAX_WRITES_PER_SECOND = 100_000
     )
 )
 def test_revisions_never_repeat_for_any_sequence_of_restores(restores):
-    """Each restore takes any backup that was ever taken, and writes until the next one."""
+    """Each restore picks any earlier backup, and the cluster then accepts writes until the next restore."""
     backups, newest, now = [24], 24, NOW
     for chosen, seconds, rate in restores:
         backup = backups[chosen % len(backups)]

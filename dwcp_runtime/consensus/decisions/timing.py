@@ -1,7 +1,7 @@
-"""Raft timings from measured round trips, and their way into the members, one restart at a time.
+"""Derive Raft timings from measured round-trip times, and apply them with a rolling restart.
 
-etcd's tuning guide asks for a heartbeat of about the round trip between members (0.5 to 1.5 times) and an
-election timeout of at least ten times that; it accepts at most 50 s.
+etcd's tuning guide recommends a heartbeat interval of 0.5 to 1.5 times the round-trip time between members,
+and an election timeout of at least ten times that. etcd accepts an election timeout of at most 50 s.
 """
 
 from __future__ import annotations
@@ -25,45 +25,50 @@ from dwcp_runtime.consensus.decisions.view import (
 )
 
 MIN_HEARTBEAT_MS: Final = 100
-"""etcd's own default. Below it heartbeats cost more than an earlier election gains."""
+"""etcd's default. Below it, the extra heartbeats cost more than a faster election gains."""
 
 HEARTBEAT_STEP_MS: Final = 10
-"""Heartbeats are multiples of it."""
+"""The heartbeat interval is rounded up to a multiple of this."""
 
 ELECTION_HEARTBEATS: Final = 10
-"""Heartbeats in an election timeout: the least that etcd's guide allows. Survivors that are a round trip
-apart split their votes in about one election of T / RTT, T being the election timeout. So a longer T has more
-failovers end within 2T, and makes each of them longer: over a line of 150 ms, at 20 round trips, 93 % instead
-of 81 % and a median of 4.4 s instead of 2.5 s. A heartbeat of half a round trip or of 1.5 changes the share
-by 3 points, shown by `make simulate-elections`."""
+"""The election timeout in heartbeats. This is the minimum that etcd's tuning guide allows.
+
+With an election timeout T, the surviving voters split the vote in about one of every T / RTT elections. A
+longer T makes more failovers finish within 2T, but makes each one slower. Over a 150 ms link, a timeout of 20
+round trips gives 93% instead of 81%, and a median of 4.4 s instead of 2.5 s. A heartbeat of 0.5 or 1.5 round
+trips changes that percentage by 3 points. Run `make simulate-elections` to reproduce this.
+"""
 
 MAX_ELECTION_MS: Final = 50_000
-"""etcd starts with no longer one."""
+"""etcd refuses to start with a longer election timeout."""
 
 MAX_HEARTBEAT_MS: Final = MAX_ELECTION_MS // ELECTION_HEARTBEATS
 
 DEFAULT_TIMINGS: Final = Timings(
     heartbeat_ms=MIN_HEARTBEAT_MS, election_ms=MIN_HEARTBEAT_MS * ELECTION_HEARTBEATS
 )
-"""What a member starts with before the group has agreed on anything."""
+"""The timings that a member uses until the cluster has set any."""
 
 CHANGE_RATIO: Final = 1.3
-"""The wanted timings change only if the measured ones are longer or shorter by this factor."""
+"""The desired timings change only if the measured ones are longer or shorter by more than this factor."""
 
 CHANGE_DELAY_SECONDS: Final = 60.0
-"""That must have been so for this time. New timings cost a restart of each member: a line that was rerouted
-is worth it, a burst of traffic is not."""
+"""How long the difference must persist. New timings cost a restart of every member, which is justified for a
+rerouted link but not for a burst of traffic.
+"""
 
 
 def for_round_trip(seconds: float) -> Timings:
-    """The timings for members that are `seconds` apart, there and back."""
+    """Return the timings for members with a round-trip time of `seconds`."""
     steps = ceil(round(seconds * 1000 / HEARTBEAT_STEP_MS, 6))
     heartbeat = min(max(MIN_HEARTBEAT_MS, steps * HEARTBEAT_STEP_MS), MAX_HEARTBEAT_MS)
     return Timings(heartbeat_ms=heartbeat, election_ms=heartbeat * ELECTION_HEARTBEATS)
 
 
 def round_trip(one: Member, other: Member) -> float | None:
-    """Seconds between two members: the longer one of what both measure, None if neither does."""
+    """Return the longer of the round-trip times that two members measure to each other, in seconds, if
+    any.
+    """
     both = (one.round_trips.get(other.name), other.round_trips.get(one.name))
     return max((seconds for seconds in both if seconds is not None), default=None)
 
@@ -73,10 +78,10 @@ def desired_timings(view: View) -> Timings:
 
 
 def next_timings(view: View, memory: Memory) -> Decision:
-    """Compares the wanted timings with those that the voters' round trips ask for.
+    """Update the desired timings if the voters' round-trip times call for different ones.
 
-    Nothing changes while a voter is away or a pair of voters is
-    not measured: theirs may be the longest round trip.
+    Nothing changes while a voter is unreachable or a pair of voters is unmeasured, because the missing round
+    trip could be the longest.
     """
     since, memory = memory.timings_since, replace(memory, timings_since=None)
     pairs = [round_trip(one, other) for one, other in combinations(view.voters, 2)]
@@ -95,17 +100,21 @@ def next_timings(view: View, memory: Memory) -> Decision:
 
 
 def needs_restart(view: View, member: Member) -> bool:
-    """Whether `member` runs with other timings than wanted, trusts another CA than lies in its mount, or more
-    certificates than it has to. False if its agent says nothing of them."""
+    """Return whether `member` has outdated timings, has an outdated CA, or accepts too many certificates.
+
+    Values that its agent does not report count as current.
+    """
     old_timings = member.timings is not None and member.timings != desired_timings(view)
     known = member.ca_digest is not None and member.ca_file_digest is not None
     return old_timings or (known and member.ca_digest != member.ca_file_digest) or member.restart_due
 
 
 def next_restart(view: View, memory: Memory, *, in_progress: bool) -> Decision:
-    """The next step of restarting stale members. One restarts at a time, learners and high ordinals first.
-    The leader is the last one, and gives leadership away before. Nobody restarts while a member is unwell or
-    the membership changes."""
+    """Return the next step of a rolling restart.
+
+    Members restart one at a time, starting with learners and high ordinals. The leader goes last, after
+    transferring leadership. No member restarts while another is unhealthy or the membership is changing.
+    """
     others_unhealthy = tuple(label for label in unhealthy_members(view) if label != view.restarting)
     blocker = "a membership change is in progress" if in_progress else ", ".join(others_unhealthy)
     if view.restarting is not None:
@@ -140,7 +149,7 @@ def _continue_restart(view: View, memory: Memory, name: str, blocker: str) -> De
             return Decision(memory=memory, action=ClearRestart(name=name))
         successor = next_leader(view, member) if member.id == view.leader else None
         if successor is not None:
-            # It was elected after it had been allowed to restart, and a leader of others never restarts.
+            # The member was elected after it was allowed to restart. A leader must transfer leadership first.
             return Decision(memory=memory, action=MoveLeader(to=successor.id, why=f"{name} is restarting"))
     return Decision(memory=memory, reasons=(f"{name} is restarting",))
 
@@ -154,10 +163,15 @@ def timings_for_restart(
     running: Timings,
     trust_current: bool,
 ) -> Timings | None:
-    """What the member `name` restarts with now; None: it goes on as it is.
+    """Return the timings with which the member `name` must restart now, or None if it keeps running.
 
-    `restarting`: the one member that may restart now. `wanted`: the group's timings, if it has set any.
-    `view` is None for a learner. `same_trust`: whether the member trusts those that it is to trust.
+    Args:
+        name: The local member.
+        restarting: The member that is currently allowed to restart.
+        desired: The cluster's timings, if it has set any.
+        view: The member's view of the cluster, or None for a learner.
+        running: The timings that its etcd currently uses.
+        trust_current: Whether its etcd already trusts exactly the CAs and names that it should.
     """
     if restarting != name or _leads_others(view):
         return None
@@ -166,5 +180,5 @@ def timings_for_restart(
 
 
 def _leads_others(view: View | None) -> bool:
-    """A leader gives leadership away first. The only voter has nobody to give it to."""
+    """Return whether the member must transfer leadership before restarting. A single voter cannot."""
     return view is not None and view.leading and len(view.voters) > 1

@@ -31,7 +31,7 @@ def next_restart_of(cluster, *, in_progress=False):
 
 
 def three(seconds=0.150):
-    """Voters that measure the same round trip to each other."""
+    """Return three voters that all measure the same round-trip time to each other."""
     trips = {f"c-{ordinal}": seconds for ordinal in range(3)}
     return [voter(ordinal, timings=DEFAULT_TIMINGS, round_trips=trips) for ordinal in range(3)]
 
@@ -88,7 +88,7 @@ def test_timings_do_not_change_while_a_link_is_unmeasured_or_a_voter_is_down():
 
 
 def cluster_view(*new, restarting=None, leader=0, count=3, extra=(), **overrides):
-    """Voters of which those in `new` run with the agreed timings already."""
+    """Return a view in which the voters listed in `new` already use the desired timings."""
     members = [voter(o, timings=WAN if o in new else DEFAULT_TIMINGS) for o in range(count)]
     return view(
         *members, *extra, leader=leader, desired_timings=WAN, timings_generation=7, restarting=restarting

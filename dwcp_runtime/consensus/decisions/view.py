@@ -1,6 +1,7 @@
-"""What a deciding agent sees of its group, what it remembers until it decides again, and what it may do.
+"""The inputs and outputs of a decision: the observed cluster, the agent's memory, and the possible actions.
 
-Times are seconds of the agent's monotonic clock; sizes are bytes.
+Times are in seconds on the agent's monotonic clock, and sizes are in bytes. Actions are logged by their
+`repr`, so their class and field names appear in the agent's log.
 """
 
 from __future__ import annotations
@@ -21,115 +22,129 @@ class Timings(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Member:
-    """One entry of etcd's member list, joined with what that member answers itself."""
+    """An entry in etcd's member list, combined with the status that the member itself reports."""
 
     id: int
     name: str
-    """As etcd lists it; empty as long as the member has been added and has never started."""
+    """The name in etcd's member list. Empty if the member was added but has never started."""
     ordinal: int | None
-    """From the name, or else from the peer URL; None for a member whose pod isn't one of ours."""
+    """Taken from the name, or else from the peer URL. None if the member is not one of the StatefulSet's
+    pods.
+    """
     peer_url: str
     learner: bool
     reachable: bool
-    """Whether it answered when it was last asked for its status, and named the same leader, or none, too."""
+    """Whether it responded to the last status request and agreed on the leader, or on having none."""
     unreachable_since: float | None = None
-    """When this agent first missed it; None while it is reachable."""
+    """When this agent first found it unreachable. None while it is reachable."""
     instance: str | None = None
-    """The disk that this member was admitted for; None for the founder, and when its admission was cut
-    short between adding it and recording for whom."""
+    """The ID of the disk that it was admitted for. None for the member that bootstrapped the cluster, and if
+    the admission was interrupted after the member was added but before its disk was recorded.
+    """
     raft_index: int | None = None
     db_size: int | None = None
     db_in_use: int | None = None
     commit_seconds: float | None = None
-    """Median time to make a log entry durable on its disk."""
+    """The typical time that its disk takes to make a log entry durable."""
     round_trips: Mapping[str, float] = field(default_factory=lambda: MappingProxyType({}))
-    """Seconds to each other member by name, as its agent measures them; may lack some."""
+    """The round-trip times that its agent measures, in seconds by member name. Some members may be
+    missing.
+    """
     timings: Timings | None = None
-    """What its etcd runs with; None when its agent doesn't say."""
+    """The timings that its etcd uses, or None if its agent does not report them."""
     ca_digest: str | None = None
-    """Of the CA that its etcd was started with."""
+    """The digest of the CA bundle that its etcd was started with."""
     ca_file_digest: str | None = None
-    """Of the CA that lies in its mount now."""
+    """The digest of the CA bundle that is currently mounted in its pod."""
     restart_due: bool = False
-    """Whether its etcd would let in fewer certificates after a restart."""
+    """Whether its etcd would accept fewer certificates after a restart."""
     alarms: frozenset[str] = frozenset()
-    """As etcd spells them, such as `NOSPACE`."""
+    """Its active etcd alarms, such as `NOSPACE`."""
 
     @property
     def label(self) -> str:
-        """What people call it: its name, or its peer URL as long as it has none."""
+        """The name to use in messages: the member's name, or its peer URL if it has no name yet."""
         return self.name or self.peer_url
 
     @property
     def rank(self) -> float:
-        """Its ordinal; a member that isn't one of our pods counts above all of them."""
+        """The sort key: its ordinal, or infinity if the member is not one of the StatefulSet's pods."""
         return float("inf") if self.ordinal is None else self.ordinal
 
 
 @dataclass(frozen=True, kw_only=True)
 class Joiner:
-    """An empty disk whose agent asks that it be admitted as a learner. No etcd runs on it yet."""
+    """A request from an agent with an empty disk to be admitted as a learner. Its etcd is not running yet."""
 
     name: str
     peer_url: str
     instance: str
-    """The disk's name: written to it while it was empty, so a disk that replaces it has another one."""
+    """The disk's ID. It was written while the disk was empty, so a replacement disk has a different one."""
     mark: str | None = None
-    """Of the group that it means: see `kinship`. None: an agent without marks asks, or that group has
-    none."""
+    """The mark of the cluster to join (see `cluster_identity`). None if an older agent sent the request, or
+    if that cluster has no mark.
+    """
 
     @cached_property
     def ordinal(self) -> int | None:
-        """From the name; None for a pod that isn't one of ours."""
+        """The ordinal in the name, or None if the pod does not belong to the StatefulSet."""
         return ordinal_of(self.name)
 
 
 @dataclass(frozen=True, kw_only=True)
 class SharedState:
-    """What the agents of a group share, as it was at one revision. What can't be read counts as absent."""
+    """The state that the agents share through etcd keys, at one revision. Unreadable values count as
+    absent.
+    """
 
     epoch: int = 1
     mark: str | None = None
-    """The group's: see `kinship`. None: nobody has written it since the group was founded or made anew."""
+    """The cluster's mark (see `cluster_identity`). None if it has not been written since the bootstrap or
+    recovery.
+    """
     desired_voters: int | None = None
-    """How many voters the group is to have; None when nobody has said."""
+    """The desired number of voters, or None if it is not set."""
     desired_timings: Timings | None = None
-    """The timings that every member is to run with; None until a leader has set some."""
+    """The timings that every member should use. None until a leader sets them."""
     timings_generation: int = 0
-    """Of `wanted_timings`: counts how often they were set."""
+    """The number of times that `desired_timings` has been set."""
     restarting: str | None = None
-    """The one member that may restart now, by name."""
+    """The name of the one member that is currently allowed to restart."""
     placement_moves: int = 0
-    """Moves of leadership for the sake of placement within the last hour, by whichever agent."""
+    """The number of leadership transfers that any agent made in the last hour to reduce latency."""
     joiners: tuple[Joiner, ...] = ()
     admitted: Mapping[int, str] = field(default_factory=dict)
-    """The instance of the disk that a member was admitted for, by member id; former members are among them if
-    the group was made anew of their data."""
+    """The disk ID that each member was admitted for, by member ID. After a recovery, this includes members of
+    the previous cluster.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class View(SharedState):
-    """The group as one agent sees it at one time."""
+    """The cluster as one agent observes it at one point in time."""
 
     now: float
     me: int
-    """The id of the agent's own member."""
+    """The ID of the local member."""
     leader: int | None
-    """As the agent's own member says, in `term`; None when it knows of none."""
+    """The leader in `term` according to the local member, or None if it knows of none."""
     term: int
     members: tuple[Member, ...]
-    """From a linearizable member list."""
+    """On the leader, these come from a linearizable member list."""
     snapshot_age: float | None = None
-    """Seconds since this agent's member was last saved with success; None when it never was."""
+    """Seconds since the local member's last successful snapshot, or None if there is none."""
     revision: int = 0
-    """Of the last write that the agent's own member has applied."""
+    """The revision of the last write that the local member has applied."""
     quota: int | None = None
-    """The size at which etcd raises NOSPACE."""
+    """The database size at which etcd raises NOSPACE."""
     join_refusals: tuple[str, ...] = ()
-    """Why pods that ask to join are none of this group, a sentence each. They are not among `joiners`."""
+    """One sentence for each join request that does not belong to this cluster. These are excluded from
+    `joiners`.
+    """
     removed_without_space: tuple[int, ...] = ()
-    """Ids of former members whose NOSPACE is still raised: removing a member doesn't end it, nor does a
-    recovery from its data."""
+    """The IDs of removed members whose NOSPACE alarm is still raised. Neither removing a member nor
+    recovering from its data clears the alarm.
+    """
 
     @property
     def leading(self) -> bool:
@@ -137,12 +152,12 @@ class View(SharedState):
 
     @cached_property
     def voters(self) -> tuple[Member, ...]:
-        """Members that vote, in the order of their ordinals."""
+        """The voting members, sorted by ordinal."""
         return tuple(sorted((m for m in self.members if not m.learner), key=lambda m: (m.rank, m.id)))
 
     @cached_property
     def learners(self) -> tuple[Member, ...]:
-        """Members that don't vote yet, in the order of their ordinals."""
+        """The members that do not vote yet, sorted by ordinal."""
         return tuple(sorted((m for m in self.members if m.learner), key=lambda m: (m.rank, m.id)))
 
     def member(self, member_id: int | None) -> Member | None:
@@ -151,28 +166,31 @@ class View(SharedState):
 
 @dataclass(frozen=True, kw_only=True)
 class Memory:
-    """What an agent remembers from one decision to the next. A new leader starts with an empty memory: every
-    waiting time then starts anew, so some actions come later than necessary."""
+    """The state that an agent carries from one decision to the next.
+
+    A new leader starts with an empty memory. All timers then restart, so some actions happen later than
+    necessary.
+    """
 
     term: int | None = None
-    """The term that the rest was learnt in."""
+    """The Raft term in which the other fields were recorded."""
     even_since: float | None = None
-    """Since when the number of voters has been even with nobody to complete it."""
+    """Since when the number of voters has been even with no other member joining."""
     timings_since: float | None = None
-    """Since when the measurements have asked for other timings than `View.wanted_timings`."""
+    """Since when the measurements have called for timings other than `View.desired_timings`."""
     placement_candidate: int | None = None
-    """The member under which commits would take less time than under the leader."""
+    """The member that would give a lower commit latency than the current leader."""
     placement_since: float | None = None
-    """Since when that has been so of the same member."""
+    """Since when that same member has been the better choice."""
     revisions: tuple[tuple[float, int], ...] = ()
-    """`View.revision` at some times of the last minutes, the oldest first."""
+    """Samples of (time, `View.revision`) from the last few minutes, oldest first."""
     tried: Mapping[tuple[str, int], float] = field(default_factory=lambda: MappingProxyType({}))
-    """When maintenance was last attempted, by kind and member id."""
+    """The time of the last maintenance attempt, by kind and member ID."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class AddLearner:
-    """Add a learner, then record the instance that it was added for under its new id."""
+    """Add a learner, then record its disk ID under its new member ID."""
 
     name: str
     peer_url: str
@@ -195,12 +213,12 @@ class MoveLeader:
     to: int
     why: str
     for_placement: bool = False
-    """Then it counts among `View.placement_moves` for an hour."""
+    """Whether the transfer counts toward `View.placement_moves` for the next hour."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SetWantedTimings:
-    """Store with which timings every member is to run."""
+    """Store the timings that every member should use."""
 
     timings: Timings
     generation: int
@@ -208,7 +226,7 @@ class SetWantedTimings:
 
 @dataclass(frozen=True, kw_only=True)
 class AllowRestart:
-    """Let one member restart its etcd, to take up new timings or a new CA."""
+    """Allow one member to restart its etcd to apply new timings or a new CA."""
 
     name: str
 
@@ -220,26 +238,26 @@ class ClearRestart:
 
 @dataclass(frozen=True, kw_only=True)
 class TakeSnapshot:
-    """Save the agent's own member."""
+    """Take a snapshot of the local member."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Compact:
-    """Forget what keys were before a revision."""
+    """Discard the key history before a revision."""
 
     revision: int
 
 
 @dataclass(frozen=True, kw_only=True)
 class Defragment:
-    """Give a member's unused pages back to its disk. It answers nothing meanwhile."""
+    """Release a member's unused database pages to the file system. The member is unresponsive meanwhile."""
 
     id: int
 
 
 @dataclass(frozen=True, kw_only=True)
 class DisarmNoSpace:
-    """Let a member write again after its store has become small enough."""
+    """Clear a member's NOSPACE alarm once its database is small enough."""
 
     id: int
 
@@ -261,11 +279,11 @@ Action = (
 
 @dataclass(frozen=True, kw_only=True)
 class Decision:
-    """At most one action, why nothing else is done, and what to remember for the next decision."""
+    """At most one action, the reasons for not doing more, and the memory for the next decision."""
 
     action: Action | None = None
     reasons: tuple[str, ...] = ()
-    """What the group waits for, a sentence each, for people."""
+    """What the cluster is waiting for, as one sentence each for the status report."""
     memory: Memory = field(default_factory=Memory)
     in_progress: bool = False
-    """Whether members are being changed, so that nothing else should restart one."""
+    """Whether a membership change is in progress, during which no member should be restarted."""

@@ -1,6 +1,8 @@
-"""The grant to found a group, as a file outside of every member's data: made once, never made again.
+"""Store the bootstrap grant: a one-time lock that lets exactly one disk bootstrap the cluster.
 
-In a cluster it is a Lease instead: see `lease_grant`.
+The grant is kept outside every member's data directory, so that it survives the loss of a disk. This module
+defines the interface and stores the grant in a file (`--founding-grant`). In Kubernetes it is a Lease
+instead: see `lease_grant`.
 """
 
 from __future__ import annotations
@@ -18,28 +20,38 @@ from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 
 class GrantError(Exception):
-    """The grant can't be taken or written. The text says why."""
+    """The grant cannot be created or updated. The message gives the reason."""
 
 
 class GrantStore(Protocol):
-    """Where the grant is kept."""
+    """The storage for a bootstrap grant."""
 
     async def read(self) -> Grant:
-        """What is known of it; never raises."""
+        """Return the grant's current state. Never raises."""
 
     async def take(self, instance: str) -> None:
-        """Create it for `instance`, which becomes the mark of the group. Nothing happens if somebody has it.
-        Raises GrantError."""
+        """Create the grant for `instance`, which becomes the cluster's mark. Do nothing if it already exists.
+
+        Raises:
+            GrantError: The grant cannot be created.
+        """
 
     async def record(self, *, holder: str, epoch: int, mark: str | None = None) -> None:
-        """Write that the group with this mark is founded and of `epoch`; creates the grant if it is gone.
-        None: the mark stays. Raises GrantError, also for what `refusal` refuses; then nothing is written."""
+        """Record that the cluster is bootstrapped and at `epoch`, creating the grant if it is missing.
+
+        If `mark` is None, the stored mark is kept.
+
+        Raises:
+            GrantError: The write failed, or `update_refusal` rejected it. Nothing was written.
+        """
 
 
 class NoGrant:
-    """Nobody has said where the grant is: this member founds nothing. That its group was made anew it learns
-    only from members of the new one. Until one answers, a majority of the old members without a grant is a
-    group again."""
+    """Used if no grant is configured. Such a member never bootstraps a cluster.
+
+    It learns of a recovery only from members of the new cluster. Until one of them responds, a majority of
+    old members without a grant can form the old cluster again.
+    """
 
     async def read(self) -> Grant:
         return Grant(state=GrantState.UNUSED)
@@ -48,22 +60,22 @@ class NoGrant:
         raise GrantError("--founding-grant is not set")
 
     async def record(self, *, holder: str, epoch: int, mark: str | None = None) -> None:
-        """See GrantStore."""
+        """Do nothing, because there is no grant to update."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class _GrantFile:
-    """What the file says."""
+    """The JSON content of the grant file."""
 
     holder: str
     epoch: int
     founded: bool
     mark: str | None = None
-    """Versions without marks write none, and take none over when they write it anew."""
+    """Older agents do not write a mark, and drop it when they rewrite the file."""
 
 
 class FileGrant:
-    """The grant as a file, for groups that are started by hand."""
+    """Stores the grant in a file, for manually started clusters."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -79,7 +91,7 @@ class FileGrant:
 
     async def take(self, instance: str) -> None:
         content = msgspec.json.encode(_GrantFile(holder=instance, epoch=1, founded=False, mark=instance))
-        # A link never replaces a file that is there, and readers never see half of the content.
+        # A hard link never replaces an existing file, and readers never see partial content.
         temporary = self._path.with_name(f".{self._path.name}.{instance}")
         try:
             self._path.parent.mkdir(parents=True, exist_ok=True)
@@ -97,7 +109,7 @@ class FileGrant:
     async def record(self, *, holder: str, epoch: int, mark: str | None = None) -> None:
         try:
             with self._path.with_name(f".{self._path.name}.lock").open("a") as lock:
-                # Two hosts that raise it at once must not both believe that they did.
+                # If two hosts raise the epoch at the same time, only one may succeed.
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 current = await self.read()
                 reason = update_refusal(current, holder=holder, epoch=epoch, mark=mark)
@@ -112,8 +124,11 @@ class FileGrant:
 
 
 def update_refusal(current: Grant, *, holder: str, epoch: int, mark: str | None) -> str | None:
-    """Why the grant must not be changed to these; None if it may. An epoch never falls, and keeps its holder:
-    another one of the same epoch has founded a group with it. That of a founded group stays that group's."""
+    """Return why the grant must not be updated to these values, or None if it may.
+
+    The epoch never decreases. Each epoch keeps its holder, who has already created a cluster with it. Once a
+    cluster is bootstrapped, the grant stays with that cluster's mark.
+    """
     if current.state is GrantState.UNKNOWN:
         return f"{current.problem}. Repair it, or move it away so that the running cluster recreates it"
     if current.founded and mark is not None and current.mark not in (None, mark):

@@ -1,5 +1,7 @@
-"""Both kinds of a grant keep the same promises: a file, and a Lease of an API server with the answers of
-Kubernetes: 404, 409 and versions."""
+"""Test that the file and Lease implementations of the bootstrap grant give the same guarantees.
+
+The Lease is served by a fake API server that implements 404, 409 and resource versions.
+"""
 
 import asyncio
 import json

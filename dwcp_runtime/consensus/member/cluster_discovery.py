@@ -1,5 +1,8 @@
-"""Finds the group without the own member: asks all others who has a quorum, and tells the own group by its
-mark."""
+"""Find the member's cluster through its peers, without the local etcd, and request to join it.
+
+Every peer is asked for a linearizable member list, which requires a quorum. `cluster_identity` then decides
+which of the responding clusters is this member's.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,10 @@ from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import MemberEntry
 
 PEER_TIMEOUT_SECONDS: Final = 3.0
-"""How long a member has to answer."""
+"""How long to wait for a peer's response."""
 
 JOIN_REQUEST_TTL_SECONDS: Final = 30
-"""How long a request to join stays when its agent has gone."""
+"""How long a join request remains after its agent stops renewing it."""
 
 
 def cluster_from_members(
@@ -32,7 +35,7 @@ def cluster_from_members(
     peers: PeerMap,
     responder: PeerAddress | None = None,
 ) -> Cluster:
-    """The group with this id, by its member list."""
+    """Build a `Cluster` from its member list and shared state."""
     members = tuple(
         ListedMember(id=entry.id, name=entry.name, peer_url=next(iter(entry.peer_urls), ""))
         for entry in entries
@@ -43,7 +46,7 @@ def cluster_from_members(
 
 
 class ClusterFinder:
-    """Looks for the group of `peers` without the member `me`. Close it."""
+    """Looks for the cluster at all `peers` except `me`. Call `close` when done."""
 
     def __init__(self, peers: PeerMap, *, me: str, contexts: TlsContextFactory, tls: bool) -> None:
         self._peers = peers
@@ -54,13 +57,13 @@ class ClusterFinder:
         }
         self._lease: tuple[str, int] | None = None
         self.foreign_addresses: tuple[str, ...] = ()
-        """Addresses at which another group answered when it was last looked for."""
+        """The addresses at which another cluster responded during the last search."""
 
     async def close(self) -> None:
         await asyncio.gather(*(etcd.close() for etcd in self._clients.values()))
 
     async def find(self, disk: Disk, grant: Grant) -> DiscoveredClusters:
-        """The group that the disk and the grant speak of, and who answers besides."""
+        """Query all peers, and classify the responding clusters against the disk and the grant."""
         responses = await asyncio.gather(*(self._query_peer(*each) for each in self._clients.items()))
         discovered = cluster_identity.classify_clusters(
             [each for each in responses if each is not None], disk, grant
@@ -70,7 +73,11 @@ class ClusterFinder:
         return discovered
 
     async def request_join(self, cluster: Cluster, joiner: Joiner) -> None:
-        """Ask to be admitted, or go on asking. Raises EtcdError."""
+        """Create or renew the request to be admitted as a learner.
+
+        Raises:
+            EtcdError: A request failed.
+        """
         etcd = self._client_for(cluster)
         key = cluster_keys.joining_key(joiner.name)
         if self._lease is not None and self._lease[0] == joiner.instance:
@@ -88,8 +95,10 @@ class ClusterFinder:
         self._lease = (joiner.instance, lease)
 
     async def withdraw(self, cluster: Cluster, name: str) -> None:
-        """Delete the request, because it was granted: a group that is recovered from a disk of that time
-        would take it for a new one. If that fails, its lease ends it."""
+        """Delete a join request that was granted. If this fails, the request expires with its lease.
+
+        A cluster recovered from a disk that still held the request would treat it as a new one.
+        """
         self._lease = None
         with suppress(EtcdError):
             await self._client_for(cluster).delete(cluster_keys.joining_key(name))

@@ -1,18 +1,16 @@
-"""The data folder of a member: what the agent writes down about the disk, beside etcd's own files.
+"""Manage a member's data directory, which holds etcd's files and the agent's record of the disk.
 
-What is written is on the disk when a call returns.
+Every write is synced to disk before the call returns. The directory contains:
 
-| | |
-|---|---|
-| `disk.json` | the disk's name (its instance), and which group and member its data is of |
-| `etcd/` | etcd's own data |
-| `etcd.pid` | the etcd process that uses it |
-| `grpc.sock` | where that takes gRPC, with TLS |
-| `trusted.crt` | the authorities that the member trusts: see `trust` |
-| `agent.lock` | held by the one agent that works here |
-| `snapshots/` | verified snapshots |
-| `set-aside/` | data that must not come back by itself, with its `disk.json`; of each group the newest is
-kept |
+- `disk.json`: the disk's ID (its instance), and the cluster and member that its data belongs to.
+- `etcd/`: etcd's data.
+- `etcd.pid`: the ID of the etcd process that uses the data.
+- `grpc.sock`: etcd's gRPC socket, if TLS is enabled.
+- `trusted.crt`: the CAs that the member trusts. See `trust`.
+- `agent.lock`: locked by the one agent that uses the directory.
+- `snapshots/`: verified snapshots.
+- `set-aside/`: data that must not be reused automatically, with its `disk.json`. The newest data of each
+  cluster is kept.
 """
 
 from __future__ import annotations
@@ -37,17 +35,17 @@ ETCD: Final = "etcd"
 SNAPSHOTS: Final = "snapshots"
 _STATE_FILE: Final = "disk.json"
 _RUNS_FILE: Final = "member/runs"
-"""In etcd's folder, so that it goes wherever the log goes."""
+"""Stored in etcd's directory, so that it is copied or moved together with the log."""
 _SET_ASIDE_DIR: Final = "set-aside"
 _LOCK_FILE: Final = "agent.lock"
 
 
 class DataDirError(UserError):
-    """A folder that can't be used. The text says which and what to do."""
+    """The data directory cannot be used. The message gives the path and the remedy."""
 
 
 class DataDir:
-    """One member's folder. Raises DataDirError where its files can't be used."""
+    """One member's data directory. Methods raise DataDirError if its files cannot be used."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -59,7 +57,7 @@ class DataDir:
 
     @property
     def trusted(self) -> Path:
-        """The authorities that the member trusts, with TLS."""
+        """The bundle of CAs that the member trusts, if TLS is enabled."""
         return self.root / "trusted.crt"
 
     @property
@@ -72,13 +70,14 @@ class DataDir:
 
     @property
     def grpc(self) -> Path:
-        """Where etcd takes gRPC of the own user, with TLS. A socket is closed to others by its mode."""
+        """The socket on which etcd serves gRPC if TLS is enabled. Its file mode keeps other users out."""
         return self.root / "grpc.sock"
 
     def open(self) -> None:
+        """Create the directory if necessary, and lock it against other agents."""
         try:
             self.root.mkdir(parents=True, exist_ok=True)
-            # Kept open: the lock lives as long as the file is.
+            # Keep the file open, because closing it releases the lock.
             lock = (self.root / _LOCK_FILE).open("a+")
         except OSError as error:
             raise DataDirError(f"{self.root} is not writable: {_describe_error(error)}") from error
@@ -107,7 +106,7 @@ class DataDir:
             ) from error
 
     def write(self, state: DiskState) -> None:
-        """Write it down, whole or not at all."""
+        """Write the disk state atomically."""
         try:
             write_synced(self.root / _STATE_FILE, _encode_state(state))
         except OSError as error:
@@ -116,7 +115,7 @@ class DataDir:
             ) from error
 
     def update(self, **changes: Any) -> DiskState:
-        """Write down what changed; nothing is written if nothing did."""
+        """Apply changes to the disk state and return it. Nothing is written if it is unchanged."""
         before = self.state()
         after = replace(before, **changes)
         if after != before:
@@ -130,7 +129,7 @@ class DataDir:
         return files.has_log(self.etcd)
 
     def list_set_aside(self) -> tuple[tuple[Path, DiskState], ...]:
-        """What was set aside: where it lies, and what was written down of that disk."""
+        """Return the path and the recorded disk state of all data that was set aside."""
         entries = []
         for directory in sorted((self.root / _SET_ASIDE_DIR).glob("*")):
             try:
@@ -140,42 +139,48 @@ class DataDir:
         return tuple(entries)
 
     def resolve_source(self, source: Path) -> Path:
-        """Where the data lies now that a plan calls `source`: in its place, or set aside."""
+        """Return the local path of a recovery plan's `source`: a set-aside directory or etcd's directory."""
         return self.root / _SET_ASIDE_DIR / source.name if source.parent.name == _SET_ASIDE_DIR else self.etcd
 
     def count_run(self) -> None:
-        """Call it before etcd starts and after it has ended: the count beside the log tells later whether
-        this is still the log that the disk had. Nothing is counted without a log, nor on a full disk."""
+        """Increment the run counter. Call this before etcd starts and after it exits.
+
+        The copy of the counter next to the log later shows whether the log was replaced with an older one.
+        Nothing is counted if there is no log or the disk is full.
+        """
         if not self.has_log():
             return
         try:
             runs = max(self.state().runs, _read_runs(self.etcd) or 0) + 1
-            # First here: after a crash in between the log is ahead, and not behind.
+            # Write the log's copy first, so that a crash between the two writes leaves it ahead rather than
+            # behind.
             write_synced(self.etcd / _RUNS_FILE, str(runs).encode())
             self.update(runs=runs)
         except (OSError, DataDirError):
             return
 
     def assign_disk_id(self) -> str:
-        """Give an empty disk a name that no other has."""
+        """Assign a unique ID to an empty disk and return it."""
         instance = secrets.token_hex(16)
         self.update(instance=instance)
         return instance
 
     def set_aside(self) -> Path | None:
-        """Move etcd's data away and forget everything about it. Returns where it went, if there was any."""
+        """Move etcd's data aside and reset the disk state. Return the data's new path, or None if there was
+        none.
+        """
         destination: Path | None = None
         try:
             if self.etcd.exists():
                 directory = self.root / _SET_ASIDE_DIR
-                # An etcd that ended before it had a log has left nothing worth the place of older data.
+                # If etcd exited before it created a log, its files must not displace older set-aside data.
                 mark = self.state().mark
                 for old, old_state in self.list_set_aside() if self.has_log() else ():
                     if None in (mark, old_state.mark) or mark == old_state.mark:
                         shutil.rmtree(old)
                 directory.mkdir(exist_ok=True)
                 destination = directory / time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-                # Without it the data can still be moved, and a recovery knows less of it.
+                # The data can still be moved without this file, although a recovery will know less about it.
                 with contextlib.suppress(OSError, DataDirError):
                     write_synced(self.etcd / _STATE_FILE, _encode_state(self.state()))
                 self.etcd.rename(destination)
@@ -187,7 +192,7 @@ class DataDir:
 
 
 def inspect_disk(state: DiskState, etcd: Path) -> Disk:
-    """What is known of the data in a folder of etcd's, of which `state` was written down."""
+    """Combine the recorded `state` with what the files in the directory `etcd` contain."""
     log = files.log_owner(etcd)
     return Disk(
         **vars(state),

@@ -70,7 +70,7 @@ def test_set_aside_keeps_the_data_of_each_cluster(data):
         create_log(data)
         data.write(DiskState(instance="a", mark=mark))
         moved = data.set_aside()
-        # As if some time had passed.
+        # Rename the directory, as if time had passed.
         moved.rename(moved.with_name(f"{moved.name}-{len(list(moved.parent.iterdir()))}-{mark}"))
     assert sorted(state.mark for _, state in data.list_set_aside()) == ["ours", "theirs"]
 

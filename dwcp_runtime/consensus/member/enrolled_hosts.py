@@ -1,4 +1,4 @@
-"""The hosts that bring copies of machines, as the region's agents are told of them."""
+"""Read the region's list of enrolled hypervisor hosts, which replicate VMs to it."""
 
 from __future__ import annotations
 
@@ -10,13 +10,15 @@ from dwcp_runtime.process.file_stamp import Stamp, stamp
 
 
 class EnrolledHosts:
+    """The YAML file that lists the enrolled hosts. It is reloaded when it changes."""
+
     def __init__(self, path: Path) -> None:
         self._path = path
         self._stamp: Stamp | None = None
         self._names: frozenset[str] = frozenset()
 
     def names(self) -> frozenset[str]:
-        """Those in their certificates. While the file can't be read, those that it had."""
+        """Return the hosts' certificate names. If the file cannot be read, return the last known names."""
         current_stamp = stamp([self._path])
         if current_stamp != self._stamp:
             try:

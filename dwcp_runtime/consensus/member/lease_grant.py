@@ -1,7 +1,7 @@
-"""The grant to found a group as a Lease: in a cluster it outlives pods and volumes.
+"""Store the bootstrap grant in a Kubernetes Lease, which outlives pods and volumes.
 
-`spec.holderIdentity` is the instance that the grant was given to; annotations hold the epoch, the group's
-mark, and whether the group is founded. The Lease is never renewed: nobody reads when it ends.
+`spec.holderIdentity` is the instance that the grant was issued to. Annotations hold the epoch, the cluster's
+mark and whether the cluster is bootstrapped. The Lease is never renewed, and its expiry is ignored.
 """
 
 from __future__ import annotations
@@ -21,10 +21,12 @@ BOOTSTRAPPED_ANNOTATION: Final = f"{names.API_GROUP}/founded"
 MARK_ANNOTATION: Final = f"{names.API_GROUP}/group"
 
 TIMEOUT: Final = aiohttp.ClientTimeout(total=5.0)
-"""How long the API server may take for one request."""
+"""The timeout for one request to the API server."""
 
 
 class LeaseGrant:
+    """A `GrantStore` backed by a Lease."""
+
     def __init__(self, server: ApiServer, *, namespace: str) -> None:
         self._server = server
         self._namespace = namespace
@@ -60,7 +62,7 @@ class LeaseGrant:
             reason = update_refusal(current, holder=holder, epoch=epoch, mark=mark)
             if reason is not None:
                 raise GrantError(f"the {self._name} was not updated: {reason}")
-            # With the version that this was decided on: whoever wrote it meanwhile is not undone.
+            # Send the version that was checked, so that a concurrent update is not overwritten.
             lease["metadata"]["resourceVersion"] = fields.get("metadata", {}).get("resourceVersion")
             code, fields = await self._request("PUT", self._lease_path, lease)
         if code not in (200, 201):
@@ -112,7 +114,7 @@ class LeaseGrant:
 
 
 def grant_from_lease(fields: Mapping[str, Any], name: str) -> Grant:
-    """The grant that a Lease stands for. One that was changed by hand into something else is unknown."""
+    """Convert a Lease to a grant. The grant is unknown if a manual edit has made the Lease invalid."""
     metadata, spec = fields.get("metadata") or {}, fields.get("spec") or {}
     annotations = metadata.get("annotations") or {}
     epoch, holder = annotations.get(EPOCH_ANNOTATION), spec.get("holderIdentity")

@@ -1,4 +1,4 @@
-"""The own member: how it was started, what lies on its disk, and whom it asks of its group."""
+"""The local member's shared resources: options, data directory, grant, TLS contexts and etcd clients."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ _log = logs.logger("consensus")
 
 
 class LocalMember:
-    """What all that is done for it has in common. Raises UserError. Close it."""
+    """The resources that startup, reconciliation and recovery share. Call `close` when done.
+
+    The constructor raises UserError if the options cannot be used.
+    """
 
     def __init__(self, options: MemberOptions) -> None:
         self.options = options
@@ -28,7 +31,7 @@ class LocalMember:
         self.data = DataDir(options.data)
         self.grant = create_grant_store(options)
         self.trust: TrustBundle | None = None
-        """None: there is no TLS."""
+        """None if TLS is disabled."""
         if options.tls is not None:
             hosts = (peer.host for peer in options.peers.members)
             role = options.holder.name if options.holder is not None else None
@@ -45,16 +48,20 @@ class LocalMember:
         self.data.close()
 
     def client_context(self) -> ssl.SSLContext | None:
-        """For the next connection to a member."""
+        """Return the TLS context for a new connection to a member, or None if TLS is disabled."""
         return None if self.trust is None else self._tls.contexts().client
 
     def server_context(self) -> ssl.SSLContext:
-        """For the next connection to the agent, with TLS."""
+        """Return the TLS context for a new incoming connection. TLS must be enabled."""
         return self._tls.contexts().server
 
     async def read_disk_and_grant(self) -> tuple[Disk, Grant]:
-        """What lies on the disk, and the founding grant as far as it says something of that. Raises
-        DataDirError."""
+        """Return the disk and the bootstrap grant. A grant that belongs to another cluster is returned as
+        unknown.
+
+        Raises:
+            DataDirError: The disk state cannot be read.
+        """
         disk = self.data.disk()
         return disk, cluster_identity.grant_for_disk(await self.grant.read(), disk)
 

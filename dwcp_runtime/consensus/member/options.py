@@ -1,4 +1,4 @@
-"""How one agent of consensus is started."""
+"""The options of a consensus agent, and their defaults from the pod's environment."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from dwcp_runtime.process.api_server import ApiServer
 from dwcp_runtime.process.options import check_insecure
 
 ALL_INTERFACES: Final = "0.0.0.0"
-"""The host to listen on for every address of the machine."""
+"""The listen address that accepts connections on every interface."""
 
 
 DEFAULT_QUOTA_BYTES: Final = quantity.parse(commands.KEY_STORE_LIMIT).nano // 10**9
@@ -29,41 +29,43 @@ DEFAULT_QUOTA_BYTES: Final = quantity.parse(commands.KEY_STORE_LIMIT).nano // 10
 @dataclass(frozen=True, kw_only=True)
 class MemberOptions:
     me: PeerAddress
-    """One of `peers`."""
+    """The local member's entry in `peers`."""
     peers: PeerMap
     data: Path = Path(commands.DATA_MOUNT)
     tls: Path | None = Path(commands.TLS_MOUNT)
     holder: Identity | None = None
-    """Whose certificate that is, in a region: only members of this one are let in."""
+    """The role and region of the member's certificate, if it runs in a region. Only that region's members are
+    accepted.
+    """
     hosts: Path | None = None
-    """A file that names the hosts which bring copies of machines: their certificates open nothing here."""
+    """The file that lists the enrolled hosts, whose certificates are denied access."""
     plain_keys: bool = False
-    """With TLS: whether its API takes everything from those without a certificate, too."""
+    """With TLS, whether the API also accepts all requests from clients without a certificate."""
     permissions: tuple[KeyPermission, ...] | None = None
-    """With TLS: which keys the certificates of others may read and change; None: all of them."""
+    """With TLS, the keys that non-member certificates may read and write. None allows all keys."""
     allowed_hosts: tuple[str, ...] = ()
-    """What the member is called besides, where a plain request names it."""
+    """Additional names that the Host header of a plain HTTP request may contain."""
     grant: Path | None = None
-    """The file with the founding grant, for a group that is started by hand."""
+    """The bootstrap grant file, for a manually started cluster."""
     namespace: str | None = None
-    """Where the Lease is that serves as the founding grant in Kubernetes."""
+    """The namespace of the Lease that holds the bootstrap grant in Kubernetes."""
     api_server: ApiServer | None = None
-    """None outside of Kubernetes."""
+    """None outside Kubernetes."""
     store_bytes: int = DEFAULT_QUOTA_BYTES
-    """The size of its store at which etcd takes no more writes."""
+    """The database size at which etcd rejects writes."""
     tools: Path | None = None
-    """The folder of etcd and etcdutl; None: they are on PATH."""
+    """The directory that contains etcd and etcdutl, or None to search PATH."""
     synced: bool = True
-    """Whether etcd waits until its log is on the disk. Only tests do without."""
+    """Whether etcd syncs its write-ahead log to disk. Only tests disable this."""
 
     @property
     def listen(self) -> str:
-        """The host to listen on: the own one where it is an address, else every one of the machine."""
+        """The address to listen on: the member's host if that is an IP address, or else all interfaces."""
         return peer_map.bracketed(self.me.host) if self.me.address is not None else ALL_INTERFACES
 
     @property
     def local_url(self) -> str:
-        """The own member's client URL as the agent uses it, without asking a name service."""
+        """The URL at which the agent reaches the local etcd without a DNS lookup."""
         host = self.me.host if self.me.address is not None else "127.0.0.1"
         scheme = "http" if self.tls is None else "https"
         return f"{scheme}://{peer_map.bracketed(host)}:{self.me.client_port}"
@@ -72,8 +74,11 @@ class MemberOptions:
 def resolve_member(
     *, name: str | None, peers: str | None, environment: Mapping[str, str]
 ) -> tuple[PeerAddress, PeerMap]:
-    """Who the agent is and where its peers are: by its options, or else by what Kubernetes tells a pod.
-    Raises UserError."""
+    """Return the local member's address and the peer map, from the options or else the pod's environment.
+
+    Raises:
+        UserError: The name or the peers are missing or invalid.
+    """
     name = name or environment.get(commands.POD_NAME_VARIABLE)
     namespace = environment.get(commands.POD_NAMESPACE_VARIABLE)
     if not name:
@@ -96,14 +101,14 @@ def resolve_member(
 
 
 def check_insecure_member(options: MemberOptions, *, forced: bool) -> None:
-    """Refuse a member without TLS that others could reach. Raises UserError."""
+    """Raise UserError if a member without TLS would be reachable from other hosts, unless `forced` is set."""
     if options.tls is None:
         host = options.me.host
         check_insecure(host, address=host, danger="modify the etcd cluster", forced=forced)
 
 
 def create_grant_store(options: MemberOptions) -> GrantStore:
-    """The file that was named, else the Lease of the own namespace, else none."""
+    """Return the grant file if one is configured, or else the namespace's Lease, or else `NoGrant`."""
     if options.grant is not None:
         return FileGrant(options.grant)
     if options.api_server is not None and options.namespace is not None:

@@ -1,4 +1,4 @@
-"""Files that hold keys are for the own user alone, as etcd's are."""
+"""Restrict files that contain etcd data to their owner, as etcd does with its own files."""
 
 from __future__ import annotations
 
@@ -12,20 +12,20 @@ _GROUP_AND_OTHER_BITS: Final = stat.S_IRWXG | stat.S_IRWXO
 
 
 def set_private_umask() -> None:
-    """From now on: what this process and those that it starts make is closed to other users."""
+    """Deny other users access to all files that this process and its children create from now on."""
     os.umask(_GROUP_AND_OTHER_BITS)
 
 
 def restrict_to_owner(directory: Path) -> None:
-    """Everything in `folder`, at any depth; files of other users stay as they are.
+    """Remove group and other permissions from everything under `directory`, skipping other users' files.
 
-    The folder itself does, too: of a volume Kubernetes decides by its mode whether the files in it have the
-    right group, and would give them back to the group one by one at each start.
+    The directory itself is not changed. Kubernetes uses the mode of a volume's root to decide whether its
+    files have the right group, and would otherwise restore group access to every file at each start.
     """
     for parent, subdirectories, files in os.walk(directory):
         for name in (*subdirectories, *files):
             path = Path(parent, name)
-            # A file may go meanwhile, as those of a running etcd do.
+            # A running etcd may delete a file in the meantime.
             with contextlib.suppress(OSError):
                 mode = path.lstat().st_mode
                 if not stat.S_ISLNK(mode) and mode & _GROUP_AND_OTHER_BITS:

@@ -1,4 +1,4 @@
-"""Who may read the keys that lie on disks."""
+"""Test the permissions of files that contain etcd data."""
 
 import pytest
 

@@ -1,6 +1,6 @@
-"""The snapshots in a folder: what each is, which one is the newest, and which ones are to be deleted.
+"""List and order the etcd snapshots in a directory, and apply the retention policy.
 
-Beside `NAME.db` lies `NAME.json`, which is written last: a snapshot without it was never finished.
+Each `NAME.db` has a metadata file `NAME.json`, which is written last. A snapshot without one is incomplete.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
 from dwcp_runtime.process.synced_file import write_synced
 
 MAX_SNAPSHOTS: Final = 24
-"""How many snapshots of a member are kept: those of a day, one an hour."""
+"""The number of snapshots to keep per member: one day of hourly snapshots."""
 
 MAX_AGE_SECONDS: Final = 7 * 24 * 3600
-"""Older snapshots are deleted, but never the newest one. The hourly backups are kept as long."""
+"""Older snapshots are deleted, except for the newest. The hourly backups have the same retention."""
 
 _NAME_PATTERN: Final = re.compile(r"-[0-9]{8}T[0-9]{6}Z-r[0-9]+\.db$")
 
@@ -33,18 +33,18 @@ class StoredSnapshot:
     status: SnapshotStatus
     path: Path
     epoch: int
-    """Of the group that it was taken of."""
+    """The cluster's epoch when the snapshot was taken."""
     member: str
-    """The name of the member that it was taken of."""
+    """The name of the member that the snapshot was taken from."""
     mark: str | None = None
-    """Of the group that it was taken of. None: an agent without marks took it."""
+    """The cluster's mark, or None if an older agent took the snapshot."""
 
     @property
     def metadata_path(self) -> Path:
         return self.path.with_suffix(".json")
 
     def delete(self) -> None:
-        """Deletes the description first: if the agent ends in between, the rest counts as unfinished."""
+        """Delete the metadata first, so that an interrupted deletion leaves an incomplete snapshot."""
         self.metadata_path.unlink(missing_ok=True)
         self.path.unlink(missing_ok=True)
 
@@ -54,7 +54,7 @@ class StoredSnapshot:
 
 
 def list_snapshots(directory: Path) -> tuple[StoredSnapshot, ...]:
-    """Every finished snapshot, oldest first. What can't be read is left out."""
+    """Return all complete snapshots, oldest first, skipping those that cannot be read."""
     snapshots = []
     for metadata_path in directory.glob("*.json"):
         try:
@@ -76,14 +76,18 @@ def list_snapshots(directory: Path) -> tuple[StoredSnapshot, ...]:
 
 
 def for_cluster(snapshots: Iterable[StoredSnapshot], mark: str | None) -> tuple[StoredSnapshot, ...]:
-    """Without those of other groups, whose revisions and epochs say nothing of this one. Nobody deletes
-    them."""
+    """Exclude snapshots of other clusters, whose revisions and epochs are not comparable. Those are never
+    deleted.
+    """
     return tuple(each for each in snapshots if None in (each.mark, mark) or each.mark == mark)
 
 
 def oldest_first(snapshots: Iterable[StoredSnapshot], *, now: float = math.inf) -> tuple[StoredSnapshot, ...]:
-    """Oldest first: by epoch and revision, which never go back. Clocks may, so times decide only between
-    equal revisions, and a time that is yet to come counts as the oldest."""
+    """Sort snapshots by epoch and revision, which never decrease.
+
+    A clock can go backward, so timestamps only break ties, and a timestamp in the future counts as the
+    oldest.
+    """
     return tuple(
         sorted(
             snapshots,
@@ -99,9 +103,10 @@ def oldest_first(snapshots: Iterable[StoredSnapshot], *, now: float = math.inf) 
 
 
 def expired(snapshots: Iterable[StoredSnapshot], *, now: float) -> tuple[StoredSnapshot, ...]:
-    """Those to delete: all beyond the count, and one that is too old. Never the newest one.
+    """Return the snapshots to delete: all beyond `MAX_SNAPSHOTS`, plus at most one that is too old.
 
-    Only one is deleted for its age: when a clock was set forward, all of them look too old.
+    The newest is always kept. Only one is deleted for its age, because all of them look too old after the
+    clock jumps forward.
     """
     older = oldest_first(snapshots, now=now)[:-1]
     surplus = older[: max(0, len(older) + 1 - MAX_SNAPSHOTS)]
@@ -110,7 +115,7 @@ def expired(snapshots: Iterable[StoredSnapshot], *, now: float) -> tuple[StoredS
 
 
 def unfinished(directory: Path) -> tuple[Path, ...]:
-    """Files of snapshots that were begun and never finished. Files with other names are left alone."""
+    """Return the files of incomplete snapshots. Files that the agent did not name are ignored."""
     candidates = (each for each in directory.glob("*.db") if _NAME_PATTERN.search(each.name))
     return (
         *directory.glob(".*.new"),

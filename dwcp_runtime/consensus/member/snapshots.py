@@ -1,4 +1,4 @@
-"""Snapshots of the own member: taken, verified twice, kept by count and age."""
+"""Take etcd snapshots, verify them by checksum and with etcdutl, and prune old ones."""
 
 from __future__ import annotations
 
@@ -21,25 +21,27 @@ from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
 from dwcp_runtime.process.synced_file import sync_directory
 
 DIGEST_BYTES: Final = 32
-"""Of the SHA-256 that etcd sends after the database."""
+"""The size of the SHA-256 digest that etcd sends after the database."""
 
 HEADROOM_BYTES: Final = 128 << 20
-"""A snapshot is taken only if this much is free on the volume beside twice the size of the database: once for
-the snapshot, and once for what etcd writes meanwhile to the same disk. Its log grows by pieces of 64 MB, of
-which it makes the next one beforehand. etcd ends when the volume is full."""
+"""The free space that a snapshot requires in addition to twice the database size.
+
+The database size counts once for the snapshot, and once for what etcd writes to the same volume meanwhile.
+Its log grows in 64 MB segments and preallocates the next one. etcd exits if the volume fills up.
+"""
 
 PAGE_BYTES: Final = 512
-"""The database's size is a multiple of it. If there are more bytes, etcdutl takes them for the digest."""
+"""The database size is a multiple of this. etcdutl treats any extra bytes as the digest."""
 
 
 class SnapshotError(Exception):
-    """The snapshot could not be taken. The text says why; nothing of it is left on the disk."""
+    """The snapshot failed and left no files behind. The message gives the reason."""
 
 
 class SnapshotManager:
-    """The snapshots of one member in `folder`. One is taken at a time.
+    """Takes one member's snapshots, one at a time, and stores them in `directory`.
 
-    `clock` gives seconds since 1970, `free` the free bytes of a folder's volume.
+    `clock` returns the Unix time in seconds, and `free` returns the free bytes on a directory's volume.
     """
 
     def __init__(
@@ -61,31 +63,38 @@ class SnapshotManager:
         self._mark: str | None = None
 
     def read(self, mark: str | None = None) -> None:
-        """Find the newest snapshot of the group with this mark in the folder, and delete unfinished ones."""
+        """Delete incomplete snapshots, and find the newest snapshot of the cluster with this mark."""
         self._mark = mark
         self._delete_unfinished()
         self._newest = next(reversed(self._list()), None)
 
     @property
     def newest(self) -> SnapshotStatus | None:
-        """The last one that was taken and is still there."""
+        """The most recent snapshot, if there is one."""
         return self._newest.status if self._newest is not None else None
 
     @property
     def age(self) -> float | None:
-        """Seconds since the newest one was taken; 0 while one is being taken. None: there is none, or the
-        clock was set back."""
+        """Seconds since the newest snapshot, or 0 while one is being taken.
+
+        None if there is no snapshot or the clock was set back.
+        """
         if self._running is not None and not self._running.done():
             return 0.0
         age = self._clock() - self._newest.status.taken_at if self._newest is not None else -1.0
         return age if age >= 0 else None
 
     async def take(self, *, member: str, epoch: int, mark: str | None = None) -> SnapshotStatus:
-        """Take one of the group with this mark, or wait for the one that is being taken. Raises
-        SnapshotError, EtcdError, OSError."""
+        """Take a snapshot of the cluster with this mark, or wait for the one in progress.
+
+        Raises:
+            SnapshotError: There is not enough disk space, or the snapshot failed verification.
+            EtcdError: A request to etcd failed.
+            OSError: The snapshot cannot be written.
+        """
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._take(member, epoch, mark))
-        # A caller that is cancelled must not cancel it for the others.
+        # Cancelling one caller must not cancel the snapshot for the others.
         taken = await asyncio.shield(self._running)
         return taken.status
 
@@ -119,8 +128,13 @@ class SnapshotManager:
         return taken
 
     def _free_space(self, size: int) -> None:
-        """Delete the oldest snapshots until there is room for one of a database of `size` bytes. The newest
-        one stays, and all of them if that would not be enough. Raises SnapshotError."""
+        """Delete the oldest snapshots until a snapshot of a database of `size` bytes fits.
+
+        The newest snapshot is always kept. Nothing is deleted if that would not free enough space.
+
+        Raises:
+            SnapshotError: There is not enough disk space.
+        """
         needed = 2 * size + HEADROOM_BYTES
         older = self._list()[:-1]
         if self._free(self._directory) + sum(each.status.size_bytes for each in older) >= needed:
@@ -143,11 +157,11 @@ class SnapshotManager:
             path.unlink(missing_ok=True)
 
     async def _receive(self, path: Path) -> tuple[int, str]:
-        """Write what etcd sends; returns the file's size and SHA-256, the digest at its end checked."""
+        """Stream a snapshot to `path` and verify its trailing digest. Return the file's size and SHA-256."""
         file_hash, body_hash, tail, size = hashlib.sha256(), hashlib.sha256(), b"", 0
         with path.open("wb") as file:
             async for chunk in self._etcd.snapshot():
-                # In the event loop, since neither takes long: hashing a piece of 32 kB takes 0.1 ms.
+                # Writing and hashing are fast enough for the event loop: hashing a 32 kB chunk takes 0.1 ms.
                 file.write(chunk)
                 file_hash.update(chunk)
                 size += len(chunk)
@@ -161,7 +175,7 @@ class SnapshotManager:
         return size, file_hash.hexdigest()
 
     async def _verified_revision(self, path: Path) -> int:
-        """The store's revision, read by the program that would restore it."""
+        """Return the snapshot's revision as read by etcdutl, the tool that would restore it."""
         try:
             return await database_revision(self._etcdutl, path)
         except EtcdutlError as error:
@@ -171,9 +185,14 @@ class SnapshotManager:
 async def save(
     peers: PeerMap, directory: Path, *, tls: bool, etcdutl: Path, contexts: TlsContextFactory
 ) -> SnapshotStatus:
-    """What backups keep: exactly one snapshot in `folder`, the new one, of whichever member answers. The
-    group's epoch is read as a quorum agrees on it, so a member that is cut off, and may be behind, gives
-    none. Raises SnapshotError, with what each member said, if none could be had; an older one then stays."""
+    """Save a snapshot for a backup from the first member that responds, and delete the cluster's older ones.
+
+    The epoch is read through a quorum, so a partitioned member, which may be behind, provides no snapshot.
+
+    Raises:
+        SnapshotError: No member provided a snapshot. The message lists each member's error, and any older
+            snapshot is kept.
+    """
     errors = []
     for peer in peers.members:
         async with EtcdClient(peer.client_url(tls=tls), contexts) as etcd:

@@ -40,7 +40,7 @@ async def test_concurrent_requests_share_one_snapshot(client, directory, tools):
 
 
 class CorruptingClient(EtcdClient):
-    """A member whose snapshot changes on the way."""
+    """An etcd client that corrupts the snapshot in transit."""
 
     async def snapshot(self):
         content = b"".join([chunk async for chunk in super().snapshot()])

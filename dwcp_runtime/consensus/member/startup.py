@@ -1,4 +1,7 @@
-"""Starts the own member's etcd: asks disk, grant and group, and does what `bootstrap` decides."""
+"""Start the local etcd: inspect the disk, the grant and the peers, and do what `bootstrap` decides.
+
+This module also builds etcd's command line.
+"""
 
 from __future__ import annotations
 
@@ -26,42 +29,42 @@ from dwcp_runtime.process import logs, memory
 from dwcp_runtime.process.tls_context import CA_BUNDLE, CERTIFICATE, KEY
 
 COMPACTION_RETENTION: Final = "1h"
-"""How long old revisions are kept. A watch can be resumed from a revision that is no older."""
+"""How long etcd keeps old revisions. A watch can resume from any revision within this period."""
 
 _log = logs.logger("consensus")
 
 
 @dataclass(frozen=True, kw_only=True)
 class StartConfig:
-    """etcd can be started now."""
+    """The settings with which etcd can be started now."""
 
     state: Literal["new", "existing"]
-    """Of the group, at the member's first start."""
+    """The value of `--initial-cluster-state`, which applies to the member's first start."""
     initial_cluster: Mapping[str, str]
-    """Peer URLs of all members by name, its own included. etcd reads it at the member's first start only."""
+    """The peer URLs of all members by name, including this one. etcd reads them only at its first start."""
     epoch: int
     token: str = names.CONSENSUS
     """See `cluster_token`."""
     timings: Timings
     record_grant: bool = False
-    """Whether the grant is to say that the group is founded, once it has a leader."""
+    """Whether to record the bootstrap in the grant once the cluster has a leader."""
     joined: bool = False
-    """Whether this is the first start as a member that was admitted."""
+    """Whether this is the first start of a newly admitted member."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class NotReady:
-    """etcd can't be started yet; take another step."""
+    """The result of a step after which etcd cannot start yet."""
 
     reason: str = ""
     retry_now: bool = False
-    """Whether the next step follows at once, since this one has done something."""
+    """Whether to take the next step immediately, because this one made progress."""
     joining: bool = False
     retired: bool = False
 
 
 class Startup:
-    """The steps until the own member's etcd runs."""
+    """Performs the steps that lead to a running local etcd."""
 
     def __init__(self, member: LocalMember) -> None:
         self._member = member
@@ -69,7 +72,11 @@ class Startup:
         self._peer_url = member.options.me.peer_url(tls=member.trust is not None)
 
     async def step(self) -> StartConfig | NotReady:
-        """Decide and do one step. Raises DataDirError."""
+        """Decide and perform one startup step.
+
+        Raises:
+            DataDirError: The data directory cannot be used.
+        """
         disk, grant = await self._member.read_disk_and_grant()
         discovered = await self._member.finder.find(disk, grant)
         start = bootstrap.decide_start(self._member.name, disk, grant, discovered)
@@ -159,7 +166,11 @@ class Startup:
         )
 
     async def start(self, ready: StartConfig) -> EtcdProcess:
-        """Raises OSError if etcd can't be started."""
+        """Start the etcd process.
+
+        Raises:
+            OSError: The process cannot be started.
+        """
         member = self._member
         members = member.trust.record_start() if member.trust is not None else frozenset()
         self._data.count_run()
@@ -176,8 +187,13 @@ class Startup:
         return process
 
     def record_exit(self, ready: StartConfig) -> None:
-        """Call it when an etcd has ended, or could not be started. If one that was to join has written no
-        log, the disk counts as one on which none was started. Raises DataDirError."""
+        """Record that etcd exited or failed to start.
+
+        If a joining etcd wrote no log, the disk is marked as never started.
+
+        Raises:
+            DataDirError: The disk state cannot be written.
+        """
         self._data.count_run()
         if ready.joined and not self._data.has_log():
             self._data.update(started=False)
@@ -192,8 +208,11 @@ def etcd_command(
     members: Collection[str],
     force_new: bool = False,
 ) -> list[str]:
-    """That of an etcd, to be run in the member's folder. `members`: with TLS, the names of which a
-    certificate must have one. `force_new`: it makes its data a new group, of which it is the only member."""
+    """Build etcd's command line, which must be run in the member's data directory.
+
+    With TLS, etcd accepts only certificates that contain one of the names in `members`. With `force_new`, it
+    turns its data into a new cluster of which it is the only member.
+    """
     me, tls, limit = options.me, options.tls is not None, memory.limit()
     scheme, before_3_6 = "https" if tls else "http", tools.version < (3, 6, 0)
     flags = {
@@ -223,8 +242,9 @@ def etcd_command(
         if not before_3_6:
             flags["snapshot-catchup-entries"] = flags["snapshot-count"]
     if options.tls is not None:
-        # etcd's JSON gateway dials the listener for gRPC. Over TLS it would refuse itself there, whatever its
-        # certificate. So gRPC has a socket that only the own user reaches, and the port has the gateway.
+        # etcd's JSON gateway connects to the gRPC listener. Over TLS, etcd would reject that connection
+        # regardless of its certificate. So gRPC uses a Unix socket that only this user can access, and the
+        # TCP port serves the gateway.
         flags["listen-client-http-urls"] = flags["listen-client-urls"]
         flags["listen-client-urls"] = f"unix://{data.grpc.name}"
         tls_dir = options.tls.absolute()
@@ -235,8 +255,8 @@ def etcd_command(
             flags[f"{prefix}trusted-ca-file"] = trusted.absolute()
             flags[f"{prefix}client-cert-auth"] = "true"
             flags[f"{prefix or 'client-'}cert-allowed-hostname"] = ",".join(sorted(members))
-        # Without this option etcd looks up the names in a peer's certificate, and refuses a peer whose
-        # address is none of theirs. That fails behind address translation and while DNS is down.
+        # Without this option, etcd resolves the names in a peer's certificate and rejects the peer if none
+        # matches its address. That fails behind NAT and while DNS is down.
         skip = "peer-skip-client-san-verification"
         flags[f"experimental-{skip}" if before_3_6 else skip] = "true"
     return [
@@ -248,12 +268,15 @@ def etcd_command(
 
 
 def cluster_token(epoch: int, mark: str | None) -> str:
-    """Different for each group and epoch. etcd derives the group's id from it at the founding, so members of
-    two groups, or old and new ones, never mix. It reads the token at no other start."""
+    """Return an `--initial-cluster-token` that is unique to the cluster and epoch.
+
+    etcd derives the cluster ID from it, so members of different clusters or epochs never mix. It reads the
+    token only when it bootstraps a cluster.
+    """
     return f"{names.CONSENSUS}-{epoch}-{mark}"
 
 
 def bootstrap_ids(peer_url: str, token: str) -> LogOwner:
-    """Of the group that a member with this peer URL founds with this `--initial-cluster-token`."""
+    """Return the cluster and member IDs that etcd derives when it bootstraps with this peer URL and token."""
     member_id = cluster_identity.etcd_id_hash(peer_url.encode() + token.encode())
     return LogOwner(cluster_id=cluster_identity.cluster_id_for(member_id), member_id=member_id)

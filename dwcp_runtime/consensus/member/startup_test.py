@@ -28,7 +28,7 @@ READY = StartConfig(
 
 @pytest.fixture(autouse=True)
 def no_memory_limit(monkeypatch):
-    """No limit of memory, unless a test sets another one."""
+    """Simulate having no memory limit. A test can override this."""
     monkeypatch.setattr(startup.memory, "limit", lambda: None)
 
 

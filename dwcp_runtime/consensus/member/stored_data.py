@@ -1,7 +1,7 @@
-"""What the member's own files hold, whether etcd runs or not.
+"""Read the member's log position and database directly from etcd's files, whether or not etcd is running.
 
-An etcd that was started without a quorum answers no client: it serves them only once the group has taken its
-name (`serve` in etcd's server/embed/serve.go waits for ReadyNotify). Its files say all the same what it has.
+An etcd that was started without a quorum serves no clients until it has published its name to the cluster
+(`serve` in etcd's server/embed/serve.go waits for ReadyNotify). Its files still show what data it has.
 """
 
 from __future__ import annotations
@@ -22,42 +22,52 @@ from dwcp_runtime.consensus.member.data_dir import DataDir, DataDirError, inspec
 from dwcp_runtime.consensus_client.status import LogEndStatus
 
 LEADERLESS_DELAY_SECONDS: Final = 5.0
-"""How long there must have been no leader before the data is read. Reading may take a core some seconds, and
-most elections are over earlier."""
+"""How long the cluster must be without a leader before the data is read. Reading can take several seconds of
+CPU time, and most elections finish sooner.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StoredData:
     log: LogEnd
-    """Its index is 0 if the log is missing."""
+    """The end of the write-ahead log. Its index is 0 if the log is missing."""
     store: DatabaseSummary | None
-    """None: the database is missing or damaged."""
+    """The database, or None if it is missing or damaged."""
     foreign: str | None = None
-    """Why it isn't what the member had when its etcd last ran: see `bootstrap.why_foreign`."""
+    """Why this is not the data that the member last ran with, if so. See `bootstrap.foreign_data_reason`."""
 
     @property
     def end(self) -> tuple[int, int]:
-        """Term and index of the last entry that log or database hold. A log that is damaged early is behind
-        the database."""
+        """The term and index of the last entry in the log or the database, which is ahead if the log is
+        damaged early.
+        """
         store = (self.store.term, self.store.index) if self.store is not None else (0, 0)
         return max((self.log.term, self.log.index), store)
 
     @property
     def whole(self) -> bool:
-        """Whether it is everything that the member has ever had."""
+        """Whether the data is complete: both the log and the database are intact and belong to this
+        member.
+        """
         return self.store is not None and self.log.index > 0 and self.log.complete and self.foreign is None
 
     @property
     def log_end_status(self) -> LogEndStatus:
-        """Its end, for those who ask the agent."""
+        """The end of the data, as reported in the agent's status."""
         term, index = self.end
         revision = self.store.revision if self.store is not None else None
         return LogEndStatus(term=term, index=index, revision=revision, whole=self.whole)
 
 
 def read(etcd: Path, state: DiskState, name: str) -> StoredData | None:
-    """The data of the member `name` in a folder of etcd's, of which `state` was written down. None if there
-    is neither a log nor a database. Raises OSError."""
+    """Read the data of the member `name` from the directory `etcd`, whose recorded state is `state`.
+
+    Returns:
+        None if there is neither a log nor a database.
+
+    Raises:
+        OSError: A file cannot be read.
+    """
     log, store = files.log_end(etcd), files.inspect_database(etcd)
     if not files.has_log(etcd) and store is None:
         return None
@@ -67,8 +77,10 @@ def read(etcd: Path, state: DiskState, name: str) -> StoredData | None:
 
 
 class StoredDataMonitor:
-    """Knows what the member's data is while the group has no leader. Only then may people have to make a
-    recovery plan, which compares the members' data. It reads the data again when the log has changed."""
+    """Tracks the member's stored data while the cluster has no leader, and rereads it when the log changes.
+
+    Only then might an administrator need a recovery plan, which compares the members' data.
+    """
 
     def __init__(self, data: DataDir, name: str, *, clock: Callable[[], float] = time.monotonic) -> None:
         self._data = data
@@ -77,10 +89,10 @@ class StoredDataMonitor:
         self._leaderless_since: float | None = None
         self._segment_mtimes: object = None
         self.latest: StoredData | None = None
-        """None: there is a leader, or no data that can be read."""
+        """The data as last read. None if there is a leader or no readable data."""
 
     async def update(self, *, has_leader: bool) -> None:
-        """`led`: whether the own member knows a leader."""
+        """Reread the data if the member has been without a leader for long enough and its log has changed."""
         now = self._clock()
         self._leaderless_since = (
             None if has_leader else now if self._leaderless_since is None else self._leaderless_since
@@ -96,7 +108,7 @@ class StoredDataMonitor:
                 return
             stored = await asyncio.to_thread(read, self._data.etcd, self._data.state(), self._name)
         except (OSError, DataDirError):
-            # etcd has just deleted a file: the next update finds the others.
+            # etcd has just deleted a file. The next update will read the remaining ones.
             self._segment_mtimes = self.latest = None
             return
         self._segment_mtimes, self.latest = mtimes, stored

@@ -1,4 +1,4 @@
-"""The files of a real etcd, stopped and running."""
+"""Test reading the files of a real etcd, both running and stopped."""
 
 import pytest
 
@@ -19,7 +19,7 @@ async def put(etcd, key):
 
 @pytest.fixture
 def data(etcd, tmp_path):
-    """The data folder of the member whose etcd runs."""
+    """Return the data directory of the running etcd member."""
     opened = DataDir(tmp_path / "data")
     opened.open()
     opened.etcd.symlink_to(etcd.data)
@@ -49,7 +49,7 @@ def test_damaged_or_foreign_data_is_incomplete(etcd, data, run):
     data.write(DiskState(instance="disk", epoch=1))
     database = data.etcd / "member" / "snap" / "db"
     content = bytearray(database.read_bytes())
-    # All but the pages that say where the others are.
+    # Zero everything except the two meta pages.
     content[2 * 4096 :] = bytes(len(content) - 2 * 4096)
     database.write_bytes(content)
     stored = stored_data.read(data.etcd, data.state(), "only-0")

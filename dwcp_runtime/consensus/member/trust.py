@@ -1,10 +1,12 @@
-"""Whom a member trusts: authorities, and the names of members in the certificates that these sign.
+"""Maintain the CA bundle and the member names that etcd trusts, across certificate rotations.
 
-etcd reads its authorities and names at its start, and its certificate for each connection. When authority and
-certificates are replaced at once, an etcd that runs refuses every new certificate, also its own member's, and
-no quorum can say who may restart. So each agent restarts such an etcd without asking. Members get the new
-files one after another, and must go on talking to each other: the file that etcd gets keeps the authorities
-that `ca.crt` has lost for a while.
+etcd reads its CAs and allowed names at startup, but reloads its certificate for each connection. If the CA
+and the certificates are replaced together, a running etcd rejects every new certificate, including its own
+member's, and no quorum is left to coordinate restarts. Each agent therefore restarts such an etcd without
+waiting for permission.
+
+Members receive the new files at different times and must still reach each other. The bundle that etcd uses
+therefore keeps CAs for a while after they are removed from `ca.crt`.
 """
 
 from __future__ import annotations
@@ -25,25 +27,25 @@ from dwcp_runtime.process.tls_check import certificates, expires_at, rejection_r
 from dwcp_runtime.process.tls_context import CA_BUNDLE, CERTIFICATE, KEY
 
 OLD_CA_GRACE_SECONDS: Final = 3600.0
-"""How long a replaced authority is trusted. Kubernetes brings new files to all pods within some minutes."""
+"""How long a replaced CA stays trusted. Kubernetes delivers new files to all pods within a few minutes."""
 
 ROLLOUT_SECONDS: Final = 900.0
-"""After a certificate begins, until the pods of all members have it, or one of the same kind."""
+"""The time from the start of a certificate's validity until all members have it, or one of the same kind."""
 
 _OLD_CA_SEPARATOR: Final = b"\n# Replaced at once by those above, and trusted for a while:\n"
-"""Stands in the file before the authorities that `ca.crt` no longer has."""
+"""In the bundle, this line precedes the CAs that are no longer in `ca.crt`."""
 
 CHECK_INTERVAL_SECONDS: Final = 60.0
-"""How often unchanged files are looked at: certificates end by themselves."""
+"""How often unchanged files are checked again, because certificates expire."""
 
 _log = logs.logger("consensus")
 
 
 class TrustBundle:
-    """Keeps the file `path`, which etcd and the agent trust in place of the `ca.crt` in `folder`.
+    """Maintains the CA bundle at `path`, which etcd and the agent use instead of `ca.crt` in `tls_dir`.
 
-    `hosts` are those of all members, `role` is the name that members of this region alone have. `clock` gives
-    seconds since 1970.
+    `hosts` are the hosts of all members, and `role` is the certificate name that only this region's members
+    have. `clock` returns the Unix time in seconds.
     """
 
     def __init__(
@@ -57,9 +59,9 @@ class TrustBundle:
     ) -> None:
         self.path = path
         self.problem: str | None = None
-        """Why no member takes the own certificate; None if all is well."""
+        """Why members would reject the local certificate, or None if they accept it."""
         self.expires_at: float | None = None
-        """When the own certificate or its authority ends, in seconds since 1970."""
+        """The Unix time at which the local certificate or its CA expires."""
         self._tls_dir = tls_dir
         self._certificate = CertificateFile(tls_dir / CERTIFICATE)
         self._hosts = frozenset(map(member_names.normalize_host, hosts))
@@ -71,36 +73,40 @@ class TrustBundle:
 
     @property
     def digest(self) -> str | None:
-        """SHA-256 of the file; without replaced authorities that of `ca.crt`."""
+        """The SHA-256 of the bundle. It equals that of `ca.crt` unless the bundle contains replaced CAs."""
         try:
             return hashlib.sha256(self.path.read_bytes()).hexdigest()
         except OSError:
             return None
 
     def members(self) -> frozenset[str]:
-        """The names that certificates of members have now."""
+        """Return the names that currently identify a member's certificate."""
         return member_names.allowed_names(self._hosts, self._certificate.names(), role=self._role)
 
     def names_for_etcd(self) -> frozenset[str]:
-        """The same for an etcd that starts now: it can't be told others later, and members may call it that
-        have not got their new certificates yet."""
+        """Return the member names for an etcd that starts now.
+
+        etcd cannot change them later, so they also cover members that may not have their new certificates
+        yet.
+        """
         local_names = self._certificate.names()
         rolled_out = self._clock() - self._certificate.not_before >= ROLLOUT_SECONDS
         return member_names.allowed_names(self._hosts, local_names, role=self._role, rolled_out=rolled_out)
 
     def record_start(self) -> frozenset[str]:
-        """Call it when etcd is started with the file; gives the names that it is to let in."""
+        """Record that etcd is starting with the current bundle, and return the names that it must accept."""
         self._running_bundle, self._running_names = self._content(), self.names_for_etcd()
         return self._running_names
 
     @property
     def accepts_too_many(self) -> bool:
-        """Whether the etcd that runs lets in more than it would after a restart."""
+        """Whether the running etcd accepts more names than it would after a restart."""
         return self._running_names is not None and self.names_for_etcd() < self._running_names
 
     def refresh(self) -> bool:
-        """Bring the file up to date. True if the etcd that runs refuses the own certificate and would take it
-        after a restart."""
+        """Update the bundle. Return True if etcd rejects the local certificate and a restart would fix
+        that.
+        """
         try:
             rejects = self._refresh_bundle()
         except OSError as error:

@@ -12,7 +12,7 @@ OLD, NEW = trustme.CA(), trustme.CA()
 
 
 class FakeMember:
-    """A folder of certificates, and what its member trusts."""
+    """A certificate directory and the trust bundle of the member that uses it."""
 
     def __init__(self, root, clock):
         self.tls_dir, self.clock = root / "tls", clock
@@ -33,7 +33,7 @@ class FakeMember:
         (self.tls_dir / "ca.crt").write_bytes(self.pem)
 
     def refresh(self):
-        """As at `clock`, at which a new file is written, too."""
+        """Refresh the bundle. If it changed, set its modification time from the fake clock."""
         before = self.trust.digest
         needs_restart = self.trust.refresh()
         if self.trust.digest != before:
