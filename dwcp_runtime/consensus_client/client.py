@@ -38,10 +38,10 @@ from dwcp_runtime.process.line_splitter import LineSplitter
 from dwcp_runtime.process.tls_context import TlsDirectory
 
 REQUEST_SECONDS: Final = 15.0
-"""How long a request may take, with all that is tried again meanwhile. An election takes some seconds."""
+"""The timeout of a request, including retries. A leader election takes a few seconds."""
 
 LEASE_SECONDS: Final = 15
-"""Of a lease: longer than an election takes, also on long lines."""
+"""The default lease TTL. It is longer than a leader election takes, even over high-latency links."""
 
 _log = logging.getLogger(__name__)
 
@@ -190,7 +190,7 @@ class ConsensusClient:
                 one; see `Lease.seconds`.
         """
         requested_at = leases.now()
-        # If the answer gets lost, a lease stays that nobody has, and ends by itself.
+        # If the response is lost, the unused lease expires by itself.
         response = await self._members.request(
             "POST", http_paths.CONSENSUS_LEASES, msgspec.json.encode({"seconds": seconds}), repeatable=True
         )
@@ -231,10 +231,11 @@ def _condition(key: str, revision: int | None) -> dict[str, int]:
 
 
 class _WatchEndedError(Exception):
-    """A member tells of no more changes, and says why."""
+    """A member ended the watch. The message gives the reason."""
 
 
 async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: bool) -> AsyncIterator[Changes]:
+    """Yield changes, moving to the next member whenever a watch ends."""
     loop = asyncio.get_running_loop()
     backoff, last_contact, silent = 0.0, loop.time(), False
     target = f"{http_paths.CONSENSUS_WATCH}?prefix={wire.encode_key(prefix)}"
@@ -249,7 +250,7 @@ async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: boo
                     if changes.put or changes.deleted or (was_silent and tell_silence):
                         yield changes
         except (aiohttp.ClientError, OSError, _WatchEndedError) as error:
-            # The member is gone, or says nothing any more. What it had begun to say is asked for again.
+            # The member is down or unresponsive. A partly received revision is requested again.
             reason = str(error) or type(error).__name__
         if not silent and loop.time() - last_contact >= WATCH_IDLE_TIMEOUT_SECONDS:
             silent = True
@@ -262,7 +263,7 @@ async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: boo
 
 
 async def _read_changes(response: aiohttp.ClientResponse) -> AsyncIterator[Changes]:
-    """What one member tells, by whole lines, until another one is to be asked."""
+    """Yield the changes in each complete line from one member, until its watch ends."""
     if response.status != 200:
         error_response = wire.Response(
             status=response.status, headers=response.headers, body=await response.read()

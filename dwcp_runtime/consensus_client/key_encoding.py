@@ -1,4 +1,4 @@
-"""A key as text for a path, a query or JSON of the API. Pure."""
+"""Percent-encode a key for a path, query or JSON body of the consensus API. No I/O."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ _DOT_SEGMENTS: Final = frozenset({".", ".."})
 
 
 def encode(key: bytes) -> str:
-    """Percent-encoded. Slashes stay, so that people can read keys with parts. Clients would resolve the parts
-    `.` and `..`, many of them also when the dots are encoded: then slashes are encoded, too."""
+    """Percent-encode a key, leaving slashes as they are so that hierarchical keys stay readable.
+
+    HTTP clients normalize the path segments `.` and `..`, many of them even if the dots are encoded. If a key
+    has such a segment, its slashes are encoded too.
+    """
     text = quote_from_bytes(key)
     if "/." not in text and not text.startswith("."):
         return text

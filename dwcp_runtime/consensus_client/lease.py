@@ -1,4 +1,4 @@
-"""A lease that is kept alive for as long as its holder runs."""
+"""A lease that is renewed in the background while its holder runs, and locks that are based on it."""
 
 from __future__ import annotations
 
@@ -25,17 +25,17 @@ if TYPE_CHECKING:
     from dwcp_runtime.consensus_client.client import ConsensusClient
 
 RENEWALS_PER_TTL: Final = 3
-"""How often it is kept within its time. So one request may fail."""
+"""Renewing this often allows one renewal to fail."""
 
 LOCK_RETRY_SECONDS: Final = 0.1
-"""Until a lock is asked for again of which nobody knows whether it was taken."""
+"""The delay before retrying a lock request whose outcome is unknown."""
 
 _clock = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-"""It goes on while the machine sleeps, and so do the group's clocks."""
+"""This clock keeps running while the computer is suspended, as the cluster's clocks do."""
 
 
 def now() -> float:
-    """Seconds of a clock that nobody sets."""
+    """Return the time of a monotonic clock, in seconds."""
     return time.clock_gettime(_clock)
 
 
@@ -62,12 +62,12 @@ class Lease:
         self._target = f"{http_paths.CONSENSUS_LEASES}/{self.id}"
         self._expires_at = begun + self.seconds
         self._cluster_id = given["group"]
-        """A group that was made anew has another id."""
+        """Changes when the cluster is recovered or bootstrapped again."""
         self._tokens: dict[str, int] = {}
-        """The tokens that were given, by key."""
+        """The fencing tokens that were returned, by key."""
         self._key_locks: dict[str, asyncio.Lock] = {}
         self._uncertain_keys: set[str] = set()
-        """Keys that may have been made for somebody who never heard of it."""
+        """Keys that may have been created by a call that never learned the outcome."""
         self._renew_task = asyncio.get_running_loop().create_task(self._renew())
 
     @property
@@ -96,7 +96,8 @@ class Lease:
         """
         while True:
             try:
-                # One at a time, so that what is found made with this lease can be told from what others made.
+                # Serialize the calls, so that an existing key with this lease can be attributed to the right
+                # one.
                 async with self._key_locks.setdefault(key, asyncio.Lock()):
                     self._tokens[key] = revision = await self._create_key(key, value)
                     return revision
@@ -106,7 +107,7 @@ class Lease:
                 await self._wait_for_release(key, conflict.at)
 
     async def _create_key(self, key: str, value: bytes) -> int:
-        """Make the key now. Raises ConflictError if somebody has it."""
+        """Create the key and return its revision. Raises ConflictError if another holder has it."""
         if key in self._tokens and await self._client.get(key) is None:
             del self._tokens[key]
         uncertain = key in self._uncertain_keys
@@ -115,7 +116,7 @@ class Lease:
             try:
                 revision = await self._client.put(key, value, if_revision=ABSENT, lease=self)
             except UnknownOutcomeError:
-                # Tried again, it is made at most once more, and only while this lease is there.
+                # A retry creates the key at most once more, and only while this lease exists.
                 uncertain = True
                 await asyncio.sleep(LOCK_RETRY_SECONDS)
                 continue
@@ -180,12 +181,13 @@ class Lease:
             self.lost.set()
 
     async def _still_holds_locks(self) -> bool:
-        """Whether what was taken is still there. A group that was made anew of a backup may have the lease
-        without it."""
+        """Return whether all acquired locks still exist. A restored cluster may have the lease without
+        them.
+        """
         return all([await self._revision_of(key) == revision for key, revision in self._tokens.items()])
 
     async def _revision_of(self, key: str) -> int | None:
-        """At which the key was made with this lease; None: it is none of its keys."""
+        """Return the key's revision if it is attached to this lease, and otherwise None."""
         try:
             response = await self._members.request("GET", self._target)
         except LeaseEndedError:
@@ -195,7 +197,7 @@ class Lease:
         return None if entry is None else entry.revision
 
     async def _wait_for_release(self, key: str, revision: int) -> None:
-        """Wait until the key is deleted. Raises LeaseEndedError if this lease ends before."""
+        """Wait until the key is deleted. Raises LeaseEndedError if this lease is lost first."""
         deleted = asyncio.ensure_future(self._watch_for_deletion(key, revision))
         lost = asyncio.ensure_future(self.lost.wait())
         try:

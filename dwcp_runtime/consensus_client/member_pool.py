@@ -1,4 +1,4 @@
-"""Asks the members of a group, one after another, until one of them answers for the group."""
+"""Send a request to one member after another until one returns a definitive response."""
 
 from __future__ import annotations
 
@@ -16,25 +16,26 @@ from dwcp_runtime.consensus_client.errors import NotDoneError, UnknownOutcomeErr
 from dwcp_runtime.consensus_client.wire import Outcome, Response, classify, to_error
 
 CONNECT_TIMEOUT_SECONDS: Final = 2.0
-"""How long a member may take to accept a connection."""
 
 RESPONSE_TIMEOUT_SECONDS: Final = 10.0
-"""How long it may take to answer. A write waits 7 s at most before its member says that it doesn't know."""
+"""The timeout at one member. A member waits at most 7 s for a write before it reports an unknown outcome."""
 
 WATCH_IDLE_TIMEOUT_SECONDS: Final = 15.0
-"""How long a watch may be silent. A member sends a line every 5 s."""
+"""How long a watch may receive nothing. A member sends a line every 5 s."""
 
 MIN_BACKOFF_SECONDS: Final = 0.05
 MAX_BACKOFF_SECONDS: Final = 1.0
-"""Between two rounds through all members."""
+"""The longest delay between two rounds through all members."""
 
 TlsContextFactory = Callable[[], ssl.SSLContext | None]
 HeadersCallback = Callable[[Mapping[str, str]], None]
 
 
 class MemberPool:
-    """Belongs to one event loop. Close it. `seconds`: how long a request may take in all. `heard` is told the
-    headers of each answer."""
+    """Sends requests with failover between members. Use it from one event loop, and close it.
+
+    `timeout` is the total time for a request, in seconds. `on_headers` receives the headers of each response.
+    """
 
     def __init__(
         self,
@@ -47,7 +48,7 @@ class MemberPool:
         self._contexts = contexts
         self._timeout = timeout
         self._on_headers = on_headers
-        # So that the clients of a group don't all ask the same member.
+        # Start at a random member, to spread the clients across the cluster.
         self._current = random.randrange(len(self._urls))
         self._session: aiohttp.ClientSession | None = None
 
@@ -66,9 +67,20 @@ class MemberPool:
         timeout: float | None = None,
         member_timeout: float = RESPONSE_TIMEOUT_SECONDS,
     ) -> Response:
-        """The group's answer, where it did that, or has no such key. `again`: whether it can't take effect
-        twice. `seconds`: how long it may take in all; `each_seconds`: at each member. Raises ConsensusError,
-        and for a POST UnknownOutcomeError."""
+        """Return a successful response, or the 404 response for a missing key.
+
+        Args:
+            method: The HTTP method.
+            target: The encoded path and query.
+            body: The request body.
+            repeatable: Whether a POST may be retried after an unknown outcome, because it cannot apply twice.
+            timeout: The total time limit, in seconds.
+            member_timeout: The time limit at each member, in seconds.
+
+        Raises:
+            UnknownOutcomeError: A POST may or may not have taken effect.
+            ConsensusError: The request failed in another way.
+        """
         loop = asyncio.get_running_loop()
         timeout = self._timeout if timeout is None else timeout
         deadline = loop.time() + timeout
@@ -80,9 +92,9 @@ class MemberPool:
             )
             if outcome is Outcome.DEFINITIVE and response is not None:
                 if unknown_reason is not None and response.status == 412:
-                    # Perhaps because the first try took effect.
+                    # The conflict may have been caused by the first attempt.
                     raise UnknownOutcomeError(unknown_reason)
-                # Also a redirection: no member sends one.
+                # Redirects are errors too, because members never send them.
                 if response.status >= 300 and response.status != 404:
                     raise to_error(response, target)
                 return response
@@ -101,7 +113,9 @@ class MemberPool:
 
     @asynccontextmanager
     async def stream(self, target: str) -> AsyncIterator[aiohttp.ClientResponse]:
-        """What a member sends without an end. Raises aiohttp's errors and OSError: then ask the next one."""
+        """Open a streaming response. After an aiohttp error or OSError, call it again to try the next
+        member.
+        """
         timeouts = aiohttp.ClientTimeout(
             total=None, connect=CONNECT_TIMEOUT_SECONDS, sock_read=WATCH_IDLE_TIMEOUT_SECONDS
         )
@@ -127,7 +141,8 @@ class MemberPool:
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
             return Outcome.NOT_DONE, None, f"{url} cannot be reached: {error}"
         except (aiohttp.ClientError, OSError) as error:
-            # With TLS 1.3 a member refuses a certificate by its first answer. It has read no request then.
+            # With TLS 1.3, a rejected certificate shows up in place of the response. The request was not
+            # read.
             tls_rejected = isinstance(getattr(error, "os_error", error), ssl.SSLError)
             outcome = Outcome.NOT_DONE if tls_rejected else Outcome.UNKNOWN
             return outcome, None, f"{url} did not respond: {str(error) or type(error).__name__}"
@@ -145,7 +160,7 @@ class MemberPool:
         context = self._contexts()
         return self._session.request(
             method,
-            # As it is: a library that decodes and encodes again could mean another key.
+            # Send the URL unchanged. Decoding and encoding it again could turn it into another key.
             URL(self._urls[self._current] + target, encoded=True),
             data=body or None,
             timeout=timeouts,

@@ -1,7 +1,7 @@
-"""`/status`: what one agent says about its member and its group, and its form as JSON.
+"""The `/status` document, in which a consensus agent describes its member and its cluster.
 
-Whoever asks for it reads it here: the other members, the operator and the API. Keys that only a later agent
-knows are left out, and those that an earlier one lacks have their defaults. Times are seconds unless a name
+The other members, the operator and the regional API all parse it with this module. Unknown fields from newer
+agents are ignored, and fields that older agents omit get their defaults. Times are in seconds unless the name
 says otherwise.
 """
 
@@ -19,16 +19,17 @@ _TIMESTAMP_FORMAT: Final = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class EtcdId(int):
-    """Of a member or a cluster. In JSON it is hexadecimal text, as etcd's own tools write it: numbers lose
-    digits above 2^53."""
+    """A member or cluster ID. In JSON it is hexadecimal, as in etcd's tools, as numbers above 2^53 lose
+    digits.
+    """
 
 
 class Timestamp(int):
-    """Seconds since 1970, UTC; in JSON RFC 3339."""
+    """Seconds since the Unix epoch. In JSON it is an RFC 3339 timestamp in UTC."""
 
 
 class Phase(StrEnum):
-    """What an agent is doing. Only in `running` does its member take part in the group."""
+    """The agent's lifecycle phase. Its member takes part in the cluster only while it is `running`."""
 
     STARTING = "starting"
     WAITING = "waiting"
@@ -39,12 +40,12 @@ class Phase(StrEnum):
 
     @classmethod
     def _missing_(cls, value: object) -> Phase:
-        """A later agent may say another word. Its member takes no part, as one that waits."""
+        """Treat a newer agent's unknown phase as waiting, in which the member does not take part."""
         return cls.WAITING
 
 
 class Role(StrEnum):
-    """What the own member is in Raft."""
+    """The member's Raft role."""
 
     LEADER = "leader"
     FOLLOWER = "follower"
@@ -53,12 +54,12 @@ class Role(StrEnum):
 
     @classmethod
     def _missing_(cls, value: object) -> Role:
-        """What a later agent may say."""
+        """Treat a newer agent's unknown role as none."""
         return cls.NONE
 
 
 class ConditionStatus(StrEnum):
-    """The status of a condition, as Kubernetes spells it."""
+    """The status of a condition, spelled as in Kubernetes."""
 
     TRUE = "True"
     FALSE = "False"
@@ -68,56 +69,56 @@ class ConditionStatus(StrEnum):
 @dataclass(frozen=True)
 class Condition:
     type: str
-    """What the condition is about, a CamelCase word."""
+    """The subject of the condition, in CamelCase."""
     status: ConditionStatus
     reason: str
-    """A CamelCase word, too."""
+    """The cause of the status, in CamelCase."""
     message: str
     runbook: str = ""
-    """A page of docs/runbooks; empty where there is nothing to do."""
+    """The path of a page in docs/runbooks, or empty if no action is needed."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class MemberStatus:
-    """One entry of the member list."""
+    """An entry in the member list."""
 
     name: str
-    """Empty for a member that was added and never started."""
+    """Empty for a member that was added but has never started."""
     id: EtcdId
     learner: bool
     reachable: bool
     lag: int | None = None
-    """Log entries that it is behind the leader; None when it doesn't answer."""
+    """The number of log entries by which the member trails the leader, or None if it does not respond."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Quorum:
-    """How many voters there are, and whether they are enough."""
+    """The voter counts, and whether they form a quorum."""
 
     size: int
-    """Voters that are needed: a majority."""
+    """The number of voters that form a majority."""
     voters: int
     healthy: int
-    """Voters that are reachable."""
+    """The number of reachable voters."""
     held: bool
-    """Whether a leader is known and answers the member, and a majority is reachable."""
+    """Whether a leader is known and responds to this member, and a majority is reachable."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class LogEndStatus:
-    """The last entry that is in the member's log on its disk."""
+    """The last entry of the log on the member's disk."""
 
     term: int
     index: int
     revision: int | None = None
-    """Of the store in its database, which may be behind the log. None: it can't be read."""
+    """The revision of the member's database, which may be behind the log. None if it is unreadable."""
     whole: bool = True
-    """Whether log and database are all that the member has ever had."""
+    """Whether the log and the database still contain everything that the member has ever had."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TimingStatus:
-    """With which Raft timings an etcd runs, or is to run."""
+    """The current or desired Raft timings of an etcd member."""
 
     heartbeat_ms: int
     election_ms: int
@@ -132,12 +133,14 @@ class SnapshotStatus:
     revision: int
     size_bytes: int
     sha256: str
-    """Of the file, hexadecimal."""
+    """The file's digest, in hexadecimal."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ClusterStatus:
-    """What an agent knows of itself and its group now. None: not known yet, or there is none."""
+    """An agent's current view of its member and cluster. A field is None if it is unknown or does not
+    apply.
+    """
 
     name: str
     phase: Phase
@@ -146,48 +149,51 @@ class ClusterStatus:
     cluster_id: EtcdId | None = None
     epoch: int | None = None
     mark: str | None = None
-    """The group's, from its founding on: two groups never have the same one. None: an agent without marks
-    says it, or its group has none yet."""
+    """The cluster's unique identity, which is assigned at bootstrap. None if the agent predates marks, or the
+    cluster has none yet.
+    """
     leader: str | None = None
     term: int | None = None
     raft_index: int | None = None
-    """The last entry that the member knows to be committed."""
+    """The index of the last entry that the member knows to be committed."""
     log_end: LogEndStatus | None = None
-    """The last entry of its log, which may be a later one. It is read while no leader is known."""
+    """The last entry of the log, which may be later than `raft_index`. It is read while no leader is
+    known.
+    """
     leader_changes: int = 0
-    """Since the agent started."""
+    """The number of leader changes since the agent started."""
     members: tuple[MemberStatus, ...] = ()
     quorum: Quorum | None = None
     wanted_voters: int | None = None
-    """None: nobody has said how many."""
+    """The desired number of voters, or None if it has not been set."""
     timings_running: TimingStatus | None = None
     timings_wanted: TimingStatus | None = None
     round_trips: Mapping[str, float] = field(default_factory=dict)
-    """Seconds to each other member, by name."""
+    """The round-trip time to each other member, by name."""
     db_size: int | None = None
-    """Bytes of the database."""
+    """The size of the database, in bytes."""
     db_in_use: int | None = None
-    """Those of them that are not free."""
+    """The size of the database without its free pages."""
     db_limit: int | None = None
-    """The size at which every write is refused."""
+    """The database size at which all writes are rejected."""
     last_snapshot: SnapshotStatus | None = None
     etcd_version: str | None = None
     ca_digest: str | None = None
-    """SHA-256 of the authorities that etcd was started with."""
+    """The SHA-256 of the CA bundle with which etcd was started."""
     ca_file_digest: str | None = None
-    """The same of those that lie in its mount now."""
+    """The SHA-256 of the CA bundle that is currently mounted."""
     restart_due: bool = False
-    """Whether etcd would let in fewer certificates after a restart: those that say that they are members'."""
+    """Whether a restart would narrow the certificates that etcd accepts to those that identify members."""
     commit_seconds: float | None = None
-    """How long the member's disk takes to make a log entry durable."""
+    """The time that the member's disk takes to make a log entry durable."""
     certificate_end: Timestamp | None = None
-    """When the member's certificate or its authority ends."""
+    """When the member's certificate or its CA expires."""
     memory_kills: int | None = None
-    """Processes of the member that the kernel has ended for lack of memory since its container started."""
+    """The number of the member's processes that were OOM-killed since its container started."""
     conditions: tuple[Condition, ...] = ()
-    """Those that no other field says; `health.conditions` adds the others."""
+    """Conditions that cannot be derived from other fields. `health.conditions` adds the rest."""
     waiting_for: tuple[str, ...] = ()
-    """Why the agent does nothing now, a sentence each."""
+    """The reasons why the agent is waiting, one sentence each."""
 
     @property
     def voters(self) -> tuple[MemberStatus, ...]:
@@ -195,23 +201,23 @@ class ClusterStatus:
 
     @property
     def has_quorum(self) -> bool:
-        """Whether the member is in a quorum, as far as it sees."""
+        """Whether the cluster has a quorum, as seen by this member."""
         return self.quorum is not None and self.quorum.held
 
     @property
     def is_leader(self) -> bool:
-        """Whether it leads a group with a quorum: then it knows best how the group is."""
+        """Whether the member leads a cluster with a quorum, which makes its status the most reliable."""
         return self.role is Role.LEADER and self.has_quorum
 
 
 def as_json(part: ClusterStatus | Condition | SnapshotStatus) -> dict[str, Any]:
-    """A status or a part of it as plain values, in the order of the fields."""
+    """Convert a status, or a part of one, to JSON values in field order."""
     plain: dict[str, Any] = msgspec.to_builtins(part, enc_hook=_encode_hook)
     return plain
 
 
 def read_status(document: bytes) -> ClusterStatus:
-    """What an agent said of itself. Raises ValueError, which says what is wrong where."""
+    """Parse an agent's status. Raises ValueError with the problem and its location if it is invalid."""
     try:
         return msgspec.json.decode(document, type=ClusterStatus, dec_hook=_decode_hook)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

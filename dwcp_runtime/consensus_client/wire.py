@@ -24,7 +24,7 @@ from dwcp_runtime.consensus_client.errors import (
 )
 
 REVISION_HEADER: Final = "Novacron-Revision"
-"""The header with the store's revision."""
+"""The response header with the current etcd revision."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,7 +34,7 @@ class Response:
     body: bytes
 
     def fields(self) -> dict[str, Any]:
-        """The body as JSON; empty where it is none."""
+        """Return the body as a JSON object, or an empty dict if it is not one."""
         try:
             document = msgspec.json.decode(self.body)
         except ValueError:
@@ -43,7 +43,7 @@ class Response:
 
 
 class Outcome(Enum):
-    """What may be concluded from an answer."""
+    """What the client can conclude from a response."""
 
     DEFINITIVE = "every member would give the same response"
     NOT_DONE = "this member did nothing; another one may succeed"
@@ -51,11 +51,11 @@ class Outcome(Enum):
 
 
 def classify(response: Response) -> tuple[Outcome, str]:
-    """Its kind, and the member's words."""
+    """Return the outcome of a response, and the member's error message."""
     fields = response.fields() if response.status >= 400 else {}
     message = str(fields.get("error") or f"HTTP status {response.status}")
     if response.status == 404 and REVISION_HEADER not in response.headers:
-        # The path is one that later versions have.
+        # The route exists only in newer versions, which another member may run.
         return Outcome.NOT_DONE, message
     if response.status < 500 or response.status == 507:
         return Outcome.DEFINITIVE, message
@@ -63,7 +63,7 @@ def classify(response: Response) -> tuple[Outcome, str]:
 
 
 def to_error(response: Response, target: str) -> ConsensusError:
-    """Why a member did not do what it was asked for at `target`, where another one would say the same."""
+    """Return the exception for a definitive error response to a request for `target`."""
     fields = response.fields()
     if response.status == 412:
         revisions = {decode_key(each["key"]): each["revision"] for each in fields["conflicts"]}
@@ -83,8 +83,11 @@ def encode_transaction(conditions: Mapping[str, int], writes: Sequence[Write]) -
 
 
 def is_repeatable(conditions: Mapping[str, int], writes: Sequence[Write]) -> bool:
-    """Whether the writes can't take effect a second time: they change a key that is to be as it was written
-    once. That a key is not there may come true again."""
+    """Return whether the writes cannot take effect twice.
+
+    That is the case if they change a key that must be at a specific revision. A condition that a key is
+    absent is not enough, because it can become true again.
+    """
     return any(isinstance(write, Put | Delete) and conditions.get(write.key) for write in writes)
 
 
@@ -93,7 +96,7 @@ def parse_entry(fields: Mapping[str, Any]) -> Entry:
 
 
 def parse_changes(fields: Mapping[str, Any]) -> Changes:
-    """A line of a watch, but for the last one."""
+    """Parse any line of a watch except the final error line."""
     revision, events = fields["revision"], fields["events"]
     put = (parse_entry({**each, "revision": revision}) for each in events if each["type"] == "put")
     deleted = (decode_key(each["key"]) for each in events if each["type"] == "delete")
@@ -101,12 +104,12 @@ def parse_changes(fields: Mapping[str, Any]) -> Changes:
 
 
 def encode_key(key: str) -> str:
-    """A key for a path, a query or a JSON of the API."""
+    """Percent-encode a key for a path, query or JSON body."""
     return key_encoding.encode(key.encode("utf-8", "surrogateescape"))
 
 
 def decode_key(text: str) -> str:
-    """The key of an encoded one."""
+    """Decode a percent-encoded key."""
     return unquote_to_bytes(text).decode("utf-8", "surrogateescape")
 
 

@@ -1,4 +1,4 @@
-"""`python -m tests.acp`: groups of real members under faults, and what the faults cost."""
+"""`python -m tests.acp`: inject faults into real etcd clusters under load, and measure the downtime."""
 
 from __future__ import annotations
 
@@ -48,12 +48,12 @@ LONG_SCENARIO_SECONDS = {
     "storm": 150,
     "higher latency": 180,
 }
-"""Words of a scenario's name, and the seconds that it takes on two cores; the others take some 20."""
+"""Durations on two cores, by a substring of the scenario's name. Other scenarios take about 20 seconds."""
 
 SKIPPED_IF_SHORT = dict.fromkeys(
     (*loss_scenario.STORM, *timing_scenario.SCENARIOS), "skipped: takes several minutes"
 )
-"""What `--short` leaves out, and why."""
+"""The scenarios that `--short` skips, with the reason."""
 
 
 def expected_seconds(name: str) -> float:
@@ -61,7 +61,7 @@ def expected_seconds(name: str) -> float:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run every scenario; exit 1 when one failed, 2 when nothing could be started."""
+    """Run the scenarios. Return 1 if one failed, or 2 if none could be started."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.acp",
         description="Inject faults into consensus members under load.",

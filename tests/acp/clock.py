@@ -1,7 +1,7 @@
-"""Steps the wall clock of single processes, as nobody can by namespaces: those hold only monotonic clocks.
+"""Step the wall clock of a single process. Time namespaces cannot do this: they affect only monotonic clocks.
 
-Programs read the clock by code that the kernel maps into each of them, the vDSO. Here one process gets other
-code there: the system call, with seconds added when the wall clock was asked for.
+Programs read the clock through the vDSO, which the kernel maps into every process. This module replaces that
+code in one process with a system call that adds an offset to the wall clock.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from pathlib import Path
 
 
 def step(pid: int, seconds: int) -> None:
-    """Set the wall clock of a running process apart from the machine's by so many seconds. Only on x86-64."""
+    """Offset the wall clock of a running process from the system clock by `seconds`. Works only on x86-64."""
     function = ctypes.CDLL("linux-vdso.so.1")["__vdso_clock_gettime"]
     local_address = ctypes.cast(function, ctypes.c_void_p).value or 0
-    # It is the same code in each process, at another place.
+    # The vDSO is the same in every process, but is mapped at a different address.
     address = _vdso_address(pid) + local_address - _vdso_address(os.getpid())
     code = _patch_code(seconds)
     with Path(f"/proc/{pid}/mem").open("r+b", buffering=0) as memory:
@@ -33,7 +33,7 @@ def step(pid: int, seconds: int) -> None:
 
 
 def _patch_code(seconds: int) -> bytes:
-    """clock_gettime(edi, rsi) by system call, then seconds added if edi is CLOCK_REALTIME."""
+    """Return machine code that calls clock_gettime(edi, rsi) and adds `seconds` if edi is CLOCK_REALTIME."""
     return b"".join(
         (
             b"\xb8\xe4\x00\x00\x00",  # mov eax, 228
@@ -53,7 +53,7 @@ def _vdso_address(pid: int) -> int:
 
 
 def _is_executing_in(pid: int, addresses: range) -> bool:
-    """Whether any thread of the stopped process stands in these addresses."""
+    """Return whether any thread of the stopped process is executing at these addresses."""
     for thread in Path(f"/proc/{pid}/task").iterdir():
         fields = (thread / "syscall").read_text().split()
         # "running" means that the signal has not arrived yet.

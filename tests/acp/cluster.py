@@ -1,4 +1,4 @@
-"""A group of members, each in a namespace of its own: an agent, and the etcd that it supervises."""
+"""A test cluster in which each member, an agent with its etcd, runs in its own network namespace."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
 MAX_LAG_ENTRIES = 100
-"""How far a member may be behind while clients write, to be called healthy."""
+"""How far a member may lag while clients write, and still count as healthy."""
 POLL_INTERVAL_SECONDS = 0.05
-"""Between two questions of every member whether it leads."""
+"""How often each member is asked whether it is the leader."""
 STATUS_TIMEOUT_SECONDS = 0.5
 
 
 class NotHealthyError(Exception):
-    """The group was not in order in time; the message says what was wrong last."""
+    """The cluster did not become healthy in time. The message gives the last problem."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class LeaderObservation:
-    """A member that said of itself that it leads, and since when nothing else was seen."""
+    """The first time that a member reported itself as the leader in a term."""
 
     member: int
     term: int
@@ -43,8 +43,15 @@ class LeaderObservation:
 
 @dataclass(kw_only=True)
 class Cluster:
-    """`first` is where its member 0 is on the network. `processes` are those that were started last, by
-    member; `pods` those that there should be; `losses` are when a leader was lost, `leaders` who led."""
+    """Starts, kills and observes the members of one cluster.
+
+    Attributes:
+        first: The network position of member 0.
+        processes: The most recently started process of each member.
+        pods: The members that should exist.
+        leader_losses: The times at which a leader was lost.
+        leaders: The leader of each observed term.
+    """
 
     network: Network
     supervisor: Supervisor
@@ -58,7 +65,7 @@ class Cluster:
     leaders: list[LeaderObservation] = field(default_factory=list)
 
     def data(self, member: int) -> Path:
-        """The member's volume. It outlives the member's processes."""
+        """Return the member's volume, which outlives its processes."""
         path = self.directory / f"volume-{member}"
         path.mkdir(parents=True, exist_ok=True)
         return path
@@ -67,11 +74,11 @@ class Cluster:
         return self.network.address(self.first + member)
 
     def addresses(self) -> list[str]:
-        """Where clients may ask: every pod."""
+        """Return the addresses that clients may use, one per pod."""
         return [self.address(member) for member in sorted(self.pods)]
 
     def start(self, *members: int) -> None:
-        """Start the processes of these members; they are pods from now on."""
+        """Start these members and add them to `pods`."""
         peers = f"{names.CONSENSUS}-{{i}}={self.network.peer_pattern(self.first)}"
         for member in members:
             self.starts += 1
@@ -82,7 +89,7 @@ class Cluster:
                 *("--data", self.data(member), "--founding-grant", self.directory / "grant"),
                 *("--tools", BINARIES, "--insecure", "--force-insecure"),
             ]
-            # Each start has a log of its own.
+            # Each start has its own log.
             name = f"{self.directory.name}-{self.starts:03}-member-{member}"
             self.processes[member] = self.supervisor.start(name, command)
             self.pods.add(member)
@@ -92,14 +99,14 @@ class Cluster:
             self.network.signal(self.first + member, signum)
 
     def kill(self, *members: int) -> None:
-        """kill -9 to every process of these members, as when their machines lose power."""
+        """Send SIGKILL to every process of these members, to simulate a power failure."""
         self.record_loss(*members)
         for member in members:
             self.signal(signal.SIGKILL, member)
             self.processes[member].handle.wait()
 
     def record_loss(self, *members: int) -> None:
-        """Say that these members are about to be lost: if one leads, another must soon."""
+        """Record that these members are about to fail. If one is the leader, a failover is expected."""
         if self.leaders and self.leader in members:
             self.leader_losses.append(now())
 
@@ -109,14 +116,14 @@ class Cluster:
         self.pods.clear()
 
     def remove_pod(self, member: int) -> None:
-        """End the member as Kubernetes does when it scales down; its volume stays."""
+        """Stop the member as Kubernetes does during a scale-down, and keep its volume."""
         self.processes[member].handle.send_signal(signal.SIGTERM)
         self.processes[member].handle.wait(60)
         self.kill(member)
         self.pods.discard(member)
 
     def wipe_disk(self, member: int) -> None:
-        """Remove all that the member has on its volume."""
+        """Delete everything on the member's volume."""
         for path in self.data(member).iterdir():
             if path.is_dir():
                 shutil.rmtree(path)
@@ -124,21 +131,21 @@ class Cluster:
                 path.unlink()
 
     def log_text(self, member: int) -> str:
-        """All that the member's agents have logged, first start first."""
+        """Return the logs of all the member's agents, oldest first."""
         logs = sorted(
             (self.supervisor.directory / "logs").glob(f"{self.directory.name}-*-member-{member}.log")
         )
         return "".join(path.read_text(errors="replace") for path in logs)
 
     def events(self, member: int) -> Iterator[dict[str, Any]]:
-        """The same as values."""
+        """Yield the member's JSON log events."""
         for line in self.log_text(member).splitlines():
             if line.startswith("{") and line.endswith("}"):
                 yield json.loads(line)
 
     @property
     def leader(self) -> int:
-        """The member that was seen leading in the highest term."""
+        """The member that was the leader in the highest observed term."""
         assert self.leaders, "no leader was ever observed"
         return max(self.leaders, key=lambda observation: observation.term).member
 
@@ -146,8 +153,9 @@ class Cluster:
         return [member for member in sorted(self.pods, reverse=True) if member != self.leader]
 
     def failover_seconds(self, since: int) -> float | None:
-        """The longest time, of all losses of a leader since then, until one of a higher term led; None
-        without any."""
+        """Return the longest time from a leader loss after `since` to the next leader, or None if there was
+        none.
+        """
         durations = []
         for lost in (each for each in self.leader_losses if each >= since):
             before = max(
@@ -162,7 +170,7 @@ class Cluster:
         return max(durations, default=None)
 
     async def track_leaders(self) -> None:
-        """Ask every member all the time whether it leads, until cancelled."""
+        """Continuously poll every member for leadership, until cancelled."""
         pending: dict[int, asyncio.Task[None]] = {}
         while True:
             for member in self.pods:
@@ -181,7 +189,9 @@ class Cluster:
             self.leaders.append(LeaderObservation(member=member, term=status.term, at=now()))
 
     async def wait_until_healthy(self, voters: int, *, seconds: float = 60) -> float:
-        """Wait until the group is odd and whole; how many seconds that took."""
+        """Wait until the cluster has exactly `voters` healthy members, and return the seconds that this
+        took.
+        """
         started_at = time.monotonic()
         while (problem := await self.health_problem(voters)) is not None:
             if time.monotonic() - started_at > seconds:
@@ -190,7 +200,7 @@ class Cluster:
         return time.monotonic() - started_at
 
     async def health_problem(self, voters: int) -> str | None:
-        """What keeps the group from being `voters` healthy members, as etcd itself says; None if nothing."""
+        """Return why etcd does not report exactly `voters` healthy members, or None if it does."""
         statuses, members = {}, ()
         for pod in sorted(self.pods):
             etcd = self.etcd.client_for(self.address(pod))

@@ -1,10 +1,10 @@
-"""`python -m tests.acp.delay PORT...`: holds back every frame between ports and their bridge.
+"""`python -m tests.acp.delay PORT...`: delay every frame between these ports and their bridge.
 
-For kernels without netem. Each port is a device outside of the bridge; a tap beside it takes its place in the
-bridge, and frames go from one to the other after a while. Lines of standard input are that while, in seconds.
+This replaces netem on kernels that lack it. Each port is removed from the bridge, a tap device takes its
+place, and frames are relayed between the two after a delay. Each line on standard input sets the delay, in
+seconds.
 
-Frames carry the kernel's note on checksums and segments that are still to be made (`virtio_net_hdr`), so what
-one end left to a card is left to the other end.
+Frames keep their `virtio_net_hdr`, so checksum and segmentation offloads are passed on to the other end.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _MAX_FRAME_BYTES = 70_000
 
 
 class DelayedLink:
-    """One port. `due` are frames on their way: when, to which file descriptor, what."""
+    """One delayed port. `due` holds the queued frames as (delivery time, file descriptor, frame)."""
 
     def __init__(self, port: str) -> None:
         self.tap = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
@@ -55,7 +55,7 @@ class DelayedLink:
                     self.due.append((now + delay, self.socket.fileno(), os.read(self.tap, _MAX_FRAME_BYTES)))
                     continue
                 frame, address = self.socket.recvfrom(_MAX_FRAME_BYTES)
-                # What this process sent into the port is seen again.
+                # The socket also receives the frames that this process sent to the port.
                 if address[2] != socket.PACKET_OUTGOING:
                     self.due.append((now + delay, self.tap, frame))
         except BlockingIOError:
@@ -67,7 +67,7 @@ class DelayedLink:
             try:
                 os.write(target, frame)
             except OSError:
-                # Full, or down: a line drops such frames.
+                # The link is full or down. A real link would drop the frame too.
                 continue
 
 

@@ -1,4 +1,4 @@
-"""A disk that is full, and then isn't."""
+"""Scenario in which the leader's disk fills up, and the space is later freed."""
 
 from __future__ import annotations
 
@@ -14,10 +14,12 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from tests.acp.testbed import Testbed
 
 VOLUME_MEBIBYTES = 400
-"""Room for etcd's log, which it reserves in pieces of 64 MiB. The agent takes no snapshot with so little."""
+"""Enough for etcd's log, which it preallocates in 64 MiB segments, but too little for the agent to
+snapshot.
+"""
 WRITES = 150
 WRITE_BYTES = 200_000
-"""More in all than the rest of a log piece: the member must ask its disk for room."""
+"""The writes total more than the rest of a log segment, so the member must allocate disk space."""
 
 
 async def leader_disk_fills_up(testbed: Testbed) -> None:
@@ -59,7 +61,7 @@ _BALLAST = "ballast"
 
 @contextmanager
 def small_volume(directory: Path, mebibytes: int) -> Iterator[None]:
-    """Make `folder`, with what is in it, a file system of its own; nobody may use it at the ends."""
+    """Move `directory` onto a small file system. It must not be in use when the context starts or ends."""
     backup = directory.with_name(f"{directory.name}-kept")
     directory.rename(backup)
     directory.mkdir()
@@ -77,7 +79,7 @@ def small_volume(directory: Path, mebibytes: int) -> Iterator[None]:
 
 
 def fill_disk(directory: Path) -> int:
-    """Leave no room at all; how many bytes that took."""
+    """Use up all free space, and return the number of bytes written."""
     with (directory / _BALLAST).open("wb", buffering=0) as ballast:
         for size in (1 << 20, 1 << 12, 1):
             try:

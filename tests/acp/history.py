@@ -1,4 +1,4 @@
-"""What clients asked and were told, as a history that a checker can read."""
+"""Record client operations as a history, and check it for linearizability with Porcupine."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ CHECKER = BINARIES / "porcupine"
 
 @dataclass(frozen=True, kw_only=True)
 class Operation:
-    """One operation. Times are nanoseconds of the monotonic clock.
+    """One client operation. Times are in nanoseconds on the monotonic clock.
 
     Attributes:
-        value: What a write wrote, or what a get found; None if it found nothing.
-        expect: The revision that a cas asks for; 0 asks for a key that isn't there.
-        revision: Where a write took place, or the revision of what a get found.
+        value: The value that was written or read. None if a get found no key.
+        expect: The revision that a cas requires. 0 requires that the key does not exist.
+        revision: The revision of the write, or of the value that a get returned.
         swapped: Whether a cas or a delete changed anything.
-        outcome: `failed` never took place; `unknown` may take place at any later time, or never.
+        outcome: `failed` never took effect. `unknown` may take effect at any later time, or never.
     """
 
     client: int
@@ -43,7 +43,7 @@ class Operation:
 
 @dataclass(kw_only=True)
 class History:
-    """Operations in the order in which they ended."""
+    """Operations in order of completion."""
 
     operations: list[Operation] = field(default_factory=list)
 
@@ -51,11 +51,11 @@ class History:
         self.operations.append(operation)
 
     def acknowledged(self) -> list[int]:
-        """When each operation that took place was answered, in order."""
+        """Return the sorted response times of the successful operations."""
         return sorted(operation.answered for operation in self.operations if operation.outcome == "ok")
 
     def longest_gap(self, start: int, end: int) -> float:
-        """Seconds of the longest time between `start` and `end` in which nobody was answered."""
+        """Return the longest time without a successful operation between `start` and `end`, in seconds."""
         inside = [at for at in self.acknowledged() if start <= at <= end]
         edges = [start, *inside, end]
         return max(after - before for before, after in itertools.pairwise(edges)) / 1e9
@@ -69,7 +69,7 @@ class History:
 
 
 def find_violation(path: Path, limit_s: int = 60) -> str:
-    """Why the history of this file is not linearizable; empty if it is."""
+    """Return why the history in this file is not linearizable, or an empty string if it is."""
     result = subprocess.run(
         [CHECKER, "-limit", f"{limit_s}s", path], capture_output=True, text=True, check=False
     )

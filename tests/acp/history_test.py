@@ -1,4 +1,4 @@
-"""What the checker accepts and what it finds."""
+"""Test which histories the linearizability checker accepts and rejects."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Clients that read and write without end, and remember what they were told."""
+"""Generate continuous client load, and record every operation and its result."""
 
 from __future__ import annotations
 
@@ -15,32 +15,36 @@ from tests.acp.store import Op, Store, StoreResult
 CLIENTS = 6
 KEYS = 4
 PROBE_INTERVAL_SECONDS = 0.04
-"""Between writes that don't wait for each other: what is unavailable is then not what a client waits for."""
+"""Probe writes do not wait for each other, so a gap measures the cluster's downtime and not a client's
+timeout.
+"""
 KEY_ROTATION_SECONDS = 4.0
-"""How long keys are used before others follow them: a checker's work grows fast with a key's history."""
+"""How long a set of keys is used. The checker's work grows quickly with the length of a key's history."""
 READERS = 32
-"""Clients that read everything in the end."""
+"""The number of clients that read all keys at the end."""
 OPERATION_TIMEOUT_SECONDS = 3.0
-"""How long a client waits for an answer before it calls the outcome unknown."""
+"""How long a client waits for a response before it records an unknown outcome."""
 THINK_TIME_SECONDS = 0.03
-"""Between a client's operations, so that the machine is not the bottleneck."""
+"""The delay between a client's operations, so that this computer is not the bottleneck."""
 
 
 class Load:
-    """Some clients share a few keys; a probe writes key after key, each at the next member, and what was
-    acknowledged of that must stay."""
+    """Runs clients that contend for a few keys, and a probe that checks durability.
+
+    The probe writes one new key after another, to each member in turn. Every acknowledged key must survive.
+    """
 
     def __init__(self, store: Store, addresses: Callable[[], Sequence[str]], *, seed: int = 1) -> None:
-        """`addresses` are those of the members that clients may ask at that time."""
+        """`addresses` returns the members that clients may currently use."""
         self._store = store
         self._addresses = addresses
         self._seed = seed
         self._started_at = now()
         self.history = History()
         self.acknowledged_writes: dict[str, str] = {}
-        """Keys that were written once, acknowledged, with their values."""
+        """The probe's acknowledged keys, with their values."""
         self.error_counts: Counter[str] = Counter()
-        """Why operations were not acknowledged, with how often."""
+        """How often each error prevented an operation from being acknowledged."""
         self._stop = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -49,12 +53,12 @@ class Load:
         self._tasks.append(asyncio.create_task(self._probe()))
 
     async def stop(self) -> None:
-        """End the clients and read everything a last time; raises what a client raised."""
+        """Stop the clients, and raise any exception that one of them raised."""
         self._stop.set()
         await asyncio.gather(*self._tasks)
 
     async def read_all(self) -> list[str]:
-        """Read every key once more, into the history; the keys that no longer hold what was acknowledged."""
+        """Read every key into the history, and describe each key that is unreadable or lost its value."""
         shared = sorted(
             {operation.key for operation in self.history.operations} - set(self.acknowledged_writes)
         )

@@ -1,4 +1,4 @@
-"""What the load finds out about a store that does not keep its promises."""
+"""Test that the load generator detects a store that loses writes."""
 
 import asyncio
 
@@ -10,7 +10,7 @@ from tests.acp.store import StoreResult
 
 
 class MemoryStore:
-    """A store that keeps its promises."""
+    """A correct in-memory store."""
 
     def __init__(self):
         self.entries = {}
@@ -30,7 +30,7 @@ class MemoryStore:
 
 
 class LossyStore(MemoryStore):
-    """Acknowledges writes of some keys and forgets them."""
+    """Acknowledges the writes to some keys and then discards them."""
 
     async def do(self, address, op, key, value, expect):
         result = await super().do(address, op, key, value, expect)

@@ -1,4 +1,4 @@
-"""Members that are lost, cut off, paused or wiped, and come back: one fault each, and a storm of them."""
+"""Scenarios in which members are killed, partitioned, paused or wiped, singly or in a random storm."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ Fault = Literal["kill", "pause", "cut", "one way", "unplug"]
 ROUNDS = 8
 MAX_FAULT_SECONDS = 6.0
 MAX_VICTIMS = 2
-"""Of five."""
+"""Out of five members."""
 
 
 async def inject_fault(
     testbed: Testbed, cluster: Cluster, fault: Fault, victims: Sequence[int], seconds: float
 ) -> None:
-    """Break these members, and mend them after a while."""
+    """Inject a fault into these members, and repair it after `seconds`."""
     match fault:
         case "kill":
             cluster.kill(*victims)
@@ -46,7 +46,7 @@ async def inject_fault(
 
 
 async def lose_leader(name: str, fault: Fault, seconds: float, follower_count: int, testbed: Testbed) -> None:
-    """Together with so many followers."""
+    """Inject a fault into the leader and `follower_count` followers."""
     cluster = await testbed.healthy_cluster()
 
     async def lose() -> None:
@@ -85,7 +85,7 @@ async def jump_clocks(testbed: Testbed) -> None:
                     clock.step(pid, seconds)
                 for port in (ports.ETCD_CLIENT, ports.CONSENSUS_HTTP):
                     url = f"http://{cluster.address(member)}:{port.number}/"
-                    # Of an answer a second ago, since servers make this text once a second.
+                    # Servers update their Date header only once a second.
                     await asyncio.sleep(1.5)
                     async with testbed.session.get(url) as response:
                         server_time = parsedate_to_datetime(response.headers["Date"]).timestamp()
@@ -96,7 +96,7 @@ async def jump_clocks(testbed: Testbed) -> None:
 
 
 async def random_fault_storm(testbed: Testbed) -> None:
-    """Faults in random order, several at a time, as long as a quorum could stand."""
+    """Inject random, overlapping faults that always leave enough members for a quorum."""
     cluster = await testbed.healthy_cluster()
     rng = random.Random(testbed.seed)
     injected: list[str] = []
@@ -107,7 +107,7 @@ async def random_fault_storm(testbed: Testbed) -> None:
             if rng.random() < 0.5:
                 victims[0] = cluster.leader
             injected.append(await _inject_random_fault(testbed, cluster, sorted(set(victims)), rng))
-            # Sometimes the next one comes before the group has recovered.
+            # Sometimes the next fault comes before the cluster has recovered.
             await asyncio.sleep(rng.uniform(0, MAX_FAULT_SECONDS))
 
     try:
@@ -124,7 +124,7 @@ async def _inject_random_fault(
     kind = rng.choice(("kill", "pause", "cut", "one way", "unplug", "disk"))
     seconds = rng.uniform(0.2, MAX_FAULT_SECONDS)
     if kind == "disk":
-        # A second lost disk before the first one is replaced would lose what was acknowledged.
+        # Losing a second disk before the first is replaced would lose acknowledged writes.
         await cluster.wait_until_healthy(VOTERS, seconds=120)
         cluster.kill(victims[0])
         cluster.wipe_disk(victims[0])

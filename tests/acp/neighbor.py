@@ -1,8 +1,9 @@
-"""Other groups on the same network, with the same names, at addresses where members look for each other.
+"""Unrelated clusters with the same member names, at addresses where the tested members look for peers.
 
-Each has one member, and is of a later epoch than the group under test: who takes it for the own group gives
-up what it has. One stands before the group's first address, and looks for its peers where the group's members
-are. The other one stands behind the last of them, where those look for theirs.
+Each neighbor has one member and a later epoch than the cluster under test, so a member that mistook it for
+its own cluster would give up its data. One neighbor is just before the cluster's first address, and looks for
+its peers at the cluster's addresses. The other is just after the last address, where the cluster's members
+look for theirs.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ KEY = "neighbour"
 
 
 class NeighborChangedError(Exception):
-    """A neighbour isn't as it was."""
+    """A neighbor's members or data changed, or it stopped responding."""
 
 
 class Neighbor(Cluster):
     baseline: Any = None
 
     async def bootstrap(self) -> None:
-        """Begin with a grant of a later epoch, which a disk of that name may use."""
+        """Bootstrap the neighbor from a grant that has a later epoch and names its disk."""
         name = f"disk-of-{self.first}"
         (self.data(0) / "disk.json").write_text(json.dumps({"instance": name}))
         grant = {"holder": name, "epoch": EPOCH, "founded": False, "mark": name}
@@ -40,20 +41,20 @@ class Neighbor(Cluster):
         self.baseline = await self._read_state()
 
     async def restart(self) -> None:
-        """As after a power cut."""
+        """Kill and restart the neighbor, as after a power failure."""
         self.signal(signal.SIGKILL, 0)
         await asyncio.to_thread(self.processes[0].handle.wait)
         self.start(0)
 
     async def check(self) -> None:
-        """Raises DisturbedError unless it has the members and the key that it had."""
+        """Raise NeighborChangedError unless the neighbor still has its original members and key."""
         if (current := await self._read_state()) != self.baseline:
             raise NeighborChangedError(
                 f"the neighbor at {self.address(0)} was {self.baseline}, and is {current}"
             )
 
     async def _read_state(self) -> Any:
-        """Its group, members and key, once it answers."""
+        """Wait until the neighbor responds, and return its cluster ID, members and key."""
         deadline = time.monotonic() + READY_TIMEOUT_SECONDS
         while True:
             try:

@@ -1,6 +1,6 @@
-"""A network namespace for each member, joined by a bridge, with cuts between any two of them.
+"""A test network with one namespace per member, joined by a bridge, in which any pair can be partitioned.
 
-The bridge has a namespace of its own, where clients stand: the machine's own network shows nothing of it.
+The bridge and the clients have their own namespace, so the host's network is not affected.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ _CHECKOUT = Path(__file__).parents[2]
 _CLONE_NEWNET = 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _UNUSED_MAC = "02:00:00:00:00:01"
-"""A hardware address that nobody has: what is sent there is dropped without an answer, as on a cut line."""
+"""Packets to this MAC address are dropped silently, as on a broken link."""
 _BLACKHOLE_GATEWAY = "10.99.0.254"
 _BLACKHOLE_TABLE = 100
 _PREFIX = "novacron-acp-"
 
 
 def unsupported_reason() -> str | None:
-    """Why this machine can't have namespaces, or None if it can."""
+    """Return why this computer cannot create network namespaces, or None if it can."""
     if shutil.which("ip") is None:
         return "`ip` was not found: install iproute2"
     probe = "ip link add hub type bridge && ip link add one type veth peer name two"
@@ -38,8 +38,10 @@ def unsupported_reason() -> str | None:
 
 
 class Network:
-    """`size` namespaces, member 0 first, and those of the neighbours at the numbers `beside`. Leaving the
-    context ends every process in them and removes them."""
+    """Creates namespaces for members 0 to `size - 1`, and for the positions in `neighbors`.
+
+    Leaving the context kills every process in the namespaces and removes them.
+    """
 
     def __init__(self, size: int, *, neighbors: Iterable[int] = ()) -> None:
         self._tag = f"{_PREFIX}{os.getpid()}"
@@ -54,7 +56,7 @@ class Network:
         return f"10.99.0.{10 + member}"
 
     def peer_pattern(self, first: int) -> str:
-        """Where the members of a group are whose first one is there, in the form of the agent's `--peers`."""
+        """Return the `--peers` address pattern of a cluster whose first member is at position `first`."""
         return f"10.99.0.{{i+{10 + first}}}"
 
     def __enter__(self) -> Network:
@@ -88,7 +90,7 @@ class Network:
             _remove(name)
 
     def exec_prefix(self, member: int) -> list[str]:
-        """What to put before a command so that it runs as this member."""
+        """Return the command prefix that runs a program in this member's namespace."""
         return ["ip", "netns", "exec", self.namespace(member)]
 
     def pids(self, member: int) -> list[int]:
@@ -99,7 +101,7 @@ class Network:
             _signal(pid, signum)
 
     def partition(self, side: Iterable[int], other: Iterable[int], *, both_ways: bool = True) -> None:
-        """Nothing goes from the first side to the other any more, nor back. Clients still reach both."""
+        """Drop all traffic from `side` to `other`, and by default also back. Clients still reach both."""
         targets = list(other)
         for source in side:
             for target in targets:
@@ -108,8 +110,9 @@ class Network:
                     _batch(self.namespace(a), [line])
 
     def block_port(self, member: int, port: int) -> None:
-        """What others send to this port of the member vanishes, as behind a firewall. What the member sends
-        still arrives, also from that port."""
+        """Drop traffic from other members to this port, as a firewall would. Outgoing traffic still
+        arrives.
+        """
         address = self.address(member)
         for other in set(range(self.size)) - {member}:
             lines = [
@@ -120,7 +123,7 @@ class Network:
             _batch(self.namespace(other), lines)
 
     def unplug(self, member: int) -> None:
-        """Take the member's line down: neither members nor clients reach it."""
+        """Take the member's link down, so that neither members nor clients can reach it."""
         _batch(self.hub, [f"link set m{member} down"])
 
     def heal(self) -> None:
@@ -131,9 +134,9 @@ class Network:
 
     @contextmanager
     def delayed(self, members: Iterable[int]) -> Iterator[Callable[[float], None]]:
-        """Lines of these members that hold everything back; call it with seconds per passage of a line.
+        """Delay these members' links, and yield a function that sets the one-way delay per link, in seconds.
 
-        From one member to another are two lines.
+        A packet from one member to another crosses two links.
         """
         ports = [f"m{member}" for member in members]
         command = ["ip", "netns", "exec", self.hub, sys.executable, "-m", "tests.acp.delay", *ports]
@@ -156,7 +159,7 @@ class Network:
 
     @contextmanager
     def client_namespace(self) -> Iterator[None]:
-        """Sockets that this thread makes inside are clients'."""
+        """Move this thread into the clients' namespace, so that its new sockets are on the test network."""
         original_ns = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         hub_ns = os.open(f"/run/netns/{self.hub}", os.O_RDONLY)
         try:
@@ -174,7 +177,7 @@ def _enter(namespace: int) -> None:
 
 
 def _remove_stale_namespaces() -> None:
-    """Remove what a process left behind that was killed before it could."""
+    """Remove the namespaces of earlier runs that were killed before they could clean up."""
     output = subprocess.run(["ip", "-j", "netns", "list"], capture_output=True, text=True, check=False).stdout
     for name in (entry["name"] for entry in json.loads(output or "[]")):
         owner = name.removeprefix(_PREFIX).partition("-")[0]

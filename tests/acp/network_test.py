@@ -1,4 +1,4 @@
-"""What a run leaves behind. That cuts cut is seen by the trials themselves."""
+"""Test that network namespaces are cleaned up. The trials themselves verify that partitions work."""
 
 import subprocess
 import sys

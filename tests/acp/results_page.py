@@ -1,4 +1,4 @@
-"""What the faults cost, as a page: `--write` keeps it beside this module."""
+"""Format the measured downtime as Markdown. `--write` saves it as results.md."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _NOTES: Final = """\
 
 
 def describe_run(etcd: str, load: float) -> str:
-    """When and where. `load`: the load average at the start."""
+    """Describe the date and the hardware of a run. `load` is the load average at its start."""
     today = datetime.datetime.now(tz=datetime.UTC).date().isoformat()
     return (
         f"{today}, {system_info.processor()}, {os.cpu_count()} cores for members and clients, "

@@ -1,4 +1,4 @@
-"""Groups that grow and shrink under load, also when whoever acts is killed."""
+"""Scenarios that grow and shrink a cluster under load, also while the acting leader is being killed."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from tests.acp.testbed import VOTERS, Testbed
 
 RESIZE_TIMEOUT_SECONDS = 120.0
 KILLS_PER_ACTION = 2
-"""How often each kind of step is cut short."""
+"""How often each type of action is interrupted."""
 MEMBERSHIP_ACTIONS = ("AddLearner", "Promote", "Remove", "MoveLeader")
 MAX_KILL_DELAY_SECONDS = 0.03
-"""After an agent has said what it does: it is done by then."""
+"""Measured from when an agent logs an action. The action is complete by then."""
 DOWNTIME_SECONDS = 1.0
-"""How long who was killed stays away."""
+"""How long a killed member stays down."""
 
 
 async def grow_to_eleven_and_shrink(testbed: Testbed) -> None:
@@ -40,7 +40,7 @@ async def kill_during_membership_changes(testbed: Testbed) -> None:
         killer = asyncio.create_task(kill_acting_members(cluster, killed, stop))
         try:
             await grow(testbed, cluster, 7)
-            # One that must go: it hands leadership over first.
+            # Make a departing member the leader, so that it must transfer leadership first.
             await testbed.make_leader(cluster, 6)
             await shrink(testbed, cluster, VOTERS)
         finally:
@@ -53,32 +53,34 @@ async def kill_during_membership_changes(testbed: Testbed) -> None:
 
 
 async def grow(testbed: Testbed, cluster: Cluster, size: int) -> None:
-    """Raise the wanted number of voters, let as many pods appear at once, and wait until all of them vote."""
+    """Raise the desired voter count, start all new pods at once, and wait until they are voters."""
     await testbed.set_desired_voters(cluster, size)
     cluster.start(*(member for member in range(size) if member not in cluster.pods))
     await cluster.wait_until_healthy(size, seconds=RESIZE_TIMEOUT_SECONDS)
 
 
 async def shrink(testbed: Testbed, cluster: Cluster, size: int) -> None:
-    """As the operator does: lower the wanted number, and take the pods away when they vote no more."""
+    """Scale down as the operator does: lower the desired voter count, and then remove the former voters'
+    pods.
+    """
     await testbed.set_desired_voters(cluster, size)
     leaving = sorted((member for member in cluster.pods if member >= size), reverse=True)
     await cluster.wait_until_healthy(size, seconds=RESIZE_TIMEOUT_SECONDS)
     for member in leaving:
-        # Not here, where the load's clients run.
+        # Use a thread, so that the load's clients on this event loop are not blocked.
         await asyncio.to_thread(cluster.remove_pod, member)
 
 
 async def kill_acting_members(cluster: Cluster, killed: dict[str, int], stop: asyncio.Event) -> None:
-    """Kill whoever changes the group, until `over`; `killed` counts by kind of step.
+    """Kill each member that changes the membership, until `stop` is set. `killed` counts by action type.
 
-    It is told to end and never cancelled: a member that is down then is started before it ends.
+    Use `stop` instead of cancelling the task, so that a member that is down is restarted first.
     """
     rng = random.Random(1)
     offsets: dict[Path, int] = {}
 
     def new_actions() -> list[tuple[int, str]]:
-        """Members and the kinds of the actions that they have logged since the last call."""
+        """Return the member and type of each action that was logged since the last call."""
         actions = []
         for member in sorted(cluster.pods):
             log = cluster.processes[member].log
@@ -101,7 +103,7 @@ async def kill_acting_members(cluster: Cluster, killed: dict[str, int], stop: as
                 await asyncio.sleep(DOWNTIME_SECONDS)
                 if actor in cluster.pods:
                     cluster.start(actor)
-                # What others have begun meanwhile is over.
+                # Skip the actions that were logged in the meantime, because they are already complete.
                 new_actions()
                 break
 

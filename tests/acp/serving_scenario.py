@@ -1,4 +1,6 @@
-"""Members that run and can't serve: they say so, and what a restart helps is restarted."""
+"""Scenarios with members that run but cannot serve. They must report it, and a hung etcd must be
+restarted.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +20,9 @@ from tests.acp.testbed import VOTERS, Testbed, wait_until
 
 _, _, READY = ports.HEALTH_PATHS[names.CONSENSUS]
 DETECTION_TIMEOUT_SECONDS = 8.0
-"""Within which a member must know that its leader doesn't answer it."""
+"""How soon a member must detect that its leader does not respond."""
 MAX_REJECTION_SECONDS = 1.0
-"""Within which it must refuse a request from then on."""
+"""How quickly it must then reject each request."""
 OBSERVATION_SECONDS = 15.0
 READY_TIMEOUT_SECONDS = 30.0
 RESTART_TIMEOUT_SECONDS = 60.0
@@ -80,7 +82,7 @@ async def hang_etcd(testbed: Testbed) -> None:
 
 
 def _etcd_pid(cluster: Cluster, member: int) -> int:
-    """The process id of the member's etcd that was started last."""
+    """Return the PID of the member's most recently started etcd."""
     return int([event["pid"] for event in cluster.events(member) if event["event"] == "etcd-started"][-1])
 
 

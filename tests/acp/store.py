@@ -1,6 +1,6 @@
-"""A key-value store as clients see it: through a member's own gateway, or through our API.
+"""Key-value clients for the load generator, which use etcd's gateway, the consensus API or both.
 
-An EtcdError says by `outcome_unknown` whether the operation may have taken place, or may yet.
+`EtcdError.outcome_unknown` shows whether a failed operation may have taken effect, or may still do so.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from dwcp_runtime.consensus.etcd.formats.messages import compare_revision, delet
 
 @dataclass(frozen=True, kw_only=True)
 class StoreResult:
-    """What was answered; see `history.Operation`."""
+    """The result of an operation; see `history.Operation`."""
 
     revision: int
     value: str | None = None
@@ -35,12 +35,15 @@ Op = Literal["get", "put", "cas", "delete"]
 
 class Store(Protocol):
     async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
-        """One operation at one member; `expect` is the revision that a cas asks for. Raises EtcdError when it
-        was not acknowledged."""
+        """Run one operation on one member. `expect` is the revision that a cas requires.
+
+        Raises:
+            EtcdError: The operation was not acknowledged.
+        """
 
 
 class EtcdStore:
-    """The members themselves, by address. Close it."""
+    """Accesses the etcd members directly, by address. Close it after use."""
 
     def __init__(self) -> None:
         self._clients: dict[str, EtcdClient] = {}
@@ -69,10 +72,12 @@ class EtcdStore:
 
 
 class ApiStore:
+    """Accesses the keys through the consensus API."""
+
     def __init__(self, session: aiohttp.ClientSession) -> None:
         self._session = session
-        # It would send a PUT again by itself when its connection breaks. Where the member is gone by then,
-        # that looks like a write that was never sent, though the first one may have taken effect.
+        # aiohttp would retry a PUT when its connection breaks. If the member is down by then, the write would
+        # appear to be unsent, although the first attempt may have taken effect.
         session._retry_connection = False
 
     async def do(self, address: str, op: Op, key: str, value: str = "", expect: int = 0) -> StoreResult:
@@ -97,7 +102,7 @@ class ApiStore:
     async def _call(
         self, method: str, address: str, key: str, **options: Any
     ) -> tuple[int, Mapping[str, str], bytes]:
-        """Status, headers and body; every failure sorted by what the answer says of the outcome."""
+        """Return the status, headers and body, or raise the EtcdError that matches the request's outcome."""
         url = f"http://{address}:{ports.CONSENSUS_HTTP.number}{http_paths.CONSENSUS_KEYS}/{key}"
         try:
             async with self._session.request(method, url, **options) as response:
@@ -113,7 +118,7 @@ class ApiStore:
 
 
 class AlternatingStore:
-    """Every other operation through our API, the rest past it: both must show the same keys."""
+    """Alternates between the consensus API and etcd's gateway, which must show the same keys."""
 
     def __init__(self, api: ApiStore, etcd: EtcdStore) -> None:
         self._stores = itertools.cycle(((api, ""), (etcd, PREFIX.decode())))

@@ -1,4 +1,4 @@
-"""What all trials of a run share: the network, the processes, and one group that goes from trial to trial."""
+"""The state that all trials of a run share: the network, the processes and a reusable cluster."""
 
 from __future__ import annotations
 
@@ -20,12 +20,14 @@ from tests.harness.processes import Supervisor
 VOTERS = 5
 MAX_MEMBERS = 11
 NEIGHBOR_POSITIONS = (-1, MAX_MEMBERS)
-"""Where other groups are: just before the members, and just behind them."""
+"""The network positions of the neighboring clusters: just before and just after the members."""
 
 
 @dataclass(kw_only=True)
 class Testbed:
-    """`measured` are the trials that passed, for the table; `seed` is that of what is left to chance."""
+    """Runs trials. `measured` collects the results of those that passed, and `seed` drives the random
+    faults.
+    """
 
     network: Network
     supervisor: Supervisor
@@ -42,14 +44,14 @@ class Testbed:
         self.store = AlternatingStore(ApiStore(self.session), self.etcd)
 
     def new_cluster(self, name: str, first: int = 0, kind: type[Cluster] = Cluster) -> Cluster:
-        """One that has no members yet."""
+        """Return a cluster that has no members yet."""
         directory = self.supervisor.directory / name
         return kind(
             network=self.network, supervisor=self.supervisor, directory=directory, etcd=self.etcd, first=first
         )
 
     async def neighbors(self) -> tuple[Neighbor, ...]:
-        """They are founded before any group, and stay until the end of the run."""
+        """Return the neighbors. They are bootstrapped before any other cluster, and run until the end."""
         if not self._neighbors:
             clusters = (
                 self.new_cluster(f"neighbour{first}", first, Neighbor) for first in self.network.neighbors
@@ -59,7 +61,7 @@ class Testbed:
         return self._neighbors
 
     async def healthy_cluster(self) -> Cluster:
-        """Five healthy members: those of the trial before, or new ones if it left none."""
+        """Return a healthy five-member cluster, reusing the previous trial's if possible."""
         await self.neighbors()
         previous = self._cluster
         if (
@@ -93,7 +95,7 @@ class Testbed:
         *,
         within_s: float = 60,
     ) -> None:
-        """The neighbours lose power meanwhile, and must be as they were in the end."""
+        """Run a trial. The neighbors are restarted during the fault, and must be unchanged afterwards."""
         seed, neighbors = next(self._numbers), await self.neighbors()
 
         async def fault_with_neighbor_restarts() -> None:
@@ -123,7 +125,7 @@ class Testbed:
 
 
 async def wait_until(condition: Callable[[], bool], what: str, seconds: float = 60) -> None:
-    """Wait until that is so; AssertionError with `what` if it isn't in time."""
+    """Wait until `condition` is true, and fail with `what` after `seconds`."""
     deadline = asyncio.get_running_loop().time() + seconds
     while not condition():
         assert asyncio.get_running_loop().time() < deadline, (

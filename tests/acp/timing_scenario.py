@@ -1,4 +1,4 @@
-"""Lines that become longer: the group takes up slower timings, one member at a time."""
+"""Scenario in which latency increases, and the cluster adopts slower Raft timings in a rolling restart."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from tests.acp.testbed import VOTERS, Testbed, wait_until
 
 LINK_DELAY_SECONDS = 0.04
 ROUND_TRIP_MS = 160
-"""Four passages of a line: out and in, there and back."""
+"""A round trip crosses two links in each direction."""
 ROLLOUT_TIMEOUT_SECONDS = 240.0
-"""A minute in which the lines stay long, and a restart of each member."""
+"""Allows for one minute of sustained latency, and a restart of each member."""
 HEARTBEAT_FLAG = "--heartbeat-interval"
 
 
@@ -54,7 +54,7 @@ def _restart_count(cluster: Cluster, member: int) -> int:
 
 
 def _restart_order(cluster: Cluster) -> list[int]:
-    """The members in the order of their latest restarts, each of which began when the one before was over."""
+    """Return the members in the order of their latest restarts, and assert that these did not overlap."""
     events = sorted(
         (entry["ts"], entry["event"], member)
         for member in cluster.pods
@@ -69,7 +69,7 @@ def _restart_order(cluster: Cluster) -> list[int]:
 
 
 def _heartbeat_ms(testbed: Testbed, member: int) -> int:
-    """What the member's etcd was started with, in milliseconds; 0 while it doesn't run."""
+    """Return the heartbeat interval with which the member's etcd was started, or 0 if it is not running."""
     for pid in testbed.network.pids(member):
         try:
             argv = Path(f"/proc/{pid}/cmdline").read_text().split("\0")

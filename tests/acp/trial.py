@@ -1,4 +1,4 @@
-"""One trial: a group under load, a fault, and what must hold afterwards."""
+"""Run one trial: put a cluster under load, inject a fault, and check the invariants afterwards."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ from tests.acp.store import Store
 WARM_UP_SECONDS = 1.5
 COOL_DOWN_SECONDS = 1.0
 FINAL_READ_TIMEOUT_SECONDS = 90
-"""How long the last reads are tried."""
+"""How long the final reads are retried."""
 
 
 class InvariantViolationError(Exception):
-    """Something that must hold under every fault did not."""
+    """An invariant that must hold under every fault was violated."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TrialResult:
-    """What a trial cost its clients.
+    """The impact of a trial on its clients.
 
     Attributes:
-        new_leader_s: From the loss of a leader until another led, the longest of all; None if none was lost.
-        unavailable_s: The longest time in which no client was answered.
-        healthy_s: From the end of the fault until the group was odd and whole.
+        new_leader_s: The longest time from losing a leader to electing the next, or None if none was lost.
+        unavailable_s: The longest time in which no client operation succeeded.
+        healthy_s: The time from the end of the fault until the cluster had fully recovered.
     """
 
     name: str
@@ -50,10 +50,11 @@ async def run_trial(
     seed: int,
     within_s: float = 60,
 ) -> TrialResult:
-    """Run a fault under load. The fault heals what it broke before it ends.
+    """Run `fault` under load. It must repair what it broke before it returns.
 
-    Raises BrokenPromiseError when an acknowledged write is lost or the history is not linearizable, and
-    NotHealthyError when the group isn't `voters` healthy members within that time after the fault.
+    Raises:
+        InvariantViolationError: An acknowledged write was lost, or the history is not linearizable.
+        NotHealthyError: The cluster did not return to `voters` healthy members within `within_s` seconds.
     """
     load = Load(store, cluster.addresses, seed=seed)
     load.start()
@@ -90,7 +91,7 @@ async def _check_invariants(load: Load, path: Path) -> None:
 
 
 async def check_no_lost_writes(load: Load) -> None:
-    """Raise BrokenPromiseError unless everything that was acknowledged can be read."""
+    """Raise InvariantViolationError unless every acknowledged write can be read."""
     deadline = now() + FINAL_READ_TIMEOUT_SECONDS * 1e9
     while lost := await load.read_all():
         if now() > deadline or not all("not readable" in line for line in lost):

@@ -26,7 +26,7 @@ from tests.fakes.consensus_statuses import NO_QUORUM
 
 @asynccontextmanager
 async def connected_client(etcd, members: int = 1, **options):
-    """A client of members that all stand before one etcd."""
+    """Yield a client and its API servers, which are all backed by one etcd."""
     async with AsyncExitStack() as stack:
         served = [await stack.enter_async_context(serving(etcd.client_url)) for _ in range(members)]
         client = ConsensusClient([item.base for item in served], **options)
@@ -34,8 +34,10 @@ async def connected_client(etcd, members: int = 1, **options):
 
 
 def scripted_member(*responses: bytes):
-    """A member that answers each request so, and closes; with nothing it closes without an answer. It does
-    nothing with what it is asked."""
+    """Return a fake member's connection handler, and the list of the requests that it receives.
+
+    The handler sends the next response and closes the connection. An empty response only closes it.
+    """
     remaining = list(responses)
     requests: list[bytes] = []
 
@@ -187,7 +189,7 @@ async def test_write_conditional_on_a_revision_is_retried_until_its_outcome_is_k
     conflict = http_response("412 Precondition Failed", '{"conflicts": [{"key": "a", "revision": 9}]}')
     handler, _ = scripted_member(b"", conflict)
     async with listening(handler) as url, ConsensusClient([url]) as client:
-        # It may be the first try that wrote revision 9.
+        # The first attempt may have written revision 9.
         with pytest.raises(UnknownOutcomeError):
             await client.put("a", b"", if_revision=8)
 
@@ -257,6 +259,6 @@ async def test_compacted_or_future_revision_raises_history_lost_error(etcd):
             await anext(client.watch("a", after=first))
         with pytest.raises(HistoryLostError):
             await client.get("a", revision=first)
-        # A group that was made anew behind its clients.
+        # Simulate a cluster that was rebuilt at a lower revision than its clients have seen.
         with pytest.raises(HistoryLostError):
             await anext(client.watch("a", after=last + 1000))

@@ -1,4 +1,4 @@
-"""Real members for the tests beside."""
+"""Reuse the consensus agent's fixtures that run a real etcd."""
 
 from dwcp_runtime.consensus.conftest import etcd, run, start_etcd, tools
 

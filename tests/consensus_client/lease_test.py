@@ -32,7 +32,7 @@ async def test_lease_renewal_fails_over_and_lease_is_lost_without_quorum(etcd):
         assert lease.held
         await served[1].set_status(NO_QUORUM)
         await asyncio.wait_for(lease.lost.wait(), 8)
-        # Else the client would look for somebody to end the lease.
+        # Otherwise the client would keep looking for a member to revoke the lease.
         await served[1].set_status(HEALTHY)
 
 

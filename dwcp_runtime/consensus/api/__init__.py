@@ -1,1 +1,6 @@
-"""The agent's HTTP port: health, status, members, and the keys that the rest of NovaCron shares."""
+"""The consensus agent's HTTP API: health, status, members, snapshots and a key-value store.
+
+Start reading at `routes.py`. The handlers for the store are in `keys.py`, `leases.py` and `watch.py`, and
+they share `request_context.py`. `access_control.py` authorizes requests, `request_parsing.py` parses them,
+and `responses.py` builds the responses.
+"""

@@ -1,4 +1,4 @@
-"""Who may ask what at the agent's ports: by `Host`, by having a certificate, and by the names in it. Pure."""
+"""Authorize requests by their `Host` header and the names in their client certificate. No I/O."""
 
 from __future__ import annotations
 
@@ -24,29 +24,31 @@ _, _LIVE, _READY = ports.HEALTH_PATHS[names.CONSENSUS]
 PUBLIC_PATHS: Final = frozenset(
     {_LIVE, _READY, http_paths.CONSENSUS_HEALTH, http_paths.CONSENSUS_STATUS, http_paths.METRICS}
 )
-"""How the member and its group are. Probes and everybody who asks for it have no certificate."""
+"""Health and status paths. Probes and the other clients of these paths have no certificate."""
 
 API_PERMISSION: Final = KeyPermission(name=names.API, writes=True, prefix=b"api/")
-"""What the region's API needs, whatever else is given."""
+"""The permission that the regional API always has, in addition to any configured ones."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Caller:
-    """Whose request it is. Every method raises HttpError where it may not."""
+    """The sender of a request. Each `require_*` method raises HttpError if access is denied."""
 
     permissions: Collection[KeyPermission] | None = None
-    """None: it may everything."""
+    """None means full access."""
     names: frozenset[str] = frozenset()
-    """In its certificate."""
+    """The names in the caller's certificate."""
 
     @property
     def lease_owner(self) -> str | None:
-        """The name by which its leases are its own: a short one, as others come and go with renewals."""
+        """The name that owns the caller's leases. It is the shortest, because renewals add and drop
+        others.
+        """
         candidates = self.names - LOOPBACK_NAMES or self.names
         return min(candidates, key=lambda name: (len(name), name), default=None)
 
     def require_lease_access(self, lease: int) -> None:
-        """For a lease that it names."""
+        """Require that the caller may use this lease."""
         if self.permissions is None:
             return
         owned = lease_ids.is_owned_by(lease, self.names)
@@ -56,19 +58,19 @@ class Caller:
             raise self._forbidden("this lease was created with a different certificate")
 
     def require_read(self, key: bytes) -> None:
-        """For a key, or for all that begin with it."""
+        """Require read access to a key, or to all keys with this prefix."""
         self._require("read", key, writes=False)
 
     def require_write(self, key: bytes) -> None:
         self._require("change", key, writes=True)
 
     def require_any_write(self) -> None:
-        """For what only those need who change keys."""
+        """Require write access to at least one prefix, for operations that only writers need."""
         if self.permissions is not None and not any(permission.writes for permission in self.permissions):
             raise self._forbidden("this certificate has no write permission")
 
     def require_full_access(self) -> None:
-        """For what concerns the whole group."""
+        """Require full access, for operations that affect the whole cluster."""
         if self.permissions is not None:
             raise self._forbidden("changing the membership or taking a snapshot requires full access")
 
@@ -93,18 +95,18 @@ class Caller:
 
 @dataclass(frozen=True, kw_only=True)
 class PermissionPolicy:
-    """Of all certificates."""
+    """Maps the names in a client certificate to its permissions."""
 
     configured: Collection[KeyPermission] | None = None
-    """By name, beside that of `API_PERMISSION`. None: programs of users may everything."""
+    """Permissions by name, in addition to `API_PERMISSION`. None gives user programs full access."""
     members: Callable[[], frozenset[str]]
-    """Who has one of these names may everything, as the operator does."""
+    """Returns the names that have full access, as the operator does."""
     me: Identity | None = None
     hosts: Callable[[], frozenset[str]] = frozenset
-    """See `callers.kind_of`."""
+    """See `callers.classify_caller`."""
 
     def caller(self, cert_names: frozenset[str]) -> Caller:
-        """Who shows a certificate with these names."""
+        """Return the caller whose certificate has these names."""
         kind = callers.classify_caller(cert_names, members=self.members(), me=self.me, hosts=self.hosts())
         permissions: list[KeyPermission] | None
         configured = [permission for permission in self.configured or () if permission.name in cert_names]
@@ -126,24 +128,31 @@ class PermissionPolicy:
 
 @dataclass(frozen=True, kw_only=True)
 class AccessControl:
-    """What a request must bring along. By default no certificate, and none but a private name."""
+    """The requirements for a request. By default it needs no certificate, but a private host name."""
 
     require_certificates: bool = False
-    """Whether all that isn't `PUBLIC_PATHS` needs a connection with a certificate."""
+    """Whether all paths except `PUBLIC_PATHS` require a client certificate."""
     permissions: PermissionPolicy | None = None
-    """What each certificate may do; None: there are none."""
+    """The permissions of each certificate, or None if certificates are not used."""
     names: Collection[str] = ()
-    """What the member is called; see `host_header.is_own`. More may come."""
+    """The member's host names; see `host_header.is_own`. Names may be added later."""
 
     def caller(self, certificate: Mapping[str, Any] | None) -> Caller:
-        """Whose request it is that was let in. `certificate`: as `SSLObject.getpeercert` gives it."""
+        """Return the caller of an accepted request. `certificate` is from `SSLObject.getpeercert`."""
         if self.permissions is None or certificate is None:
             return Caller()
         return self.permissions.caller(certificate_names.peer_certificate_names(certificate))
 
     def check(self, *, host: str | None, path: str | None) -> None:
-        """For a request without a certificate. `path`: as the route has it; None where there is no such path.
-        Raises HttpError."""
+        """Check a request that has no certificate.
+
+        Args:
+            host: The `Host` header, or None to skip that check.
+            path: The route's path pattern, or None if no route matches.
+
+        Raises:
+            HttpError: The host name is not allowed, or the path requires a certificate.
+        """
         if host is not None and not host_header.is_allowed(host, self.names):
             raise HttpError(
                 host_header.REJECTED_STATUS,

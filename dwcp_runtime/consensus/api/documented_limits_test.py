@@ -1,4 +1,4 @@
-"""docs/reference/consensus-api.md says what the code does."""
+"""Check that the limits in docs/reference/consensus-api.md match the code."""
 
 from pathlib import Path
 

@@ -1,7 +1,8 @@
-"""What happens to a range of keys, read from etcd once for all clients that follow it.
+"""Share one etcd watch stream among all clients that watch a range of keys.
 
-A feed keeps the last megabytes. Who is further behind gets a feed from where it is: what it hasn't read yet
-lies in the store, and not in memory. A feed reads on when the foremost of its clients has taken nearly all.
+A feed buffers the last few megabytes of changes. A client that falls further behind gets another feed, which
+starts at that client's revision, so its backlog stays in etcd and not in memory. A feed reads more only when
+its fastest client has consumed nearly all of the buffer.
 """
 
 from __future__ import annotations
@@ -20,55 +21,57 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import Event
 
 BUFFER_BYTES: Final = 2 << 20
-"""Of changes that one feed keeps, beside what its foremost client has yet to take."""
+"""Bytes of changes that a feed buffers. Changes that its fastest client still needs are never dropped."""
 
 MAX_READ_AHEAD_BYTES: Final = 1 << 20
-"""A feed stops reading while its foremost client has so much before it."""
+"""A feed stops reading while its fastest client has more than this left to consume."""
 
 MAX_FEEDS: Final = 8
-"""Each is one stream of etcd, which holds some megabytes there, too."""
+"""Each feed is one etcd stream, which also holds a few megabytes in etcd."""
 
 MAX_NARROW_FEEDS: Final = 5
-"""Further ones are of all keys, so that they serve every client."""
+"""Further feeds cover all keys, so that they can serve any client."""
 
 _CHANGE_OVERHEAD_BYTES: Final = 500
-"""What a small change takes beside its text."""
+"""Memory that a small change uses in addition to its JSON."""
 
 
 class TooManyFeedsError(Exception):
-    """Clients follow changes at too many places."""
+    """Clients are watching from too many different revisions."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """All that happened at one revision."""
+    """All events of one revision."""
 
     revision: int
     events: tuple[tuple[bytes, bytes], ...]
-    """Each with its stored key, and as JSON."""
+    """The etcd key and the JSON of each event."""
     end_offset: int
-    """How many bytes the feed has read up to its end."""
+    """Total bytes that the feed had read at the end of this change."""
 
     def events_in_range(self, start: bytes, end: bytes) -> list[bytes]:
         return [text for key, text in self.events if start <= key < end]
 
 
 class Feed:
-    """Changes from `start` up to `end`, after the revision `base`. It begins with its first client."""
+    """Buffers changes to the keys from `start` to `end` after revision `base`. Its first client creates
+    it.
+    """
 
     def __init__(self, etcd: EtcdClient, start: bytes, end: bytes, base: int) -> None:
         self.start, self.end = start, end
         self.base = base
-        """What came after it is here, as far as it was read."""
+        """The buffer holds every change after this revision that has been read so far."""
         self.established = False
-        """Whether etcd has said so."""
+        """Whether etcd has confirmed the watch."""
         self.progress_revision = base
-        """Up to here etcd has said that nothing is missing."""
+        """The revision up to which etcd has confirmed that no change is missing."""
         self.progress_count = 0
-        """How often it has said so."""
+        """The number of progress notifications from etcd."""
         self.clients = 0
         self.error: Exception | None = None
-        """Why it reads no more."""
+        """The error that stopped the feed."""
         self._etcd = etcd
         self._changes: list[Change] = []
         self._bytes_read = 0
@@ -79,16 +82,16 @@ class Feed:
 
     @property
     def updated(self) -> asyncio.Future[None]:
-        """Done when something has changed here. Take a new one each time, and don't cancel it."""
+        """A future that completes on the next update. Get a new one each time, and do not cancel it."""
         return self._updated
 
     def next_change(self, revision: int) -> Change | None:
-        """The next change. None: it has not come yet."""
+        """Return the first change after `revision`, or None if it has not arrived yet."""
         index = bisect_right(self._changes, revision, key=lambda change: change.revision)
         return self._changes[index] if index < len(self._changes) else None
 
     def mark_consumed(self, revision: int) -> None:
-        """A client has all up to `revision`."""
+        """Record that a client has consumed all changes up to `revision`."""
         index = bisect_right(self._changes, revision, key=lambda change: change.revision)
         if index and self._changes[index - 1].end_offset > self._bytes_consumed:
             self._bytes_consumed = self._changes[index - 1].end_offset
@@ -105,8 +108,9 @@ class Feed:
                     if events:
                         self._append(revision, events)
                     else:
-                        # The first one without changes has the store's revision, though older changes may
-                        # still follow. Later ones come when all changes up to their revision have been sent.
+                        # The first message without events carries the current revision, although older
+                        # changes may still follow. Later ones are sent only after all changes up to their
+                        # revision.
                         if self.established:
                             self.progress_revision = max(self.progress_revision, revision)
                             self.progress_count += 1
@@ -124,7 +128,7 @@ class Feed:
         self._bytes_read += _CHANGE_OVERHEAD_BYTES + sum(len(text) for _, text in texts)
         self._changes.append(Change(revision=revision, events=texts, end_offset=self._bytes_read))
         drop_count = 0
-        # What the foremost client lacks stays: it would come back for it, and again find it gone.
+        # Keep what the fastest client still needs. Otherwise it would request it again and miss it again.
         droppable = min(self._bytes_consumed, self._bytes_read - BUFFER_BYTES)
         while self._changes[drop_count].end_offset <= droppable:
             drop_count += 1
@@ -149,12 +153,18 @@ def _as_json(event: Event) -> bytes:
 
 
 class FeedPool:
+    """Assigns clients to feeds, and limits the number of open feeds."""
+
     def __init__(self, etcd: EtcdClient) -> None:
         self._etcd = etcd
         self._feeds: list[Feed] = []
 
     def join(self, start: bytes, end: bytes, revision: int) -> Feed:
-        """A feed of at least these keys that has all after `revision`. Leave it. Raises BusyError."""
+        """Return a feed that covers these keys and all changes after `revision`. Call `leave` afterwards.
+
+        Raises:
+            TooManyFeedsError: No open feed is suitable, and no more can be opened.
+        """
         candidates = [
             each
             for each in self._feeds

@@ -1,4 +1,4 @@
-"""Many clients follow keys, and the member reads them once."""
+"""Test that many watch clients share a few etcd streams."""
 
 import asyncio
 import json
@@ -13,7 +13,7 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient
 
 
 class CountingClient(EtcdClient):
-    """Knows how many watches it has had, and how many at the same time."""
+    """Counts its watches, in total and concurrently."""
 
     started = open = max_open = 0
 

@@ -1,4 +1,4 @@
-"""What the answers of a full store mean. The way out is in agent_full_store_test."""
+"""Test write outcomes when the database is full. agent_full_database_test.py tests the recovery."""
 
 import asyncio
 import re
@@ -14,21 +14,21 @@ VALUE = bytes(MAX_VALUE_BYTES)
 
 
 async def pending_proposals(etcd):
-    """Writes that the member has proposed and that are not committed yet."""
+    """Return the number of writes that the member has proposed but that are not yet committed."""
     match = re.search(rb"^etcd_server_proposals_pending (\d+)", await etcd.metrics(), re.MULTILINE)
     return int(match[1])
 
 
 @pytest.mark.slow
 async def test_write_that_exceeds_the_quota_is_not_reported_as_not_done(start_etcd):
-    # After every write the size is known anew. No election comes while the second voter stands still.
+    # Update the database size after every write, and avoid an election while the second voter is paused.
     options = ("--quota-backend-bytes", str(5 << 19), "--backend-batch-limit", "1")
     options += ("--election-timeout", "4000")
     etcd = start_etcd("only", *options)
     paths = [f"/v1/keys/lock/{number}" for number in range(4)]
     async with serving(etcd.client_url, timeout=40.0) as client:
         second = await add_voter(client.agent.etcd, start_etcd, "second", etcd, options=options)
-        # Nothing is committed until it goes on. So etcd lets all locks in while there is room.
+        # Nothing commits until the voter resumes, so etcd accepts all the locks while there is still space.
         second.process.send_signal(signal.SIGSTOP)
         puts = asyncio.gather(*(client.request("PUT", path, VALUE, If_None_Match="*") for path in paths))
         while await pending_proposals(client.agent.etcd) < len(paths):

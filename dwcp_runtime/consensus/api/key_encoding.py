@@ -1,12 +1,12 @@
-"""Keys: any bytes, as percent-encoded text in a path, and where they lie in etcd.
+"""Convert API keys between raw bytes, percent-encoded text, etcd keys and pagination cursors.
 
-The agent puts `PREFIX` before every key of the API. So no request, whatever its bytes, reaches the keys that
-the agents share among themselves.
+The agent adds `PREFIX` to every API key, so no request can reach the keys that the agents share among
+themselves.
 
-Where the next page of a listing begins is a *cursor*: text that means the same whether a client pastes it
-into a query as it is or lets an HTTP library encode it. A key that needs no percent-encoding is its own
-cursor. Any other one is written in base64url, behind dots that make it longer than every key: so no text is
-both a key and such a cursor, and keys that clients encode themselves are read as keys.
+A *cursor* marks where the next page of a listing starts. It means the same whether a client pastes it into a
+query or lets an HTTP library encode it. A key that needs no percent-encoding is its own cursor. Any other key
+is written in base64url and padded with leading dots until it is longer than any key. No text is therefore
+both a key and a padded cursor, and keys that clients encode themselves are read as keys.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from dwcp_runtime.consensus_client.key_encoding import encode as encode
 from dwcp_runtime.process.http_error import bad_request
 
 PREFIX: Final = b"/novacron/keys/"
-"""Before every key of the API, in etcd."""
+"""The prefix of every API key in etcd."""
 
 MAX_KEY_BYTES: Final = 1024
-"""Of a key, decoded and without the prefix."""
+"""Measured after decoding, without the prefix."""
 
 ALLOWED: Final = f"1 to {MAX_KEY_BYTES} bytes after percent-decoding"
 
@@ -35,7 +35,7 @@ _CURSOR: Final = re.compile(rb"\.+([A-Za-z0-9_-]+)")
 
 
 def decode(text: str, label: str = "the key") -> bytes:
-    """The bytes that a percent-encoded text stands for; may be empty. `what` names it. Raises HttpError."""
+    """Decode percent-encoded text, which may be empty. If it is invalid, raise HttpError naming `label`."""
     if invalid := _INVALID_ESCAPE.search(text):
         raise bad_request(
             f"{label}: '%' at character {invalid.start() + 1} is not followed by two hexadecimal digits",
@@ -48,7 +48,7 @@ def decode(text: str, label: str = "the key") -> bytes:
 
 
 def encode_all(keys: Sequence[bytes]) -> list[str]:
-    """Each percent-encoded. Most keys need nothing, and one look at thousands tells that."""
+    """Percent-encode each key. Most keys need no escaping, and one scan detects that for thousands."""
     lines = b"\n".join([b"", *keys])
     if (
         lines.translate(None, _UNESCAPED_BYTES)
@@ -61,7 +61,7 @@ def encode_all(keys: Sequence[bytes]) -> list[str]:
 
 
 def to_cursor(key: bytes) -> str:
-    """The one behind a key."""
+    """Return the cursor of the page that starts after `key`."""
     plain = quote_from_bytes(key)
     if "%" not in plain:
         return plain
@@ -69,13 +69,13 @@ def to_cursor(key: bytes) -> str:
 
 
 def from_cursor(text: str) -> bytes:
-    """The key of a cursor, or of a percent-encoded key. Raises HttpError."""
+    """Decode a cursor or a percent-encoded key. Raises HttpError if the text is neither."""
     match = _CURSOR.fullmatch(unquote_to_bytes(text))
     if match is None or match.end() <= MAX_KEY_BYTES:
         return decode(text, "after")
     encoded = match[1]
     key = urlsafe_b64decode(encoded + b"=" * (-len(encoded) % 4)) if len(encoded) % 4 != 1 else b""
-    # Any other text of this length is a key that is too long.
+    # Any other text of this length is treated as a key, and rejected as too long.
     return key if to_cursor(key) == match[0].decode() else decode(text, "after")
 
 
@@ -88,5 +88,5 @@ def from_etcd_key(etcd_key: bytes) -> bytes:
 
 
 def prefix_range(prefix: bytes) -> tuple[bytes, bytes]:
-    """The range in etcd, its end left out, of all keys of the API that begin with `prefix`."""
+    """Return the half-open etcd range of all API keys that start with `prefix`."""
     return PREFIX + prefix, prefix_end(PREFIX + prefix)

@@ -1,8 +1,7 @@
-"""Reads and writes of keys: linearizable reads, and writes that may depend on a revision.
+"""Request handlers for keys: linearizable reads, listings, conditional writes and transactions.
 
-The store's revision grows with every write. So the revision of a key that serves as a lock is a fencing
-token: the holder sends it with its requests, and the protected resource refuses one that is smaller than one
-it has seen.
+etcd's revision increases with every write, so the revision of a lock key is a fencing token. The holder sends
+it with its requests, and the protected resource rejects any token that is lower than one it has already seen.
 """
 
 from __future__ import annotations
@@ -37,18 +36,18 @@ from dwcp_runtime.consensus.etcd.formats.messages import RangeResult, TxnResult
 from dwcp_runtime.process.http_error import HttpError, not_found
 
 DEFAULT_PAGE_KEYS: Final = 100
-"""Keys of a page without values if the request doesn't say how many."""
+"""The default page size of a listing without values."""
 
 ALARM_POLL_INTERVAL_SECONDS: Final = 0.5
-"""How often etcd is asked while its store is full."""
+"""How often etcd's status is polled while its database is full."""
 
 
 class QuotaMonitor:
-    """Knows whether the store has room for puts. Belongs to one event loop. Close it.
+    """Tracks whether the etcd database has space for puts. Use it from one event loop, and close it.
 
-    When the store is full, etcd says "no space" to a put that it refused, and also to the put that took the
-    store over its limit, which is written. Nothing tells one from the other, so only a put that was never
-    sent is known not to be written. From the first "no space" on, none is sent until etcd has room again.
+    When the database is full, etcd returns "no space" both for a put that it rejected and for the put that
+    exceeded the quota, which it did write. The two cannot be distinguished, so only a put that was never sent
+    is known not to be written. After the first "no space" error, no put is sent until etcd has space again.
     """
 
     def __init__(self, etcd: EtcdClient) -> None:
@@ -67,7 +66,7 @@ class QuotaMonitor:
 
     async def _poll_alarm(self) -> None:
         while self.full:
-            # A member that says nothing has not said that there is room.
+            # No response does not mean that there is space.
             with suppress(EtcdError):
                 self.full = messages.NO_SPACE_ALARM in str((await self._etcd.status()).errors)
             if self.full:
@@ -75,7 +74,10 @@ class QuotaMonitor:
 
 
 class KeyHandlers:
-    """`committed` is told how many seconds each write took. Close it."""
+    """Handles the key and transaction routes. Close it after use.
+
+    `on_commit` is called with the duration of each write, in seconds.
+    """
 
     def __init__(self, context: RequestContext, on_commit: Callable[[float], None]) -> None:
         self._context = context
@@ -152,7 +154,7 @@ class KeyHandlers:
     async def delete_prefix(self, request: web.Request) -> web.Response:
         """Atomically deletes up to 20000 keys that start with `?prefix=`."""
         query = request_parsing.parse_query(request.raw_path, "prefix")
-        # Never all keys: the prefix may come from a script's empty variable.
+        # An empty prefix is rejected, because it may come from an unset variable in a script.
         prefix = request_parsing.parse_key(query.get("prefix", ""))
         self._context.caller(request).require_write(prefix)
         return await self._write_all(Transaction(writes=(Delete(key=prefix, prefix=True),)))
@@ -169,7 +171,7 @@ class KeyHandlers:
             return await self._write_all(transaction)
 
     async def _write(self, write: Put | Delete, expected: int | None) -> TxnResult:
-        """One key; `expected` as `request_text.expected_revision` gives it."""
+        """Write one key. `expected` is the result of `request_parsing.expected_revision`."""
         conditions = () if expected is None else (Condition(key=write.key, revision=expected),)
         transaction = Transaction(conditions=conditions, writes=(write,))
         result = await self._commit(transaction)
@@ -223,7 +225,7 @@ class KeyHandlers:
             return result
 
     async def _check_deletion_limit(self, prefix: bytes) -> None:
-        """Raises HttpError if more keys begin with `prefix` than are deleted at once."""
+        """Raise HttpError if `prefix` matches more keys than one request may delete."""
         start, end = key_encoding.prefix_range(prefix)
         request = {"key": start, "range_end": end, "count_only": True}
         count = (await self._etcd.call("/v3/kv/range", request, RangeResult)).count

@@ -1,8 +1,8 @@
-"""Leases: keys that go with their holder.
+"""Request handlers for etcd leases, which delete a client's keys when the client goes away.
 
-etcd keeps them. A lease that is not kept for its time ends, and its keys are deleted at one revision. A new
-leader gives every lease its whole time again, and so does a member that recovers the group: no holder that is
-alive loses its keys by either.
+A lease that is not renewed within its TTL expires, and its keys are deleted in one revision. A new leader
+restarts the TTL of every lease, and so does a member that recovers the cluster. Neither event makes a live
+holder lose its keys.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from dwcp_runtime.consensus.etcd.errors import LeaseEndedError
 from dwcp_runtime.consensus.etcd.formats.messages import LeaseEntry
 
 MAX_TTL_SECONDS: Final = 86400
-"""For which a lease may stay without being kept."""
+"""The longest time for which a lease can exist without a renewal."""
 
 MAX_BODY_BYTES: Final = 1024
 
@@ -31,6 +31,8 @@ class _GrantRequest(Struct, forbid_unknown_fields=True):
 
 
 class LeaseHandlers:
+    """Handles the lease routes."""
+
     def __init__(self, context: RequestContext) -> None:
         self._context = context
         self._etcd = context.agent.etcd
@@ -78,7 +80,7 @@ class LeaseHandlers:
         return json_response({"ended": revoked})
 
     def _authorized_lease(self, request: web.Request) -> int:
-        """Raises HttpError where it is none, or another's."""
+        """Return the lease ID in the path. Raises HttpError if it is invalid or belongs to another caller."""
         lease = request_parsing.parse_lease(request.match_info["lease"])
         self._context.caller(request).require_lease_access(lease)
         return lease

@@ -12,7 +12,7 @@ from tests.fakes.consensus_statuses import NO_QUORUM
 
 @pytest.fixture
 def client(etcd):
-    """Of an API over it."""
+    """Return a client of an API that is backed by a real etcd."""
     return serving(etcd.client_url)
 
 

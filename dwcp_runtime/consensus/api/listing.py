@@ -1,11 +1,11 @@
-"""Lists keys by pages, all as they were at one revision.
+"""List keys in pages, all as of one revision.
 
-A page may have thousands of keys. But nobody knows how large values are before etcd has read them into its
-memory, also for a list of keys alone. Only that all of them together are no larger than its store: so a small
-store is read at once, and a large one by few keys at a time.
+A page can have thousands of keys, and etcd reads their values into memory even for a keys-only listing. The
+size of the values is unknown in advance, except that their total cannot exceed the size of the database. A
+small database is therefore read one page at a time, and a large one in small batches.
 
-etcd counts all keys of the range that it is asked for. So each read behind the first asks for a short one:
-the keys that begin as the ones before do.
+etcd counts every key in the requested range. To keep that cheap, each batch after the first requests a narrow
+range: the keys that share a prefix with the previous batch.
 """
 
 from __future__ import annotations
@@ -24,35 +24,35 @@ MAX_PAGE_KEYS: Final = 1000
 MAX_PAGE_KEYS_WITH_VALUES: Final = 5000
 
 MAX_PAGE_BYTES: Final = 6 << 20
-"""Of keys and values: a page with more ends before its limit. As base64 they are 8 MB."""
+"""A page ends early once its keys and values reach this size, which is 8 MB in base64."""
 
 SMALL_DATABASE_BYTES: Final = 16 << 20
-"""A store of this size is read by whole pages."""
+"""A database up to this size is read with one request per page."""
 
 SMALL_BATCH_KEYS: Final = 16
-"""Of a larger store, at a time: each may have `transactions.MOST_VALUE_BYTES`."""
+"""The batch size for a larger database. Each value can have `transactions.MAX_VALUE_BYTES`."""
 
 LARGE_BATCH_KEYS: Final = 64
-"""The same where those before had small values. The next ones may be large all the same."""
+"""The batch size after a batch of small values. The next values may still be large."""
 
 SMALL_RESPONSE_BYTES: Final = 1 << 18
-"""Of all that are read at a time."""
+"""A batch up to this total size counts as small."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Page:
     revision: int
-    """Of the store, at which the keys were read."""
+    """The etcd revision at which the keys were read."""
     entries: Sequence[Mapping[str, Any]]
-    """As the API tells them."""
+    """The keys in the API's JSON format."""
     last: bytes
     count: int
-    """How many keys there are from the page's start on."""
+    """The number of matching keys from the start of this page onward."""
     more: bool
 
 
 class KeyLister:
-    """`store_bytes`: how large the store is, as far as is known. Raises EtcdError."""
+    """Reads pages of keys. `database_bytes` returns the size of the database, or None if it is unknown."""
 
     def __init__(self, etcd: EtcdClient, database_bytes: Callable[[], int | None]) -> None:
         self._etcd = etcd
@@ -61,8 +61,10 @@ class KeyLister:
     async def page(
         self, prefix: bytes, *, after: bytes | None, limit: int, revision: int, values: bool
     ) -> Page:
-        """Keys that begin with `prefix`; with `after`, only those that follow it. `revision` 0: as they are
-        now."""
+        """Return a page of the keys that start with `prefix` and sort after `after`.
+
+        A `revision` of 0 reads the current state. Raises EtcdError if a read fails.
+        """
         start, end = key_encoding.prefix_range(prefix)
         if after is not None:
             start = max(start, key_encoding.to_etcd_key(after) + b"\0")
@@ -81,7 +83,7 @@ class KeyLister:
                     range_end=batch_end,
                     limit=min(batch_size, limit - len(entries)),
                     revision=revision,
-                    # The member has come to this revision if it has answered with it.
+                    # A member that has returned this revision has reached it, so a local read is safe.
                     serializable=bool(entries),
                     keys_only=not values,
                 )
@@ -112,13 +114,13 @@ class KeyLister:
 
 
 def _common_prefix(first: bytes, second: bytes) -> bytes:
-    """What both begin with."""
+    """Return the longest common prefix."""
     mismatches = (index for index, pair in enumerate(zip(first, second, strict=False)) if pair[0] != pair[1])
     return first[: next(mismatches, len(first))]
 
 
 def _narrow_range_end(prefix: bytes, start: bytes) -> bytes:
-    """The end of the keys from `start` on that begin as much like `alike` as any can."""
+    """Return the range end of the longest leading part of `prefix` whose range extends beyond `start`."""
     while (end := prefix_end(prefix)) <= start:
         prefix = prefix[:-1]
     return end

@@ -11,7 +11,7 @@ from dwcp_runtime.consensus.etcd.grpc_call import GrpcConnection
 
 
 async def read_all_pages(lister, **options):
-    """Sizes of all pages, and all entries."""
+    """Return the size of each page, and all entries."""
     sizes, entries, after, revision = [], [], None, 0
     while True:
         page = await lister.page(
@@ -62,7 +62,7 @@ async def test_listing_a_large_database_does_not_recount_later_keys_for_each_bat
     lister = KeyLister(client, lambda: 1 << 30)
     page = await lister.page(b"p/", after=None, limit=300, revision=0, values=True)
     assert (len(page.entries), page.count, page.more) == (300, 3000, True)
-    # etcd goes through all that it counts, whatever the limit.
+    # etcd visits every key that it counts, regardless of the limit.
     assert sum(counts) < 2 * 3000
 
 

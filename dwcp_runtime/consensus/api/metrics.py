@@ -1,4 +1,4 @@
-"""`/metrics`: the agent's figures in Prometheus' text format, under the names of the contract."""
+"""Convert the agent's status into the Prometheus metrics that the contract declares for `/metrics`."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from dwcp_runtime.consensus_client.status import ClusterStatus
 from dwcp_runtime.process.metrics import MetricSamples, Samples
 
 COMMIT_BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
-"""Upper bounds in seconds: from that of a fast disk to the time after which a write fails."""
+"""Upper bounds in seconds, from the latency of a fast disk to the write timeout."""
 
-# The contract has no series of when a histogram was made.
+# The contract does not declare `_created` series.
 prometheus_client.disable_created_metrics()  # type: ignore[no-untyped-call]
 
 
 def commit_histogram() -> Histogram:
-    """It is told how long each write took, in seconds."""
+    """Return a new histogram of write durations, in seconds."""
     metric = contract.COMMIT_DURATION
     return Histogram(metric.name, metric.help, buckets=COMMIT_BUCKETS, registry=None)
 

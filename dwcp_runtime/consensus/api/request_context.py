@@ -1,4 +1,4 @@
-"""What the handlers share: who asks, what a body holds, and whether the group can be asked now."""
+"""Logic that all handlers share: identify the caller, read the body, and check that etcd can serve."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from dwcp_runtime.consensus_client.status import ClusterStatus, Condition, Snaps
 from dwcp_runtime.process.http_error import HttpError, too_large
 
 MAX_IN_FLIGHT_BYTES: Final = 64 << 20
-"""Of all writes that are under way."""
+"""The memory limit for all writes in progress."""
 
 WRITE_OVERHEAD_BYTES: Final = 4096
-"""What a write takes beside its body."""
+"""Memory that a write uses in addition to its body."""
 
 STATUS_CACHE_SECONDS: Final = 0.1
-"""How old the status may be by which a request is let in."""
+"""The maximum age of the status that decides whether a request is accepted."""
 
 
 class RequestRejectedError(Exception):
-    """The agent refuses a request. The message says why, `allowed` what it would do instead."""
+    """The agent rejected a request. The message gives the reason, and `allowed` what it would accept."""
 
     def __init__(self, reason: str, *, allowed: str) -> None:
         super().__init__(reason)
@@ -38,26 +38,34 @@ class RequestRejectedError(Exception):
 
 
 class ApiBackend(Protocol):
-    """The agent, as its API sees it."""
+    """The part of the agent that the HTTP API uses."""
 
     @property
     def etcd(self) -> EtcdClient:
-        """The own member. It may be down, or not started yet."""
+        """The client of the local etcd member, which may be down or not yet started."""
 
     def status(self) -> ClusterStatus:
-        """What the agent knows now. It asks nobody for it, so it answers at once."""
+        """Return the agent's last known status immediately, without querying any member."""
 
     async def set_desired_voters(self, voters: int) -> None:
-        """Store in the group how many voters it is to have; the leader's agent acts on it later. Raises
-        RefusedError for an even number or one out of range, and EtcdError if it can't be stored."""
+        """Store the desired number of voters in the cluster. The leader's agent acts on it later.
+
+        Raises:
+            RequestRejectedError: The number is even or out of range.
+            EtcdError: The number cannot be stored.
+        """
 
     async def snapshot(self) -> SnapshotStatus:
-        """Take a snapshot and verify it. Calls at the same time get the same snapshot. Raises RefusedError,
-        and OSError if it can't be written."""
+        """Take and verify a snapshot. Concurrent calls return the same snapshot.
+
+        Raises:
+            RequestRejectedError: The agent refuses to take a snapshot.
+            OSError: The snapshot cannot be written.
+        """
 
 
 class RequestContext:
-    """Of one API. `body_seconds`: how long the body of a request may take to arrive."""
+    """State that the handlers of one API share. `body_timeout` is in seconds."""
 
     def __init__(self, agent: ApiBackend, access: AccessControl, *, body_timeout: float) -> None:
         self.agent = agent
@@ -72,13 +80,13 @@ class RequestContext:
         return self._access.caller(certificate or None)
 
     async def read_body(self, request: web.Request, max_bytes: int) -> bytes:
-        """Raises HttpError if it is larger, or does not arrive."""
+        """Read the request body. Raises HttpError if it exceeds `max_bytes` or does not arrive in time."""
         length = request.content_length
         if length is not None and length > max_bytes:
             raise too_large(max_bytes)
         try:
             if request.content.is_eof():
-                # All of it has arrived, as with most writes.
+                # The whole body has already arrived, as it has for most writes, so no timeout is needed.
                 body = await request.read()
             else:
                 async with asyncio.timeout(self._body_timeout):
@@ -95,8 +103,7 @@ class RequestContext:
 
     @contextmanager
     def reserve_memory(self, request: web.Request, max_bytes: int) -> Iterator[None]:
-        """For as long as a write is under way whose body has at most so many bytes. Raises HttpError if there
-        is no memory for it."""
+        """Reserve memory for a write with a body of up to `max_bytes`. Raises HttpError if none is left."""
         size = WRITE_OVERHEAD_BYTES + (request.content_length or max_bytes)
         if self._in_flight_bytes + size > MAX_IN_FLIGHT_BYTES:
             raise responses.unavailable(
@@ -111,7 +118,7 @@ class RequestContext:
             self._in_flight_bytes -= size
 
     def blocking_condition(self) -> Condition | None:
-        """Why no keys can be read and written here now, or None."""
+        """Return the condition that prevents this member from serving keys, or None."""
         now = time.monotonic()
         if now - self._checked_at >= STATUS_CACHE_SECONDS:
             self._blocking_condition, self._checked_at = health.blocking_condition(self.agent.status()), now
@@ -119,8 +126,11 @@ class RequestContext:
 
     @contextmanager
     def etcd_request(self, *, writes: bool = False) -> Iterator[None]:
-        """Around what the group is asked for. Raises HttpError instead of EtcdError, and if nothing can be
-        served now. `writes`: whether it may have an effect that nobody knows of."""
+        """Wrap calls to etcd, and convert EtcdError to HttpError.
+
+        Raises HttpError on entry if this member cannot serve requests. Set `writes` if a call can take effect
+        without being confirmed.
+        """
         if (condition := self.blocking_condition()) is not None:
             raise responses.not_attempted(condition)
         try:

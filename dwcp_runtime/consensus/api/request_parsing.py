@@ -1,4 +1,7 @@
-"""Reads a request's path, query, conditions and small bodies: text in, values or an HttpError out. Pure."""
+"""Parse a request's path, query, conditional headers and JSON body. No I/O.
+
+Every function raises HttpError for invalid input.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
 MAX_REVISION: Final = (1 << 63) - 1
-"""etcd's revisions have 63 bits."""
+"""etcd revisions have 63 bits."""
 
 _KEY_PATH_PREFIX: Final = http_paths.CONSENSUS_KEYS + "/"
 _ETAG: Final = re.compile(r'"(0|[1-9][0-9]{0,18})"')
@@ -22,8 +25,7 @@ _Body = TypeVar("_Body")
 
 
 def path_key(target: str) -> bytes:
-    """The key that a path names. `target`: path and query as they came, as a key may be any bytes. Raises
-    HttpError."""
+    """Return the key in a path. `target` is the raw path and query, because a key can contain any bytes."""
     path = target.partition("?")[0]
     if not path.startswith(_KEY_PATH_PREFIX):
         raise bad_request("the path is not in origin form", f"{_KEY_PATH_PREFIX}KEY")
@@ -31,7 +33,7 @@ def path_key(target: str) -> bytes:
 
 
 def parse_key(raw: str) -> bytes:
-    """The bytes of a key, of which there is at least one. Raises HttpError."""
+    """Decode a key, which must not be empty."""
     key = key_encoding.decode(raw)
     if not key:
         raise bad_request("the key is empty", key_encoding.ALLOWED)
@@ -39,7 +41,7 @@ def parse_key(raw: str) -> bytes:
 
 
 def parse_query(target: str, *allowed: str) -> dict[str, str]:
-    """The query's values, still percent-encoded. Raises HttpError."""
+    """Return the query parameters, with their values still percent-encoded."""
     _, separator, text = target.partition("?")
     params: dict[str, str] = {}
     for part in text.split("&") if separator else ():
@@ -53,7 +55,7 @@ def parse_query(target: str, *allowed: str) -> dict[str, str]:
 
 
 def query_int(values: dict[str, str], name: str, *, default: int, maximum: int, minimum: int = 0) -> int:
-    """A number of the query. Raises HttpError."""
+    """Return an integer query parameter."""
     raw = values.get(name)
     if raw is None:
         return default
@@ -64,12 +66,12 @@ def query_int(values: dict[str, str], name: str, *, default: int, maximum: int, 
 
 
 def query_revision(values: dict[str, str]) -> int:
-    """That of the query; 0: the newest one. Raises HttpError."""
+    """Return the `revision` parameter. 0 means the current revision."""
     return query_int(values, "revision", default=0, maximum=MAX_REVISION)
 
 
 def parse_lease(text: str) -> int:
-    """The lease that a client names. Raises HttpError."""
+    """Parse a client's lease ID."""
     lease_id = lease_ids.from_text(text)
     if lease_id is None:
         raise bad_request(
@@ -80,7 +82,7 @@ def parse_lease(text: str) -> int:
 
 
 def parse_body(document: bytes, kind: type[_Body], problem: str, *, allowed: str, **extra: Any) -> _Body:
-    """The JSON of a request. Raises HttpError, which says `wrong`, and where, for any other."""
+    """Decode a JSON body. The error for an invalid body starts with `problem` and gives the location."""
     try:
         return msgspec.json.decode(document, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -88,8 +90,11 @@ def parse_body(document: bytes, kind: type[_Body], problem: str, *, allowed: str
 
 
 def expected_revision(if_match: str | None, if_none_match: str | None) -> int | None:
-    """The revision at which the key must have been written last, by a request's headers; 0: there must be no
-    such key; None: they don't say. Raises HttpError."""
+    """Return the revision at which the conditional headers require the key to have been last written.
+
+    Returns:
+        The revision, 0 if the key must not exist, or None if there is no condition.
+    """
     if if_match is not None and if_none_match is not None:
         raise _invalid_condition("If-Match and If-None-Match cannot be combined")
     if if_none_match is not None:
@@ -102,7 +107,7 @@ def expected_revision(if_match: str | None, if_none_match: str | None) -> int | 
     if match is None:
         raise _invalid_condition(f"invalid If-Match header: {if_match:.40}")
     number = int(match[1])
-    # 0 would mean a key that isn't there.
+    # 0 would mean that the key must not exist.
     if not 0 < number <= MAX_REVISION:
         raise _invalid_condition(f"invalid If-Match header: {if_match:.40}: the revision is out of range")
     return number

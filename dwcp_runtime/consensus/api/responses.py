@@ -1,4 +1,4 @@
-"""Answers of the HTTP API: JSON, refusals that say what is allowed, and what an error of etcd means."""
+"""Build the consensus API's responses, and translate etcd errors into HTTP errors with a remedy."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
 NOT_DONE: Final = "not done"
-"""The `outcome` of a request that has changed nothing."""
+"""The `outcome` of a request that changed nothing."""
 
 _log = logs.logger("api")
 
@@ -25,8 +25,7 @@ _JSON_HEADERS: Final = {"Content-Type": "application/json", "Server": commands.R
 _BINARY_HEADERS: Final = {"Content-Type": "application/octet-stream", "Server": commands.RUNTIME}
 
 _CLIENT_ERROR_CODES: Final = frozenset({3, 11})
-"""gRPC's codes for an invalid argument and one out of range. Whatever else etcd refuses a read for is not the
-client's doing."""
+"""The gRPC codes INVALID_ARGUMENT and OUT_OF_RANGE. No other rejection of a read is the client's fault."""
 
 
 def json_response(
@@ -37,7 +36,7 @@ def json_response(
 
 
 def value_response(data: bytes, headers: dict[str, str]) -> web.Response:
-    """Bytes as they were written."""
+    """Return a key's value as raw bytes."""
     return web.Response(body=data, headers={**_BINARY_HEADERS, **headers})
 
 
@@ -51,20 +50,25 @@ def revision_headers(revision: int, tag: int | None = None) -> dict[str, str]:
 
 
 def unavailable(error: str, allowed: str = "retry the request", **extra: Any) -> HttpError:
-    """For what can't be served now."""
+    """Return a 503 error for a request that cannot be served at the moment."""
     return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, error, allowed, **{"retry_after": 1, **extra})
 
 
 def not_attempted(condition: Condition) -> HttpError:
-    """For a request that was not tried, because `condition` says that it can't be served now."""
+    """Return the error for a request that was not sent to etcd because of `condition`."""
     runbook = f"see {condition.runbook}" if condition.runbook else "or try another member"
     allowed = f"retry the request later; {runbook}"
     return unavailable(condition.message, allowed, outcome=NOT_DONE, condition=as_json(condition))
 
 
 def from_etcd_error(error: EtcdError, condition: Condition | None, *, writes: bool) -> HttpError:
-    """What etcd did not answer, or refused. `condition`: what is known to be wrong, if anything. `writes`:
-    whether it may have an effect. What may have taken effect is never called a failure."""
+    """Translate an etcd error. A write that may have taken effect is never reported as failed.
+
+    Args:
+        error: The timeout or rejection.
+        condition: The member's known problem, if any.
+        writes: Whether the request can change data.
+    """
     extra: dict[str, Any]
     if isinstance(error, LeaseEndedError):
         message, allowed = (
@@ -96,7 +100,7 @@ def from_etcd_error(error: EtcdError, condition: Condition | None, *, writes: bo
 
 
 def internal_error(error: Exception, method: str, path: str) -> HttpError:
-    """For an error that the program doesn't expect. It is logged."""
+    """Log an unexpected exception and return a 500 error."""
     logs.fault(_log, "request-fault", error, method=method, path=path)
     return HttpError(
         HTTPStatus.INTERNAL_SERVER_ERROR,

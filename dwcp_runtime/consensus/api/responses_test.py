@@ -1,4 +1,4 @@
-"""What an error of etcd means to a client."""
+"""Test how etcd errors are reported to clients."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ from tests.fakes.consensus_statuses import NO_QUORUM
 CHECKOUT = Path(__file__).parents[3]
 
 STOPPED = RejectedError(14, "etcdserver: server stopped")
-"""As of a member that was removed while it waited for a proposal."""
+"""The error from a member that was removed while it waited for a proposal."""
 
 
 def status_and_outcome(error):

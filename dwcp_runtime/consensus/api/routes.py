@@ -1,10 +1,11 @@
-"""The routes of the agent's ports, and the handlers for the member and its group.
+"""The consensus agent's HTTP servers, their routes, and the handlers for health, members and snapshots.
 
-A new one is a path in `http_paths`, a line in `application`, and a handler, whose docstring `make synth`
-writes into docs/reference/consensus-api.md.
-It is for those with a certificate unless `guard.OPEN` has its path, and for all
-of those unless its handler asks `caller(request)` whether it may. Every request ends in bounded time, and
-everything that is held for clients is bounded.
+To add a route, add its path to `http_paths`, a line to `application`, and a handler. `make synth` copies the
+handler's docstring to docs/reference/consensus-api.md.
+
+A route requires a client certificate unless its path is in `access_control.PUBLIC_PATHS`. Any certificate is
+accepted unless the handler checks the permissions of `caller(request)`. Every request ends in bounded time,
+and all resources that are held for clients are bounded.
 """
 
 from __future__ import annotations
@@ -39,23 +40,23 @@ from dwcp_runtime.process.http_port import MAX_UNAUTHENTICATED, HttpPort
 from dwcp_runtime.process.metrics import CONTENT_TYPE, AppCollector, exposition, registry
 
 BODY_TIMEOUT_SECONDS: Final = 10.0
-"""How long the body of a request may take to arrive."""
+"""How long a request body may take to arrive."""
 
 SNAPSHOT_TIMEOUT_SECONDS: Final = 300.0
-"""How long a request waits for its snapshot, which goes on after that."""
+"""How long a request waits for its snapshot. The snapshot continues after the timeout."""
 
 SHUTDOWN_GRACE_SECONDS: Final = 2.0
-"""How long requests may still take when the agent ends."""
+"""How long requests in progress may continue when the agent shuts down."""
 
 MAX_CACHED_HOSTS: Final = 64
-"""Ways to spell the member's own name that are remembered."""
+"""How many accepted `Host` header values are cached."""
 
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _log = logs.logger("api")
 
 
 class PortError(OSError):
-    """A port of the agent can't be had."""
+    """The agent cannot listen on one of its ports."""
 
 
 class _VotersRequest(Struct):
@@ -63,7 +64,7 @@ class _VotersRequest(Struct):
 
 
 class HttpApi:
-    """Belongs to one event loop."""
+    """Serves the API port and the metrics port. Use it from one event loop."""
 
     def __init__(
         self,
@@ -90,12 +91,18 @@ class HttpApi:
         metrics_port: int,
         contexts: Callable[[], ssl.SSLContext] | None = None,
     ) -> tuple[int, int]:
-        """Listen on `host` (None: every address); port 0 is any free one. Returns the ports. Raises PortError
-        if one of them can't be had; then neither is open.
+        """Start listening, and return the numbers of the API port and the metrics port.
 
-        `contexts` gives the TLS context for the next connection to the API; without it there is no TLS.
+        Args:
+            host: The address to listen on, or None for all addresses.
+            port: The API port, or 0 for any free port.
+            metrics_port: The metrics port, or 0 for any free port.
+            contexts: Returns the TLS context for the next API connection. None disables TLS.
+
+        Raises:
+            PortError: One of the ports cannot be opened. Neither is left open.
         """
-        # Those without a certificate can do no more than ask how the group is.
+        # Clients without a certificate can only query health and status.
         max_unauthenticated = MAX_UNAUTHENTICATED if self._access.require_certificates else None
         open_api = partial(
             HttpPort.open, self.application(), contexts=contexts, max_unauthenticated=max_unauthenticated
@@ -111,16 +118,16 @@ class HttpApi:
         return api_listener.number, metrics_listener.number
 
     async def close(self) -> None:
-        """End watches, which say where to go on, answer what is under way, and close the ports."""
+        """End the watches with their resume revisions, finish pending requests, and close the ports."""
         self._watches.close()
         self._keys.close()
         while self._ports:
             await self._ports.pop(0).close()
 
     def application(self) -> web.Application:
-        """Of the API's port, with JSON for whatever goes wrong."""
+        """Return the application for the API port, which reports every error as JSON."""
         _, live, ready = ports.HEALTH_PATHS[names.CONSENSUS]
-        # Any bytes: a dot would not match line feeds. An empty key matches, too, and is refused later.
+        # Match any bytes; a dot would not match newlines. An empty key also matches, and is rejected later.
         key, lease = http_paths.CONSENSUS_KEYS + r"/{key:[\s\S]*}", http_paths.CONSENSUS_LEASES + "/{lease}"
         keys, leases = self._keys, LeaseHandlers(self._context)
         app = web.Application(
@@ -169,14 +176,14 @@ class HttpApi:
         resource = request.match_info.route.resource
         if not has_tls:
             host = request.headers.get("Host")
-            # A client names the same one each time, and to look at it takes a tenth of a request.
+            # A client always sends the same value, and checking it takes a tenth of the time of a request.
             cached = host in self._accepted_hosts
             self._access.check(
                 host=None if cached else host, path=None if resource is None else resource.canonical
             )
             if host is not None and len(self._accepted_hosts) < MAX_CACHED_HOSTS:
                 self._accepted_hosts.add(host)
-        # A browser on a machine that reaches this port sends the header Origin for requests of a web page.
+        # Browsers add an Origin header to requests from web pages, which must not be able to write.
         if resource is not None and request.method not in ("GET", "HEAD") and "Origin" in request.headers:
             raise HttpError(
                 HTTPStatus.FORBIDDEN,
@@ -242,7 +249,7 @@ class HttpApi:
     async def _take_snapshot(self, request: web.Request) -> web.Response:
         """Takes a snapshot and returns 201 once it is verified."""
         self._context.caller(request).require_full_access()
-        # Other requests may wait for the same snapshot, so it goes on when this one no longer waits.
+        # Other requests may be waiting for the same snapshot, so it continues if this one times out.
         snapshot_task = asyncio.create_task(self._agent.snapshot())
         snapshot_task.add_done_callback(_log_failed_snapshot)
         done, _ = await asyncio.wait({snapshot_task}, timeout=SNAPSHOT_TIMEOUT_SECONDS)
@@ -276,7 +283,7 @@ def _probe_response(status: ClusterStatus, *, passed: bool, name: str) -> web.Re
 
 
 def _log_failed_snapshot(snapshot_task: asyncio.Task[SnapshotStatus]) -> None:
-    # Nobody may wait for the result any more. Then asyncio would log the error as one that nobody has read.
+    # If no request is still waiting, asyncio would log "Task exception was never retrieved".
     error = None if snapshot_task.cancelled() else snapshot_task.exception()
     if error is not None:
         logs.event(_log, "snapshot-failed", level=logging.WARNING, error=str(error))
@@ -293,7 +300,7 @@ async def _errors_as_json(request: web.Request, handler: _Handler) -> web.Stream
             error, request, max_bytes=MAX_VALUE_BYTES, documentation="docs/reference/consensus-api.md"
         )
     except ConnectionError:
-        # The client has gone: nobody reads this answer.
+        # The client has disconnected, so this response is never read.
         return web.Response(status=HTTPStatus.BAD_REQUEST)
     except Exception as error:
         http_error = responses.internal_error(error, request.method, request.path)

@@ -21,14 +21,14 @@ from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
 
 ROUTES_FOR_ANY_CERTIFICATE = {
     *(("GET", path) for path in (*PUBLIC_PATHS, "/v1/members", "/v1/snapshots")),
-    # Whoever knows a lease's id may use it.
+    # Access to these depends on the lease's owner; see access_control_test.py.
     *((method, "/v1/leases/{lease}") for method in ("GET", "PUT", "DELETE")),
 }
 
 
 @pytest.fixture
 def client(etcd):
-    """Of an API over it."""
+    """Return a client of an API that is backed by a real etcd."""
     return serving(etcd.client_url)
 
 
@@ -185,7 +185,7 @@ async def test_put_is_not_written_if_the_client_disconnects_mid_body(client, sen
     writer.write_eof()
     await reader.read()
     writer.close()
-    # Of another key, so that it would not wait for that write.
+    # Write another key, so that this request does not wait for the interrupted write.
     assert (await client.request("PUT", "/v1/keys/b", b""))[2]["revision"] == before + 1
     assert (await client.request("GET", "/v1/keys/a"))[0] == 404
 
@@ -216,7 +216,7 @@ async def test_unresponsive_etcd_gives_unknown_outcome_for_writes_and_503_for_re
     async with serving(etcd.client_url, timeout=0.5) as client:
         await client.request("PUT", "/v1/keys/a", b"1")
         etcd.process.send_signal(signal.SIGSTOP)
-        # Until all of its threads stand still it could answer.
+        # etcd can still respond until all its threads have stopped.
         os.waitid(os.P_PID, etcd.process.pid, os.WSTOPPED)
         try:
             status, _, result = await client.request("PUT", "/v1/keys/a", b"2")
@@ -258,7 +258,7 @@ async def test_watch_client_that_reads_nothing_is_disconnected(etcd):
 
 async def test_slow_watch_client_stays_connected_during_a_large_line(etcd):
     async with serving(etcd.client_url, write_seconds=2) as client:
-        # What the system takes off the hands of the API would hide the client's pace.
+        # Large socket buffers would hide how slowly the client reads.
         client.server._ports[0]._server.sockets[0].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 14)
         revision = (await client.request("PUT", "/v1/keys/a", bytes(MAX_VALUE_BYTES)))[2]["revision"]
         reader, writer = await asyncio.open_connection("127.0.0.1", client.port, limit=1 << 14)

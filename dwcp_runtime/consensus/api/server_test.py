@@ -1,3 +1,5 @@
+"""Test the API's listeners: startup, shutdown and connection limits."""
+
 import asyncio
 import socket
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Several keys at once: conditions and writes that etcd takes as one transaction, all of them or none. Pure.
+"""Parse a transaction request, and convert it into one atomic etcd transaction. No I/O.
 
 ```json
 {"if": [{"key": "locks/disk-7", "revision": 0}],
@@ -25,19 +25,19 @@ from dwcp_runtime.process.http_error import HttpError
 MAX_VALUE_BYTES: Final = 1 << 20
 
 MAX_OPERATIONS: Final = 128
-"""Conditions, and as many writes. etcd's --max-txn-ops is 128 by default."""
+"""The limit for conditions, and separately for writes. etcd's --max-txn-ops is 128 by default."""
 
 MAX_TRANSACTION_BYTES: Final = MAX_ENTRY_BYTES
-"""Of all keys and values. etcd's --max-request-bytes is 1.5 MiB by default."""
+"""The total size of all keys and values. etcd's --max-request-bytes is 1.5 MiB by default."""
 
 MAX_DELETED_KEYS: Final = 20_000
-"""Keys that begin with a deleted prefix. Whoever watches them gets all of them as one change."""
+"""The limit for one prefix deletion. Watchers receive all the deleted keys as one change."""
 
 MAX_BODY_BYTES: Final = 4 << 20
-"""Of the request. Percent-encoding makes three bytes of one."""
+"""Percent-encoding can triple the size of a key in the request."""
 
 OPERATION_OVERHEAD_BYTES: Final = 64
-"""What etcd's own form of a part takes beside key and value, at most."""
+"""An upper bound for etcd's encoding of a condition or write, excluding its key and value."""
 
 ALLOWED: Final = (
     f'{{"if": [{{"key": KEY, "revision": REVISION}}], "do": [WRITE]}}, with at most {MAX_OPERATIONS} '
@@ -61,7 +61,7 @@ class _Body(Struct, forbid_unknown_fields=True):
 
 @dataclass(frozen=True, kw_only=True)
 class Condition:
-    """The key was last written at `revision`; 0: it isn't there."""
+    """Requires that the key was last written at `revision`, or that it does not exist if that is 0."""
 
     key: bytes
     revision: int
@@ -72,12 +72,12 @@ class Put:
     key: bytes
     value: bytes
     lease: int = 0
-    """With which the key ends; 0: with none."""
+    """The lease that the key is attached to, or 0 for none."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Delete:
-    """Delete a key, or all that begin with it."""
+    """Deletes a key, or all keys with a prefix."""
 
     key: bytes
     prefix: bool = False
@@ -93,7 +93,7 @@ class Transaction:
 
     @property
     def puts(self) -> tuple[Put, ...]:
-        """What needs room in the store."""
+        """The writes that need space in the database."""
         return tuple(write for write in self.writes if isinstance(write, Put))
 
     @property
@@ -101,8 +101,7 @@ class Transaction:
         return tuple(write for write in self.writes if isinstance(write, Delete))
 
     def etcd_request(self) -> tuple[list[Json], list[Json], list[Json]]:
-        """For etcd: the comparisons, the writes, and the reads that tell how the keys are if they don't
-        hold."""
+        """Return etcd's comparisons, its writes, and the reads that report the keys if a comparison fails."""
         keys = [key_encoding.to_etcd_key(each.key) for each in self.conditions]
         return (
             [compare_revision(key, each.revision) for key, each in zip(keys, self.conditions, strict=True)],
@@ -111,7 +110,7 @@ class Transaction:
         )
 
     def conflicts(self, result: TxnResult) -> list[Condition]:
-        """How the keys are whose conditions didn't hold."""
+        """Return the current revision of each key whose condition failed."""
         ranges = [condition.response_range.kvs for condition in result.responses]
         revisions = [kvs[0].mod_revision if kvs else 0 for kvs in ranges]
         return [
@@ -122,7 +121,7 @@ class Transaction:
 
 
 def parse(body: bytes) -> Transaction:
-    """The transaction in the body of a request. Raises HttpError."""
+    """Parse a request body. Raises HttpError if it is not a valid transaction or is too large."""
     decoded = request_parsing.parse_body(
         body, _Body, "the request body is not a valid transaction", allowed=ALLOWED, outcome=NOT_DONE
     )
@@ -134,7 +133,7 @@ def parse(body: bytes) -> Transaction:
         raise _invalid("the transaction has two conditions for the same key", "one condition per key")
     transaction = Transaction(conditions=conditions, writes=tuple(map(_parse_write, decoded.do)))
     puts = {put.key: len(put.value) for put in transaction.puts}
-    # etcd refuses to write a key twice at once: nobody could say which write is the last one.
+    # etcd rejects a transaction that writes a key twice, because the final value would be ambiguous.
     if len(puts) < len(transaction.puts) or any(each.touches(puts) for each in transaction.deletions):
         raise _invalid("the transaction writes the same key twice", "one write per key")
     size = sum(OPERATION_OVERHEAD_BYTES + 2 * len(each.key) for each in conditions)

@@ -1,11 +1,11 @@
-"""Follows keys in etcd for its clients, who get lines in pieces.
+"""Stream changes to etcd keys to HTTP clients as newline-delimited JSON.
 
-A line is one JSON with all changes of one revision. So a client whose watch has ended goes on from the
-revision of its last line plus one, and misses nothing.
+Each line holds all changes of one revision. A client whose watch has ended resumes at the revision of its
+last line plus one, and misses nothing.
 
-Memory is bounded: changes are read once for all clients that follow the same keys (see `feed`). While one is
-sent a change, it holds only the piece that is under way; if the rest is gone meanwhile, that is read again.
-Who takes nothing for a while is disconnected, and may go on later.
+Memory is bounded. Changes are read once for all clients that watch the same keys (see `feed`). Lines are sent
+in chunks, and a watch holds only its current chunk. If the feed drops the rest of the line in the meantime,
+it is read again. A client that reads nothing for a while is disconnected, and can resume later.
 """
 
 from __future__ import annotations
@@ -29,26 +29,29 @@ from dwcp_runtime.consensus_client.status import Condition
 from dwcp_runtime.process.http_error import bad_request
 
 HEARTBEAT_INTERVAL_SECONDS: Final = 5.0
-"""After so long without a change the last revision is sent again. It shows the client that the watch works,
-and it shows the agent whether the client is still there."""
+"""The last revision is sent again after this long without a change. This shows the client that the watch
+works, and shows the agent whether the client is still connected.
+"""
 
 WRITE_TIMEOUT_SECONDS: Final = 10.0
-"""How long the client of a watch may take nothing."""
+"""How long a client may read nothing before it is disconnected."""
 
 CHUNK_BYTES: Final = 1 << 15
-"""Of a line that are sent at a time. A slow client needs long for a large line, and would get the same one
-again and again if it had to take all of it at once."""
+"""How much of a line is written at a time. If a slow client had to read a large line within one timeout, it
+would fail and receive the same line again and again.
+"""
 
 SEND_BUFFER_BYTES: Final = 1 << 16
-"""Of a watch that the kernel holds for its client. By itself it takes some megabytes for each, in the pod's
-memory."""
+"""The socket send buffer of a watch. By default the kernel would use several megabytes of the pod's memory
+for each.
+"""
 
 MAX_WATCHES: Final = 256
-"""That may be open at the same time."""
+"""The limit for concurrent watches."""
 
 
 class WatchHandler:
-    """Close it: then the watches end, and say where to go on."""
+    """Handles the watch route. Closing it ends all watches, each with its resume revision."""
 
     def __init__(self, context: RequestContext, *, write_seconds: float, quiet_seconds: float) -> None:
         self._context = context
@@ -112,7 +115,7 @@ class WatchHandler:
                         await response.write(chunk)
             await response.write_eof()
         except (ConnectionError, TimeoutError):
-            # The client has gone or does not read. Closing its connection makes room for another watch.
+            # The client has disconnected or is not reading. Closing its connection frees the watch slot.
             if request.transport is not None:
                 request.transport.abort()
         return response
@@ -129,30 +132,39 @@ async def watch_chunks(
     ending: asyncio.Event,
     quiet_seconds: float = HEARTBEAT_INTERVAL_SECONDS,
 ) -> AsyncGenerator[bytes]:
-    """Lines for a range of etcd from `revision` on; 0: from now on. The last one says why the watch ends. No
-    part of a feed is held while a piece is sent.
+    """Yield the lines of a watch in chunks. The last line says why the watch ended.
 
-    `trouble` is called whenever there was no change for a while: a member that has lost its group sees no
-    changes, and its watch must end. `ending` is set when the agent ends.
+    No reference to a feed's buffered changes is held while a chunk is being sent.
+
+    Args:
+        etcd: The local member.
+        feeds: The shared etcd streams.
+        start: The start of the etcd key range.
+        end: The end of the range, exclusive.
+        revision: The first revision to send, or 0 to start now.
+        trouble: Returns the condition that must end the watch, if any. It is called after each quiet period,
+            because a member that has lost its cluster sees no changes.
+        ending: Set when the agent shuts down.
+        quiet_seconds: The heartbeat interval.
     """
     try:
-        # etcd's answer that a watch stands doesn't say where the watch begins: it names the revision of a
-        # moment later, and changes up to that one may still follow. So the watch is told where to begin.
-        # No key of the API lies at the prefix itself: this reads the revision alone, as a quorum knows it.
+        # etcd's confirmation of a watch does not say where it starts: it carries a slightly later revision,
+        # and earlier changes may still follow. The start revision is therefore always explicit. No API key
+        # equals the prefix itself, so this quorum read returns only the revision.
         current = (await etcd.range(key_encoding.PREFIX)).revision
     except EtcdError as error:
         yield _resume_line(str(error), "broken", revision - 1 if revision else None)
         return
     last = revision - 1 if revision else current
     if last > current:
-        # etcd would wait until the store comes there, and the client would miss everything before.
+        # etcd would wait for that revision, and the client would miss every change before it.
         yield _compacted_line(f"revision {revision} does not exist; the cluster is at revision {current}")
         return
     shutdown: asyncio.Future[Any] = asyncio.ensure_future(ending.wait())
     feed: Feed | None = None
     established, progress_count = False, 0
     sent = 0
-    """Of the line behind `last`."""
+    """Bytes already sent of the line that follows revision `last`."""
     end_line = b""
     try:
         while not end_line:
@@ -199,15 +211,18 @@ async def watch_chunks(
         if feed is not None:
             feeds.leave(feed)
     if not sent:
-        # Else it would seem to be the rest of a line that was begun.
+        # After a partial line, the client would read this as the rest of that line.
         yield end_line
 
 
 def _next_chunk(
     feed: Feed, start: bytes, end: bytes, last: int, sent: int
 ) -> tuple[bytes, int | None] | None:
-    """The next one of the line behind `last`, and the line's revision if that ends it. None: there is no line
-    yet. Empty for a revision that changed other keys only."""
+    """Return the next chunk of the line after revision `last`, or None if there is no such line yet.
+
+    The chunk is paired with the line's revision if it completes the line. It is empty if the revision changed
+    only other keys.
+    """
     change = feed.next_change(last)
     if change is None:
         return None
@@ -228,12 +243,12 @@ def _feed_error_line(error: Exception, last: int) -> bytes:
 
 
 def _progress_line(revision: int) -> bytes:
-    """Says that all changes up to `revision` have been sent."""
+    """Return a line that confirms that all changes up to `revision` have been sent."""
     return _line({"revision": revision, "events": []})
 
 
 def _change_line_parts(revision: int, events: Sequence[bytes]) -> list[bytes]:
-    """The line of a revision, in parts that may be large. `events`: each as `change` gives it."""
+    """Return the line for a revision in parts, which may be large. `events` are already JSON."""
     parts = [b'{"revision": %d, "events": [' % revision]
     for event in events:
         parts += [event, b", "]
@@ -242,13 +257,13 @@ def _change_line_parts(revision: int, events: Sequence[bytes]) -> list[bytes]:
 
 
 def _compacted_line(error: str) -> bytes:
-    """The last line of a watch that can't go on anywhere."""
+    """Return the last line of a watch that cannot be resumed on any member."""
     allowed = "list the keys, then watch from the listing's revision plus one"
     return _line({"error": error, "allowed": allowed, "reason": "compacted"})
 
 
 def _slice_parts(parts: Sequence[bytes], offset: int, max_bytes: int) -> tuple[bytes, bool]:
-    """At most `most` bytes of the parts' text from `begin` on, and whether that is all of the rest."""
+    """Return up to `max_bytes` of the joined parts from `offset`, and whether that reaches their end."""
     slices: list[bytes] = []
     for part in parts:
         if offset >= len(part):
@@ -265,7 +280,7 @@ def _slice_parts(parts: Sequence[bytes], offset: int, max_bytes: int) -> tuple[b
 
 
 def _resume_line(error: str, reason: str, last: int | None) -> bytes:
-    """The last line of a watch that ends here and may go on elsewhere, behind the revision `last`."""
+    """Return the last line of a watch that can be resumed after revision `last`, on any member."""
     allowed = "restart the watch on this or another member"
     if last is None:
         return _line({"error": error, "allowed": allowed, "reason": reason})

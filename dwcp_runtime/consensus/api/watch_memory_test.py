@@ -1,4 +1,4 @@
-"""Many clients of a real member, some of whom read nothing while large values change."""
+"""Test a real member's memory use while large values change and some watch clients read nothing."""
 
 import asyncio
 import re
@@ -11,17 +11,19 @@ from tests.fakes.key_client import put
 WATCHES = 64
 VALUES = 10
 MAX_MEMORY_MB = 256
-"""Of the agent and etcd together: what a pod of the smallest region has. Without clients they take 80."""
+"""For the agent and etcd together: the memory of a pod in the smallest region. Without clients they use
+80.
+"""
 
 
 def peak_memory_mb(pid):
-    """That a process ever had, in MB."""
+    """Return the peak resident memory of a process."""
     match = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{pid}/status").read_text())
     return int(match[1]) >> 10
 
 
 async def watch_client(lab, ready, *, reads):
-    """Until all values have come."""
+    """Open a watch, and either read until all values have arrived or never read."""
     reader, writer = await asyncio.open_connection(f"{lab.net}.1", 9090)
     writer.write(b"GET /v1/watch?prefix=vm/ HTTP/1.1\r\nHost: x\r\n\r\n")
     await reader.readuntil(b'"events"')
@@ -32,7 +34,7 @@ async def watch_client(lab, ready, *, reads):
         chunk = await reader.read(1 << 16)
         assert chunk, f"cut off after {count} values"
         count += (tail + chunk).count(b'"value"')
-        # The word may lie across two pieces, and is counted once.
+        # The word may span two chunks. Keep too few bytes for it to be counted twice.
         tail = chunk[-6:]
     if not reads:
         await asyncio.Event().wait()

@@ -29,7 +29,7 @@ def open_watch(client, prefix, revision, feeds=None, **options):
 
 
 async def read_lines(stream, count, *, changes=False):
-    """The first lines. `changes`: without those that only say how far it is."""
+    """Return the first `count` lines. With `changes`, skip progress lines."""
     lines, buffer = [], b""
     async with aclosing(stream):
         async for chunk in stream:
@@ -60,7 +60,7 @@ async def test_watch_sends_one_line_per_revision_and_can_resume_after_it(client)
 
 
 class RacingWriteClient(EtcdClient):
-    """Somebody writes while etcd is being asked for a watch."""
+    """Writes a key just before each watch is created."""
 
     async def watch(self, key, end=b"", revision=0):
         await self.put(key_encoding.to_etcd_key(b"a"), b"1")
@@ -103,7 +103,7 @@ async def test_watch_with_a_large_backlog_does_not_block_the_event_loop(client, 
             await asyncio.sleep(0)
             steps.append(time.thread_time() - started_at)
 
-    # What pytest holds is no agent's garbage, and takes longer to look through.
+    # Exclude pytest's objects, which would make garbage collection slower than in an agent.
     gc.collect()
     gc.freeze()
     stepping = asyncio.ensure_future(step())
@@ -114,7 +114,7 @@ async def test_watch_with_a_large_backlog_does_not_block_the_event_loop(client, 
         gc.unfreeze()
     assert [each["revision"] for each in received[1:]] == revisions
     assert {len(each["events"]) for each in received[1:]} == {changes}
-    # Seconds of the processor between two turns of the others. A change of 1 MiB takes 0.03.
+    # CPU seconds between two turns of another task. A change of 1 MiB takes 0.03.
     assert max(steps) < 0.2
 
 
@@ -137,7 +137,7 @@ async def test_watch_from_a_future_revision_ends_as_compacted(client):
 
 
 class LaggingClient(EtcdClient):
-    """The group is further on than the own member, whose watch this is."""
+    """Reports a cluster revision that is ahead of the local member, which serves the watch."""
 
     async def range(self, *args, **kwargs):
         result = await super().range(*args, **kwargs)
@@ -145,7 +145,7 @@ class LaggingClient(EtcdClient):
 
 
 async def test_watch_resumed_on_a_lagging_member_never_reports_an_earlier_revision(start_etcd):
-    # By itself etcd says only every 10 minutes how far its store is.
+    # By default, etcd sends a progress notification only every 10 minutes.
     behind = start_etcd("behind", *FAST_ELECTION_ARGS, "--watch-progress-notify-interval", "100ms")
     async with LaggingClient(behind.client_url) as client:
 

@@ -1,4 +1,4 @@
-"""A member of the group, spoken to through etcd's JSON gateway. Nothing is decided or retried here."""
+"""A client for one etcd member, using etcd's JSON gateway. It makes no decisions and never retries."""
 
 from __future__ import annotations
 
@@ -50,35 +50,38 @@ from dwcp_runtime.consensus.etcd.lease_ids import new_agent_lease_id
 from dwcp_runtime.process.line_splitter import LineSplitter
 
 CONNECT_TIMEOUT_SECONDS: Final = 2.0
-"""How long a connection may take to open."""
 
 REQUEST_TIMEOUT_SECONDS: Final = 5.0
-"""How long a request may take. etcd itself gives up on a proposal after 5 s and two election timeouts."""
+"""etcd itself abandons a proposal after 5 s plus two election timeouts."""
 
 SNAPSHOT_STALL_SECONDS: Final = 30.0
-"""How long a member may send nothing in the middle of a snapshot."""
+"""How long a member may send nothing during a snapshot."""
 
 DEFRAGMENT_TIMEOUT_SECONDS: Final = 120.0
-"""How long a member may take to defragment its database."""
 
 WATCH_BATCH_SIZE: Final = 32
-"""Of a watch, before others have their turn. Whoever waits for changes is woken once for all of them: to be
-woken takes longer than to send one."""
+"""A watch yields to the event loop after this many changes. Consumers are woken once per batch, because
+waking them takes longer than sending one change.
+"""
 
 TlsContextFactory = Callable[[], ssl.SSLContext | None]
 
 
 def no_tls() -> None:
-    """The contexts of a group without TLS."""
+    """The TLS context factory for a cluster without TLS."""
     return
 
 
 class EtcdClient:
-    """One member by its client URL. Use it as an async context manager, or close it.
+    """A client for one member. Use it as an async context manager, or close it.
 
-    `contexts` gives the TLS context for the next connection. `grpc`: the member's socket for `reading`, where
-    that isn't taken at the URL.
-    Every method raises EtcdError; `timeout` is in seconds. Keys and values are bytes.
+    Every request can raise EtcdError. Keys and values are bytes.
+
+    Args:
+        url: The member's client URL.
+        contexts: Returns the TLS context for the next connection.
+        grpc: The Unix socket for `bulk_reader`, if the member does not serve gRPC at `url`.
+        timeout: The default request timeout, in seconds.
     """
 
     def __init__(
@@ -118,14 +121,17 @@ class EtcdClient:
         serializable: bool = False,
         timeout: float | None = None,
     ) -> RangeResult:
-        """Read a key or a range up to `end` (b"\\0": no end), linearizable unless told otherwise.
-        CompactedError for a `revision` that is no longer kept."""
+        """Read a key, or the range up to `end`. The read is linearizable unless `serializable` is set.
+
+        An `end` of one zero byte means no upper bound. Raises CompactedError if `revision` has been
+        compacted.
+        """
         request = {"key": key, "range_end": end, "limit": limit, "revision": revision}
         request["serializable"] = serializable
         return await self.call("/v3/kv/range", request, RangeResult, timeout=timeout)
 
     async def shared_state(self, *, serializable: bool = False, timeout: float | None = None) -> SharedState:
-        """What the agents of the group share."""
+        """Read the state that the cluster's agents share."""
         start = cluster_keys.PREFIX
         end = messages.prefix_end(start)
         result = await self.range(start, end, serializable=serializable, timeout=timeout)
@@ -133,8 +139,10 @@ class EtcdClient:
 
     @asynccontextmanager
     async def bulk_reader(self) -> AsyncIterator[Callable[..., Awaitable[Any]]]:
-        """For reads of thousands of keys, one after the other, in `timeout` together. It gives a function
-        that returns the RangeResponse to a RangeRequest with these fields: see `grpc_call`."""
+        """Yield a function for consecutive reads of thousands of keys, which share one `timeout`.
+
+        The function takes the fields of a RangeRequest and returns the RangeResponse; see `grpc_call`.
+        """
         with _as_etcd_error(self.url):
             async with (
                 asyncio.timeout(self.timeout),
@@ -153,13 +161,15 @@ class EtcdClient:
     async def txn(
         self, compare: Sequence[Json], success: Sequence[Json], failure: Sequence[Json] = ()
     ) -> TxnResult:
-        """One transaction. Comparisons and operations as `formats.messages` makes them; at most 128
-        operations, and none may write a key that another one writes (etcd's rules)."""
+        """Run a transaction, with comparisons and operations from `formats.messages`.
+
+        etcd allows at most 128 operations, and no two of them may write the same key.
+        """
         request = {"compare": compare, "success": success, "failure": failure}
         return await self.call("/v3/kv/txn", request, TxnResult)
 
     async def put(self, key: bytes, value: bytes, *, lease: int = 0) -> int:
-        """Write a key. Returns the revision."""
+        """Write a key and return the new revision."""
         return (await self.call("/v3/kv/put", {"key": key, "value": value, "lease": lease})).revision
 
     async def delete(self, key: bytes) -> bool:
@@ -168,11 +178,16 @@ class EtcdClient:
     async def watch(
         self, key: bytes, end: bytes = b"", revision: int = 0
     ) -> AsyncIterator[tuple[int, tuple[Event, ...]]]:
-        """Follow a key or a range from `revision` on (0: from now on): each revision with all its changes.
-        The first one has none, and says that the watch stands. Later ones without changes say that all up to
-        there have come. CompactedError where the revision is no longer kept; NoAnswerError when it breaks: go
-        on from the last revision seen plus one."""
-        # Without `fragment` all changes of a thousand revisions come as one message.
+        """Watch a key or range from `revision` (0 for now), and yield each revision with all its events.
+
+        The first item has no events and confirms the watch. A later item without events confirms that all
+        changes up to its revision have been delivered.
+
+        Raises:
+            CompactedError: `revision` has been compacted.
+            NoResponseError: The stream broke. Resume from the last revision received plus one.
+        """
+        # Without `fragment`, all changes of a thousand revisions arrive as one message.
         request = {"key": key, "range_end": end, "start_revision": revision}
         request |= {"progress_notify": True, "fragment": True}
         partial_events: tuple[Event, ...] = ()
@@ -188,69 +203,70 @@ class EtcdClient:
                 yield message.revision, ()
             events = groupby((*partial_events, *message.events), key=lambda event: event.kv.mod_revision)
             changes = [(event_revision, tuple(grouped)) for event_revision, grouped in events]
-            # The next part of a message that was cut may have more of the last revision.
+            # The next fragment may have more events of the last revision.
             partial_events = changes.pop()[1] if message.fragment and changes else ()
             for number, change in enumerate(changes, 1):
                 yield change
-                # A message may have 20,000 small ones.
+                # One message can have 20,000 small changes.
                 if number % WATCH_BATCH_SIZE == 0:
                     await asyncio.sleep(0)
         raise NoResponseError(f"{self.url} closed the watch")
 
     async def grant_lease(self, seconds: int, *, lease: int = 0) -> LeaseEntry:
-        """A new lease that ends after `seconds` unless it is kept. `lease`: its id; 0: a new one of the
-        agents' own."""
+        """Create a lease with a TTL of `seconds` and the ID `lease`. 0 generates an ID for the agents'
+        use.
+        """
         request = {"TTL": seconds, "ID": lease or new_agent_lease_id()}
         return await self.call("/v3/lease/grant", request, LeaseEntry)
 
     async def renew_lease(self, lease: int) -> LeaseEntry:
-        """Renew a lease. Raises LeaseEndedError."""
+        """Renew a lease. Raises LeaseEndedError if it has expired or was revoked."""
         renewed = (await self.call("/v3/lease/keepalive", {"ID": lease}, KeepAliveResponse)).result
         if not renewed.seconds:
             raise LeaseEndedError("the lease has expired or was revoked")
         return renewed
 
     async def lease_keys(self, lease: int) -> LeaseEntry:
-        """A lease with its keys. Raises LeaseEndedError."""
+        """Return a lease with its keys. Raises LeaseEndedError if it has expired or was revoked."""
         result = await self.call("/v3/lease/timetolive", {"ID": lease, "keys": True}, LeaseEntry)
-        # In the last second it has 0 left.
+        # A lease reports a TTL of 0 during its last second.
         if result.seconds < 0:
             raise LeaseEndedError("the lease has expired or was revoked")
         return result
 
     async def revoke_lease(self, lease: int) -> None:
-        """End a lease, and delete its keys."""
+        """Revoke a lease and delete its keys."""
         await self.call("/v3/lease/revoke", {"ID": lease})
 
     async def members(
         self, *, linearizable: bool = True, timeout: float | None = None
     ) -> tuple[MemberEntry, ...]:
-        """The member list. A learner refuses."""
+        """Return the members. A learner rejects this request."""
         request = {"linearizable": linearizable}
         return (await self.call("/v3/cluster/member/list", request, MemberList, timeout=timeout)).members
 
     async def member_list(self) -> MemberList:
-        """The member list with the group's id, as a quorum of it knows them."""
+        """Return the member list and the cluster ID, using a linearizable read."""
         return await self.call("/v3/cluster/member/list", {"linearizable": True}, MemberList)
 
     async def add_learner(self, peer_url: str) -> MemberEntry:
-        """Admit a learner. Its name comes with its first start."""
+        """Add a learner. It has no name until it first starts."""
         request = {"peerURLs": [peer_url], "isLearner": True}
         return (await self.call("/v3/cluster/member/add", request, AddedMember)).member
 
     async def promote(self, member: int) -> None:
-        """Make a learner a voter. etcd refuses one that lags behind."""
+        """Promote a learner to voter. etcd rejects a learner that has not caught up."""
         await self.call("/v3/cluster/member/promote", {"ID": member})
 
     async def remove(self, member: int) -> None:
         await self.call("/v3/cluster/member/remove", {"ID": member})
 
     async def move_leader(self, to: int) -> None:
-        """Hand leadership to another voter. Only the leader does that."""
+        """Transfer leadership to another voter. Only the leader accepts this request."""
         await self.call("/v3/maintenance/transfer-leadership", {"targetID": to})
 
     async def status(self, *, timeout: float | None = None) -> EtcdStatus:
-        """What the member says of itself; it answers without a quorum, and as a learner."""
+        """Return the member's own status. This also works on a learner and without a quorum."""
         return await self.call("/v3/maintenance/status", {}, EtcdStatus, timeout=timeout)
 
     async def alarms(self) -> tuple[RaisedAlarm, ...]:
@@ -261,22 +277,22 @@ class EtcdClient:
         await self.call("/v3/maintenance/alarm", request)
 
     async def compact(self, revision: int) -> None:
-        """Forget what keys were before `revision`."""
+        """Discard the history of all keys before `revision`."""
         await self.call("/v3/kv/compaction", {"revision": revision})
 
     async def defragment(self) -> None:
-        """Give unused space of this member's database back. It answers nothing else meanwhile."""
+        """Release unused space in this member's database. The member serves no other requests meanwhile."""
         await self.call("/v3/maintenance/defragment", {}, timeout=DEFRAGMENT_TIMEOUT_SECONDS)
 
     async def snapshot(self) -> AsyncIterator[bytes]:
-        """The member's database, followed by the SHA-256 of it (32 bytes), in pieces."""
+        """Stream the member's database in chunks, followed by its SHA-256 digest (32 bytes)."""
         async for chunk in self._stream(
             "/v3/maintenance/snapshot", {}, SnapshotChunk, stall=SNAPSHOT_STALL_SECONDS
         ):
             yield chunk.blob
 
     async def metrics(self) -> bytes:
-        """etcd's own metrics, in Prometheus' text format."""
+        """Return etcd's own metrics in the Prometheus text format."""
         try:
             async with self._get_session().get(
                 self.url + http_paths.METRICS,
@@ -295,7 +311,7 @@ class EtcdClient:
         *,
         timeout: float | None = None,
     ) -> ResponseT:
-        """One request of the gateway."""
+        """Send one request to the gateway, and decode the response as `kind`."""
         seconds = self.timeout if timeout is None else timeout
         timeouts = aiohttp.ClientTimeout(total=seconds, connect=min(seconds, CONNECT_TIMEOUT_SECONDS))
         with _as_etcd_error(self.url):
@@ -330,7 +346,7 @@ class EtcdClient:
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
-            # With TLS, etcd logs a warning for every gateway request that carries Accept.
+            # With TLS, etcd logs a warning for every gateway request that has an Accept header.
             self._session = aiohttp.ClientSession(
                 connector=aiohttp.TCPConnector(limit=0),
                 cookie_jar=aiohttp.DummyCookieJar(),
@@ -346,12 +362,12 @@ class EtcdClient:
 
 
 _GRPC_UNKNOWN: Final = 2
-"""gRPC's code for an error without one. What answers so is perhaps no etcd."""
+"""The gRPC code for an error without a code. Such a response may not be from etcd."""
 
 
 @contextmanager
 def _as_etcd_error(url: str) -> Iterator[None]:
-    """What goes wrong on the way, as an EtcdError that says whether the request was sent."""
+    """Convert a network error into an EtcdError that shows whether the request was sent."""
     try:
         yield
     except aiohttp.ClientConnectorError as error:
@@ -383,7 +399,7 @@ def _parse_response(code: int, body: bytes, kind: type[ResponseT], url: str) -> 
 
 
 def _parse_stream_line(line: bytes, kind: type[ResponseT], url: str) -> ResponseT:
-    """Of a stream."""
+    """Decode one line of a streaming response."""
     response = _parse_response(200, line, _StreamLine, url)
     if response.error is not None:
         raise error_from_response(response.error)
@@ -391,6 +407,7 @@ def _parse_stream_line(line: bytes, kind: type[ResponseT], url: str) -> Response
 
 
 def error_from_response(error_response: ErrorResponse) -> EtcdError:
+    """Return the exception that corresponds to an error response from etcd."""
     message = error_response.message or "no reason given"
     if "required revision has been compacted" in message:
         return CompactedError(message, 0)

@@ -64,7 +64,7 @@ async def test_compacted_revision_raises_compacted_error(client):
 
 @asynccontextmanager
 async def fake_watch(message):
-    """The changes of a member that says no more than this."""
+    """Yield a watch on a fake member that sends `message` and closes the connection."""
 
     async def respond_and_close(reader, writer):
         await reader.readuntil(b"}}")

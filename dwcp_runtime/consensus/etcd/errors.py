@@ -1,33 +1,34 @@
-"""What can go wrong between the agent and an etcd member, by what the caller may conclude from it."""
+"""Errors from requests to an etcd member, grouped by what the caller can conclude from them."""
 
 from __future__ import annotations
 
 from typing import Final
 
 _AMBIGUOUS_CODES: Final = frozenset({1, 2, 4, 13, 14})
-"""gRPC's codes for cancelled, unknown, deadline exceeded, internal and unavailable. etcd answers with one of
-them when it has proposed a change and doesn't know whether it was committed."""
+"""The gRPC codes CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL and UNAVAILABLE. etcd returns one of them
+when it has proposed a change and does not know whether it was committed.
+"""
 
 
 class EtcdError(Exception):
     """A request to a member failed."""
 
     outcome_unknown: bool = False
-    """Whether the change that it asked for may have taken effect, or may still do so."""
+    """Whether the requested change may have taken effect, or may still do so."""
 
 
 class UnreachableError(EtcdError):
-    """No connection: the request was never sent."""
+    """The connection failed, so the request was never sent."""
 
 
 class NoResponseError(EtcdError):
-    """The request was sent, and no whole answer came in time."""
+    """The request was sent, but no complete response arrived in time."""
 
     outcome_unknown = True
 
 
 class RejectedError(EtcdError):
-    """etcd refused. `code` is gRPC's, `message` etcd's own words."""
+    """etcd rejected the request. `code` is the gRPC status code, and `message` is etcd's error text."""
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(message)
@@ -37,7 +38,7 @@ class RejectedError(EtcdError):
 
 
 class CompactedError(RejectedError):
-    """The revision asked for is no longer kept. `oldest`: the first that is, 0 where etcd doesn't say."""
+    """The requested revision has been compacted. `oldest` is the oldest available one, or 0 if unknown."""
 
     def __init__(self, message: str, oldest: int) -> None:
         super().__init__(11, message)
@@ -45,11 +46,11 @@ class CompactedError(RejectedError):
 
 
 class LeaseEndedError(RejectedError):
-    """There is no such lease, or no more."""
+    """The lease has expired, was revoked or never existed."""
 
     def __init__(self, message: str) -> None:
         super().__init__(5, message)
 
 
 class CorruptFileError(ValueError):
-    """A file of etcd, its database or its log, is not as etcd leaves it."""
+    """etcd's database or write-ahead log is corrupt."""

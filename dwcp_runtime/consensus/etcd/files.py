@@ -1,5 +1,7 @@
-"""What etcd's own files say, read past etcd: its write-ahead log and its database. It may run, or answer
-nobody."""
+"""Read the write-ahead log and the database directly from an etcd data directory.
+
+This works whether etcd is stopped, running or unresponsive.
+"""
 
 from __future__ import annotations
 
@@ -15,19 +17,21 @@ from dwcp_runtime.consensus.etcd.formats.database import DatabaseSummary, summar
 from dwcp_runtime.consensus.etcd.formats.write_ahead_log import LogEnd, LogOwner
 
 _MAX_SEGMENTS: Final = 3
-"""How many files are read, from the last one back: the last entry is in the last file or just before it."""
+"""How many of the newest log segments are read. The last entry is in the newest one or just before it."""
 
 _HEAD_BYTES: Final = 4096
-"""So many bytes of a file are enough to know whose log it is."""
+"""The start of a segment, which is enough to identify the log's owner."""
 
 MAX_READ_ATTEMPTS: Final = 5
-"""How often a database is read that changes meanwhile. An etcd without a quorum changes it no more."""
+"""How many times to read a database that changes during the read. Without a quorum, etcd stops changing
+it.
+"""
 
 _CHUNK_BYTES: Final = 1 << 20
 
 
 def log_owner(etcd_dir: Path) -> LogOwner | None:
-    """Whose log lies in etcd's data folder. None: there is none, or it can't be read."""
+    """Return the cluster and member that own the log, or None if it is missing or unreadable."""
     try:
         for segment in reversed(last_segments(etcd_dir)):
             with segment.open("rb") as file:
@@ -39,17 +43,17 @@ def log_owner(etcd_dir: Path) -> LogOwner | None:
 
 
 def has_log(etcd_dir: Path) -> bool:
-    """Whether a log was begun in etcd's data folder."""
+    """Return whether the data directory contains a write-ahead log."""
     return any((etcd_dir / "member" / "wal").glob("*.wal"))
 
 
 def last_segments(etcd_dir: Path) -> list[Path]:
-    """The last files of the log in etcd's data folder, oldest first."""
+    """Return the newest log segments, oldest first."""
     return sorted((etcd_dir / "member" / "wal").glob("*.wal"))[-_MAX_SEGMENTS:]
 
 
 def log_end(etcd_dir: Path) -> LogEnd:
-    """The end of the log in etcd's data folder. Raises OSError."""
+    """Return the end of the write-ahead log. Raises OSError if it cannot be read."""
     contents: list[bytes] = []
     end = LogEnd()
     for segment in reversed(last_segments(etcd_dir)):
@@ -61,13 +65,14 @@ def log_end(etcd_dir: Path) -> LogEnd:
 
 
 def database_path(etcd_dir: Path) -> Path:
-    """Of the database in etcd's data folder."""
     return etcd_dir / "member" / "snap" / "db"
 
 
 def known_members(etcd_dir: Path) -> frozenset[int]:
-    """Ids of the members in the database of etcd's data folder, former ones included. Empty if there is none,
-    or it can't be read."""
+    """Return the IDs of the current and removed members in the database.
+
+    The result is empty if the database is missing or unreadable.
+    """
     try:
         with _map_database(etcd_dir) as content:
             buckets = (bolt.items(content, bucket) for bucket in (b"members", b"members_removed"))
@@ -77,12 +82,11 @@ def known_members(etcd_dir: Path) -> frozenset[int]:
 
 
 def inspect_database(etcd_dir: Path) -> DatabaseSummary | None:
-    """What the database in etcd's data folder holds, once each of its pages was looked at. None: there is
-    none, or it is damaged."""
+    """Check every page of the database and return its summary, or None if it is missing or corrupt."""
     try:
         _check_readable(etcd_dir)
         for _ in range(MAX_READ_ATTEMPTS):
-            # Opened anew each time: the file may have grown.
+            # Map the file again on each attempt, because it may have grown.
             with _map_database(etcd_dir) as content:
                 before = bolt.last_transaction(content)
                 try:
@@ -97,7 +101,9 @@ def inspect_database(etcd_dir: Path) -> DatabaseSummary | None:
 
 
 def _check_readable(etcd_dir: Path) -> None:
-    """A bad sector is an OSError here. In a mapped file it would end the process by a signal."""
+    """Read the whole file, so that a bad sector raises OSError. In a mapped file it would kill the
+    process.
+    """
     with database_path(etcd_dir).open("rb", buffering=0) as file:
         while file.read(_CHUNK_BYTES):
             pass

@@ -10,13 +10,13 @@ from dwcp_runtime.consensus.etcd.formats import bolt
 
 @pytest.fixture
 def stopped_etcd(etcd, run):
-    """The data folder of an etcd that has ended, and the ids of its members, of which one was removed."""
+    """Return the data directory of a stopped etcd and its member IDs, including one that was removed."""
 
     async def populate():
         async with EtcdClient(etcd.client_url) as client:
             removed = await client.add_learner("http://127.0.0.1:9")
             await client.remove(removed.id)
-            # More keys than a page holds.
+            # Write more keys than fit in one page.
             for number in range(300):
                 await client.put(b"k%d" % number, b"v" * 100)
             return {removed.id, (await client.status()).member_id}

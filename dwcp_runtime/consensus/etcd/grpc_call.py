@@ -1,4 +1,4 @@
-"""Calls etcd over gRPC. For large responses, its JSON gateway takes four times as long."""
+"""Call etcd over gRPC. For large responses, its JSON gateway takes four times as long."""
 
 from __future__ import annotations
 
@@ -46,10 +46,10 @@ _, _, RangeRequest, RangeResponse = message_classes(
         },
     },
 )
-"""A range read, by the numbers of etcd's rpc.proto and kv.proto."""
+"""The messages of a range read, with the field numbers of etcd's rpc.proto and kv.proto."""
 
 GrpcResult = tuple[int, str, bytes]
-"""gRPC's code, 0 for success, its words, and the message."""
+"""The gRPC status code (0 for success), the error text and the response message."""
 
 
 _ADVICE: Final = "check that it is a running etcd client port"
@@ -95,7 +95,12 @@ class GrpcConnection:
         self._channel = channel
 
     async def call(self, method: str, request: bytes) -> GrpcResult:
-        """Raises UnreachableError if nothing was sent, and NoAnswerError for an incomplete response."""
+        """Send a request.
+
+        Raises:
+            UnreachableError: Nothing was sent.
+            NoResponseError: The response is incomplete or invalid.
+        """
         # grpclib aborts a call by cancelling its task, and never calls `uncancel`. In the caller's task, an
         # enclosing `asyncio.timeout` would later raise CancelledError instead of TimeoutError.
         return await asyncio.create_task(self._call(method, request))

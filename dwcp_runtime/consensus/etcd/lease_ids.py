@@ -1,9 +1,9 @@
-"""Ids of leases. Those of the API's clients are apart from those of the agents' own, so none that a client
-names is an agent's.
+"""Generate and parse lease IDs. Clients and agents use separate ranges, so no client can use an agent's
+lease.
 
-Any member may be asked to end a lease, and etcd remembers nothing of who made it. So the id says it: after
-the bit that all clients' leases have come 16 that say so, 16 of the maker, and 30 by chance. The id of a
-lease that was made without a certificate, or by an older version, is all by chance.
+Any member can be asked to revoke a lease, and etcd does not record who created it, so the ID encodes the
+owner. The client bit is followed by a 16-bit marker, a 16-bit hash of the owner's name and 30 random bits. If
+a lease was created without a certificate or by an older version, all of these bits are random.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from typing import Final
 
 _CLIENT_BIT: Final = 1 << 62
-"""This bit is set in ids of clients alone. etcd's ids have 63 bits."""
+"""Set only in the IDs of clients' leases. etcd's IDs have 63 bits."""
 
 _OWNER_MARKER: Final = 0xC3A5
 _RANDOM_BITS: Final = 30
@@ -27,7 +27,7 @@ def new_agent_lease_id() -> int:
 
 
 def new_client_lease_id(owner: str | None = None) -> int:
-    """`maker`: a name in its certificate."""
+    """Return a new ID for a client's lease. `owner` is a name in the client's certificate."""
     if owner is None:
         return _CLIENT_BIT | secrets.randbits(62)
     return (
@@ -38,7 +38,7 @@ def new_client_lease_id(owner: str | None = None) -> int:
 
 
 def is_owned_by(lease: int, cert_names: Iterable[str]) -> bool | None:
-    """Whether a certificate with these names made the lease; None if the id says nothing."""
+    """Return whether a certificate with these names created the lease, or None if the ID has no owner."""
     marker, owner_hash = divmod((lease ^ _CLIENT_BIT) >> _RANDOM_BITS, 1 << 16)
     return any(_name_hash(name) == owner_hash for name in cert_names) if marker == _OWNER_MARKER else None
 
@@ -52,5 +52,5 @@ def as_text(lease: int) -> str:
 
 
 def from_text(text: str) -> int | None:
-    """The id; None if it is no client's."""
+    """Parse a client's lease ID. Return None for any other text, including an agent's ID."""
     return int(text, 16) if _CLIENT_ID_PATTERN.fullmatch(text) else None

@@ -1,5 +1,7 @@
-"""One etcd process: started as the agent's child, its log relayed, stopped in good order. The kernel kills
-it when the agent dies (`process.parent_death`)."""
+"""Run etcd as the agent's child process, relay its log, and stop it gracefully.
+
+The kernel kills etcd if the agent dies; see `process.parent_death`.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +23,13 @@ from dwcp_runtime.process.parent_death import die_with_parent
 from dwcp_runtime.process.synced_file import write_synced
 
 STOP_TIMEOUT_SECONDS: Final = 15.0
-"""How long an etcd may take to close its store before it is killed."""
+"""How long etcd may take to close its database before it is killed."""
 
 REAP_CHECK_INTERVAL_SECONDS: Final = 1.0
-"""How often it is checked that the exit code of an etcd is still to be had."""
+"""How often to check whether other code has reaped the etcd process."""
 
 EXIT_CODE_LOST: Final = 255
-"""Stands for an exit code that somebody else has taken."""
+"""Reported when other code has reaped the process, so that its exit code is unknown."""
 
 _CONTEXT_SWITCHES: Final = re.compile(r"^(?:non)?voluntary_ctxt_switches:\s*(\d+)$", re.MULTILINE)
 _MAX_LINE_BYTES: Final = 1 << 20
@@ -46,20 +48,22 @@ _RELAYED_KEYWORDS: Final = (
     "added",
     "learner",
 )
-"""Messages that contain one of these are relayed, also when they are no warnings."""
+"""Messages that contain one of these are relayed even if they are not warnings."""
 
 _EXPECTED_WARNING: Final = "scheme is http or unix while"
-"""It warns of the socket that takes no certificates."""
+"""etcd's warning about the socket that does not use certificates."""
 
 _log = logs.logger("etcd")
 
 
 class EtcdProcess:
+    """A handle to an etcd child process. Create it with `start_etcd`."""
+
     def __init__(self, process: asyncio.subprocess.Process, pid_file: Path) -> None:
         self._process = process
         self._pid_file = pid_file
         self.last_error = ""
-        """The last error in its log: most likely why it ended."""
+        """The last error in etcd's log, which is usually the reason why it exited."""
         self._stopping = False
         self._code_lost = False
         self._relay = asyncio.get_running_loop().create_task(self._relay_log())
@@ -74,17 +78,19 @@ class EtcdProcess:
 
     @property
     def exit_code(self) -> int | None:
-        """Its exit code; below zero: the signal that ended it."""
+        """The exit code, or the negated number of the signal that killed the process."""
         return EXIT_CODE_LOST if self._code_lost else self._process.returncode
 
     @property
     def activity(self) -> int | None:
-        """A number that changes whenever it does something: how often its threads have gone off the processor
-        (proc(5), status). None if the kernel doesn't say."""
+        """A number that changes whenever etcd runs, or None if the kernel does not report it.
+
+        It is the total number of context switches of etcd's threads; see `status` in proc(5).
+        """
         try:
             threads = [each.read_text() for each in Path(f"/proc/{self.pid}/task").glob("*/status")]
         except OSError:
-            # A thread has just ended: that is something.
+            # A thread has just exited, which counts as activity.
             return time.monotonic_ns()
         counts = [int(count) for thread in threads for count in _CONTEXT_SWITCHES.findall(thread)]
         return sum(counts) if counts else None
@@ -96,11 +102,11 @@ class EtcdProcess:
         return code
 
     async def stop(self, *, seconds: float = STOP_TIMEOUT_SECONDS) -> int:
-        """End it: in good order, or after `seconds` at once."""
+        """Stop etcd gracefully, kill it after `seconds`, and return its exit code."""
         self._stopping = True
         if self.running:
             self._signal(signal.SIGTERM)
-            # A process that was paused takes no signal until it goes on.
+            # A paused process does not handle the signal until it resumes.
             self._signal(signal.SIGCONT)
             try:
                 await asyncio.wait_for(self._wait_for_exit(), seconds)
@@ -112,14 +118,17 @@ class EtcdProcess:
         return code
 
     async def _wait_for_exit(self) -> int:
-        """Wait for the exit code. uvloop never tells of the end of a process whose code somebody else has
-        taken: the member would stay down."""
+        """Wait for the exit code.
+
+        uvloop never reports the exit of a process that other code has reaped. Without polling for that case,
+        the member would stay down.
+        """
         exited = asyncio.ensure_future(self._process.wait())
         times_reaped = 0
         try:
             while self.running and not (await asyncio.wait({exited}, timeout=REAP_CHECK_INTERVAL_SECONDS))[0]:
                 times_reaped = times_reaped + 1 if self._is_reaped() else 0
-                # At first it may have been the event loop, which is about to tell.
+                # The first time, the event loop itself may have reaped it and be about to report the exit.
                 self._code_lost = times_reaped > 1
             return EXIT_CODE_LOST if self._code_lost else await exited
         finally:
@@ -133,8 +142,9 @@ class EtcdProcess:
         return False
 
     def _signal(self, signum: signal.Signals) -> None:
-        """Send a signal past asyncio, which looks first whether the process has ended, and so takes the exit
-        code away from its own thread that waits for it."""
+        """Send a signal without asyncio, which would first poll the process and so take the exit code from
+        its own waiter thread.
+        """
         if not self._is_reaped():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, signum)
@@ -155,14 +165,14 @@ class EtcdProcess:
         if level >= logging.ERROR:
             self.last_error = ": ".join(filter(None, (message, str(fields.get("error", "")))))
         if self._stopping or message.startswith(_EXPECTED_WARNING):
-            # What etcd complains of while it stops, such as closed connections, is no problem either.
+            # Warnings during shutdown, such as closed connections, are expected too.
             level = min(level, logging.INFO)
         if level > logging.INFO or any(keyword in message for keyword in _RELAYED_KEYWORDS):
             logs.event(_log, "etcd", level=level, message=message, **fields)
 
 
 async def start_etcd(argv: Sequence[str], *, pid_file: Path, cwd: Path | None = None) -> EtcdProcess:
-    """Start etcd by its command line, in `folder`. Raises OSError if there is no such program."""
+    """Start etcd with this command line. Raises OSError if the program cannot be run."""
     process = await asyncio.create_subprocess_exec(
         *argv,
         stdin=asyncio.subprocess.DEVNULL,
@@ -171,20 +181,20 @@ async def start_etcd(argv: Sequence[str], *, pid_file: Path, cwd: Path | None = 
         env=environment(),
         cwd=cwd,
         preexec_fn=die_with_parent(os.getpid()),
-        # Ctrl-C on a terminal is for the agent, which then ends it in good order.
+        # Ctrl-C in a terminal must reach only the agent, which then stops etcd gracefully.
         start_new_session=True,
         limit=_MAX_LINE_BYTES,
     )
     try:
         write_synced(pid_file, f"{process.pid}\n".encode())
     except OSError as error:
-        # A full disk must not keep a member down.
+        # A full disk must not prevent a member from starting.
         logs.event(_log, "no-pid-file", level=logging.WARNING, error=str(error))
     return EtcdProcess(process, pid_file)
 
 
 def parse_line(line: bytes) -> tuple[int, str, dict[str, Any]]:
-    """One line of etcd's log: level, message and fields. What isn't JSON, such as a panic, is an error."""
+    """Return the level, message and fields of a log line. A non-JSON line, such as a panic, is an error."""
     try:
         fields = json.loads(line)
         level, message = str(fields.pop("level", "")), str(fields.pop("msg", ""))

@@ -1,9 +1,8 @@
-"""etcd and etcdutl: where they are, whether their version may be trusted, and with which environment they
-run.
+"""Locate etcd and etcdutl, check their version, and run them in a minimal environment.
 
-Little of it is the agent's own. etcd takes every option from a variable, too: `ETCD_FORCE_NEW_CLUSTER` makes
-one member a group of its own. And it sends what members tell each other through the proxy that `HTTPS_PROXY`
-names.
+Few of the agent's environment variables are passed on. etcd reads every option from a variable as well, and
+`ETCD_FORCE_NEW_CLUSTER` would turn one member into a separate cluster. etcd would also send peer traffic
+through the proxy in `HTTPS_PROXY`.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ class EtcdTools:
 
 
 def find_tools(directory: Path | None) -> EtcdTools:
-    """Look in `folder`, or on PATH. Raises UserError, also for a version that is refused."""
+    """Find the binaries in `directory` or on PATH. Raises UserError if they are missing or unsupported."""
     etcd, etcdutl = _find_program("etcd", directory), _find_program("etcdutl", directory)
     try:
         result = subprocess.run(
@@ -60,14 +59,17 @@ def _find_program(name: str, directory: Path | None) -> Path:
 
 
 INHERITED_VARIABLES: Final = ("PATH", "TMPDIR", "GOMAXPROCS", "GOMEMLIMIT")
-"""Variables that are passed on. The last two say how many cores and how much memory a Go program may use."""
+"""The last two limit the cores and the memory that a Go program uses."""
 
 
 def environment(
     agent_env: Mapping[str, str] = os.environ, limit: Callable[[], int | None] = memory.limit
 ) -> dict[str, str]:
-    """What of the agent's environment its programs get. Without `GOMEMLIMIT` a Go program takes twice what it
-    needs before it gives anything back, whatever the container's `limit` is."""
+    """Return the environment for etcd and etcdutl.
+
+    Without `GOMEMLIMIT`, a Go program grows to twice the memory it needs before it releases any, regardless
+    of the container's `limit`.
+    """
     env = {name: agent_env[name] for name in INHERITED_VARIABLES if name in agent_env}
     if "GOMEMLIMIT" not in env and (limit_bytes := limit()) is not None:
         env["GOMEMLIMIT"] = str(etcd_memory_limit(limit_bytes))
@@ -75,16 +77,16 @@ def environment(
 
 
 def ignored_variables(agent_env: Mapping[str, str] = os.environ) -> tuple[str, ...]:
-    """Variables that etcd would take for options, by name."""
+    """Return the names of the variables that etcd would read as options."""
     return tuple(sorted(name for name in agent_env if name.startswith("ETCD_")))
 
 
 class EtcdutlError(Exception):
-    """etcdutl failed. The text is the end of what it said."""
+    """etcdutl failed. The message is the end of its error output."""
 
 
 async def run_etcdutl(etcdutl: Path, *args: str) -> bytes:
-    """What it prints. Raises EtcdutlError. It is killed if the caller is cancelled."""
+    """Run etcdutl and return its output. Raises EtcdutlError if it fails. Cancellation kills it."""
     process = await asyncio.create_subprocess_exec(
         str(etcdutl),
         *args,
@@ -105,8 +107,11 @@ async def run_etcdutl(etcdutl: Path, *args: str) -> bytes:
 
 
 async def database_revision(etcdutl: Path, path: Path) -> int:
-    """The store's revision in a snapshot or a database. It waits for an etcd that holds the database. Raises
-    EtcdutlError."""
+    """Return the revision of a snapshot or database file. This blocks while an etcd has the file open.
+
+    Raises:
+        EtcdutlError: etcdutl cannot read the file.
+    """
     stdout = await run_etcdutl(etcdutl, "snapshot", "status", str(path), "--write-out=json")
     try:
         return int(json.loads(stdout)["revision"])

@@ -1,5 +1,4 @@
-"""The recovery that people want of this member's agent: a plan in the data folder, until it was carried out
-or refused."""
+"""Store a requested recovery plan in the member's data directory until the agent executes or rejects it."""
 
 from __future__ import annotations
 
@@ -18,28 +17,29 @@ from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 PLAN_FILE: Final = "recover.json"
-"""The file in the data folder with the plan, and with a name of its own."""
+"""Holds the plan and the recovery's unique name."""
 
 REJECTED_PLAN_FILE: Final = "recover.refused.json"
-"""The same of the last one that was refused."""
+"""Holds the most recently rejected plan."""
 
 RECOVERED_SNAPSHOT_FILE: Final = "recovered.db"
-"""The file in the data folder with everything that the source holds, until the recovery is done."""
+"""Holds all data from the plan's source until the recovery is complete."""
 
 _NAME_FIELD: Final = "order"
-"""The field of `PLAN_FILE` with that name, beside the fields of the plan."""
+"""The field of `PLAN_FILE` that holds the recovery's name, next to the plan's own fields."""
 
 
 class RecoveryError(Exception):
-    """No group comes of a plan or a snapshot. The text says why; the old data is where it was."""
+    """A cluster cannot be restored from a plan or snapshot. The old data is still in place."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PendingRecovery:
     plan: RecoveryPlan
     name: str | None = None
-    """The holder that the grant names for this epoch; None until the recovery is begun. It is not the disk's
-    instance: that one changes on the way, and the same plan may be wanted twice."""
+    """The holder of the bootstrap grant for this epoch, or None until the recovery starts. The disk's ID
+    cannot serve as the name: it changes during the recovery, and the same plan can be submitted twice.
+    """
 
     def write(self, data: DataDir) -> None:
         fields = {**recovery_plan.as_json(self.plan), _NAME_FIELD: self.name}
@@ -47,7 +47,7 @@ class PendingRecovery:
 
 
 def read(data: DataDir) -> PendingRecovery | None:
-    """What the data folder says. Raises RecoveryError for a file that is no plan."""
+    """Return the pending recovery, if any. Raises RecoveryError if the file is not a valid plan."""
     path = data.root / PLAN_FILE
     try:
         document = path.read_bytes()
@@ -61,8 +61,12 @@ def read(data: DataDir) -> PendingRecovery | None:
 
 
 def submit(data: DataDir, plan: RecoveryPlan) -> bool:
-    """Ask for a recovery. False if the same one was asked for already; that one goes on. Raises RecoveryError
-    if it is another one, and OSError."""
+    """Request a recovery. Return False if the same plan is already pending, in which case it continues.
+
+    Raises:
+        RecoveryError: A different plan is pending.
+        OSError: The plan cannot be written.
+    """
     pending = read(data)
     if pending is None:
         PendingRecovery(plan=plan).write(data)
@@ -79,7 +83,9 @@ def cancel_hint(root: Path) -> str:
 
 
 def assign_name(data: DataDir, pending: PendingRecovery) -> str:
-    """Its name. It is in the file before it is in the grant. Raises OSError."""
+    """Return the recovery's name, generating and saving it on first use, before it is written to the
+    grant.
+    """
     if pending.name is not None:
         return pending.name
     name = f"recovery-{secrets.token_hex(16)}"
@@ -88,15 +94,17 @@ def assign_name(data: DataDir, pending: PendingRecovery) -> str:
 
 
 def reject(data: DataDir) -> None:
-    """Rename the file of one that must not be carried out. Raises OSError."""
+    """Rename the plan file so that the plan is never executed, and delete the recovery's copies."""
     (data.root / PLAN_FILE).replace(data.root / REJECTED_PLAN_FILE)
     sync_directory(data.root)
     delete_copies(data)
 
 
 def delete_copies(data: DataDir) -> None:
-    """Delete what a recovery has made on its way: it may take more room than the data itself. Nothing is
-    deleted while the member's own data is not in its place. Raises OSError."""
+    """Delete a recovery's intermediate copies, which can be larger than the data itself.
+
+    Nothing is deleted unless the member's own data is in place.
+    """
     if data.has_log():
         for name in ("etcd.copy", "etcd.restored"):
             shutil.rmtree(data.root / name, ignore_errors=True)
@@ -104,7 +112,7 @@ def delete_copies(data: DataDir) -> None:
 
 
 def cluster_mismatch(plan: RecoveryPlan, mark: str | None) -> str | None:
-    """Why a plan is not for the group with this mark; None if nothing speaks against it."""
+    """Return why the plan is not for the cluster with this mark, or None if it may be."""
     if None in (plan.mark, mark) or plan.mark == mark:
         return None
     return (
@@ -114,8 +122,11 @@ def cluster_mismatch(plan: RecoveryPlan, mark: str | None) -> str | None:
 
 
 def unmet_precondition(data: DataDir, plan: RecoveryPlan) -> str | None:
-    """What isn't there and the plan needs here, and what to do; None if nothing is missing. Raises
-    DataDirError."""
+    """Return why the plan cannot run on this member, with a remedy, or None if it can.
+
+    Raises:
+        DataDirError: The data directory cannot be read.
+    """
     from_disk = plan.source.kind == "data-dir"
     if not data.root.is_dir():
         reason = f"--data {data.root} does not exist; specify this member's data directory"

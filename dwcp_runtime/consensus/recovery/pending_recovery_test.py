@@ -1,5 +1,7 @@
-"""Whether a recovery that people want is carried out. Those that are stand in recover_test and
-agent_recovery_test."""
+"""Test when a pending recovery is executed or rejected.
+
+recover_test.py and agent_recovery_test.py test the recovery itself.
+"""
 
 import json
 from contextlib import asynccontextmanager
@@ -36,13 +38,13 @@ async def member_with_plan(options):
 
 @pytest.fixture
 def member(tools, tmp_path):
-    """A member of a group of epoch 1, in whose data folder there is a plan."""
+    """Return a member at epoch 1 whose data directory contains a plan."""
     return member_with_plan(options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant"))
 
 
 @pytest.fixture
 def executed(monkeypatch):
-    """Under which names plans were carried out, of which only the grant is done here."""
+    """Stub the rebuild so that it only updates the grant, and return the names of the executed recoveries."""
     names = []
 
     async def record_grant(recovery, plan, *, holder):
@@ -167,7 +169,7 @@ async def test_invalid_plan_file_is_reported_with_how_to_cancel_it(member):
 
 
 def create_copies(root):
-    """As a recovery of the member's data does on its way."""
+    """Create the intermediate copies that a recovery from a data directory leaves."""
     for name in ("etcd", "etcd.copy", "etcd.restored"):
         (root / name / "member" / "wal").mkdir(parents=True)
         (root / name / "member" / "wal" / "0.wal").write_bytes(b"x")

@@ -1,8 +1,8 @@
-"""A recovery plan carried out on the disk of the member that holds its source, before its etcd starts.
+"""Execute a recovery plan on the member that holds the plan's source data, while its etcd is stopped.
 
-The agent may end at any step: the plan stays in the data folder until the last one is done, and a step that
-was done before is repeated or skipped. The new group has another id, and it never gives out a revision of the
-old one again.
+The agent can be interrupted at any step. The plan stays in the data directory until the last step is done,
+and completed steps are repeated or skipped. The recovered cluster has a new ID, and never reuses a revision
+of the old one.
 """
 
 from __future__ import annotations
@@ -47,10 +47,10 @@ _log = logs.logger("consensus")
 
 
 class Recovery:
-    """Carries out the recovery that people want.
+    """Executes the recovery that an administrator has requested.
 
-    That is refused while the group has a quorum, and when the grant has reached its epoch by another
-    recovery. One that has begun is finished in any case; its name is in the grant then.
+    The plan is rejected if the cluster has a quorum, or if another recovery has already raised the bootstrap
+    grant to the plan's epoch. A recovery that has written its name to the grant is always completed.
     """
 
     def __init__(self, member: LocalMember) -> None:
@@ -58,7 +58,7 @@ class Recovery:
         self._data = member.data
 
     async def is_due(self) -> bool:
-        """Whether etcd is to be stopped for it. An answer of the own member shows a quorum."""
+        """Return whether etcd must be stopped for a recovery. Reject the plan if a quorum read succeeds."""
         try:
             if pending_recovery.read(self._data) is None:
                 return False
@@ -76,12 +76,15 @@ class Recovery:
         return False
 
     async def execute(self) -> None:
-        """Do it, if there is something to do; etcd must be stopped. Raises RecoveryError, which says what to
-        do. Then etcd must not be started."""
+        """Execute the pending recovery, if there is one. etcd must be stopped.
+
+        Raises:
+            RecoveryError: The recovery failed, and etcd must not be started. The message gives a remedy.
+        """
         pending = pending_recovery.read(self._data)
         try:
             if pending is None:
-                # One that was given up may have left some.
+                # A cancelled recovery may have left copies behind.
                 pending_recovery.delete_copies(self._data)
             elif (reason := await self._rejection_reason(pending)) is not None:
                 self._reject(reason)
@@ -124,8 +127,11 @@ class Recovery:
         )
 
     async def rebuild_cluster(self, plan: RecoveryPlan, *, holder: str) -> None:
-        """Make the own disk the first member of the new group. `holder` is the recovery's name, which
-        the grant has from then on. Raises RecoveryError, DataDirError and OSError."""
+        """Make the local disk the first member of the recovered cluster.
+
+        `holder` is the recovery's name, which is written to the bootstrap grant. Failures raise
+        RecoveryError, DataDirError or OSError.
+        """
         data, grant, name = self._data, self._member.grant, self._member.name
         if isinstance(grant, NoGrant):
             raise RecoveryError(
@@ -150,8 +156,8 @@ class Recovery:
         if not source.is_file():
             raise RecoveryError(f"{source} does not exist; run the plan on the host that has this file")
         instance = state.instance or data.assign_disk_id()
-        # The same group goes on, and its old members follow. Where nothing says which one it is, as with a
-        # snapshot beside an empty disk, it is a new one: the group that the snapshot was taken of may live.
+        # Keep the cluster's mark, so that its old members rejoin. If no mark is known, as for a snapshot on
+        # an empty disk, use a new one, because the snapshot's original cluster may still be running.
         mark = current_grant.mark or plan.mark or state.mark or instance
         await self._restore(source, restored, cluster_token(plan.epoch, mark))
         owner = files.log_owner(restored)
@@ -164,7 +170,7 @@ class Recovery:
             timings=state.timings,
         )
         with _abort_on("", GrantError):
-            # From here on data of an older epoch can't vote again.
+            # From this point on, data from an older epoch can never vote again.
             await grant.record(holder=holder, epoch=plan.epoch, mark=mark)
         data.set_aside()
         restored.rename(data.etcd)
@@ -178,20 +184,23 @@ class Recovery:
         sync_directory(self._data.root)
 
     async def _snapshot_data_dir(self, etcd_dir: Path) -> Path:
-        """A snapshot of everything that the log in `folder` holds, which may be more than the database does.
-        So an etcd must read the log: it is started alone, with a copy, and the data itself stays as it is."""
+        """Return the path of a snapshot of everything in the log in `etcd_dir`.
+
+        The log can be ahead of the database, so etcd has to replay it. A standalone etcd does that on a copy,
+        and the original data is not modified.
+        """
         copy, path = DataDir(self._data.root / "etcd.copy"), self._data.root / RECOVERED_SNAPSHOT_FILE
         shutil.rmtree(copy.root, ignore_errors=True)
         if not pending_recovery.has_data(etcd_dir):
             if path.is_file():
-                # An earlier attempt has taken the snapshot, and has moved the old data away since.
+                # An earlier attempt took the snapshot and then moved the old data aside.
                 return path
             raise RecoveryError(f"{etcd_dir} contains no data")
         end, database = await asyncio.to_thread(
             lambda: (files.log_end(etcd_dir), files.inspect_database(etcd_dir))
         )
         if database is not None and end.index < database.index:
-            # No etcd starts on a log that ends before its database does. But such a log has nothing to add.
+            # etcd does not start if its log ends before its database, but such a log has nothing to add.
             await asyncio.to_thread(_copy_atomically, files.database_path(etcd_dir), path)
             return path
         try:
@@ -199,7 +208,7 @@ class Recovery:
             if self._data.trusted.is_file():
                 shutil.copyfile(self._data.trusted, copy.trusted)
         except OSError as error:
-            # The unfinished copy may be what fills the disk.
+            # The incomplete copy may be what filled the disk.
             shutil.rmtree(copy.root, ignore_errors=True)
             raise RecoveryError(
                 f"{etcd_dir} cannot be copied: {_describe_error(error)}; nothing was changed"
@@ -229,12 +238,12 @@ class Recovery:
     async def _restore(self, source: Path, target: Path, token: str) -> None:
         name, etcdutl = self._member.name, self._member.tools.etcdutl
         peer_url = self._member.options.me.peer_url(tls=self._member.trust is not None)
-        # The database as it lay in etcd's folder has no checksum at its end (`hasChecksum` in etcdutl's
-        # snapshot/v3_snapshot.go).
+        # A database copied from etcd's data directory has no trailing checksum; see `hasChecksum` in
+        # etcdutl's snapshot/v3_snapshot.go.
         no_checksum = source.name == RECOVERED_SNAPSHOT_FILE and source.stat().st_size % 512 == 0
         try:
             with _abort_on("", UserError), _abort_on(f"etcdutl cannot restore {source}: ", EtcdutlError):
-                # Lost writes have had revisions, and so have those of other backups that were restored.
+                # Skip the revisions that were used by lost writes, or after other backups were restored.
                 bump = recovery_plan.revision_bump(await database_revision(etcdutl, source), time.time())
                 await run_etcdutl(
                     etcdutl,
@@ -251,7 +260,7 @@ class Recovery:
 
 @contextmanager
 def _abort_on(prefix: str, *errors: type[Exception]) -> Iterator[None]:
-    """These errors end the recovery while the data is as it was."""
+    """Convert `errors` into a RecoveryError that says that nothing was changed."""
     try:
         yield
     except errors as error:
@@ -259,7 +268,7 @@ def _abort_on(prefix: str, *errors: type[Exception]) -> Iterator[None]:
 
 
 def _copy_atomically(source: Path, target: Path) -> None:
-    """Whole and on the disk, or not at all."""
+    """Copy a file atomically and durably."""
     temporary = target.with_name(f".{target.name}.new")
     shutil.copyfile(source, temporary)
     with temporary.open("rb") as file:
@@ -269,14 +278,14 @@ def _copy_atomically(source: Path, target: Path) -> None:
 
 
 def _mark_committed(etcd_dir: Path) -> None:
-    """Make the log in `folder` say that all of its entries are committed."""
+    """Mark all entries of the log in `etcd_dir` as committed."""
     segments = files.last_segments(etcd_dir)
     tail = write_ahead_log.mark_all_committed([segment.read_bytes() for segment in segments])
     write_synced(segments[-1], tail)
 
 
 def _describe_error(error: OSError) -> str:
-    """The reason in words. `copytree` raises one error with a list of all files that failed."""
+    """Return the cause of an error. `copytree` raises one error that lists every file that failed."""
     failed = error.args[0] if isinstance(error, shutil.Error) and error.args else None
     if isinstance(failed, list) and failed:
         return str(failed[0][-1])

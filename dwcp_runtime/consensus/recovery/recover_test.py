@@ -1,4 +1,4 @@
-"""Recovery on real data. Groups that are recovered are in agent_recovery_test."""
+"""Test recovery on real etcd data. agent_recovery_test.py tests the recovery of running clusters."""
 
 import json
 import os
@@ -30,7 +30,7 @@ HOLDER = "recovery-of-the-test"
 
 @pytest.fixture
 def adopt_data(tmp_path):
-    """Makes the data folder of lab-0 out of the data that its etcd left."""
+    """Return a function that kills an etcd and moves its data into the data directory of lab-0."""
     data = DataDir(tmp_path / "data")
     data.open()
 
@@ -47,7 +47,7 @@ def adopt_data(tmp_path):
 
 @pytest.fixture
 def crashed_member(start_etcd, adopt_data, run):
-    """The data folder of lab-0, whose etcd was killed just after its last write."""
+    """Return the data directory of lab-0, whose etcd was killed right after a write, and its revision."""
     etcd = start_etcd("lab-0")
     revision = run(write_keys(etcd))
     return adopt_data(etcd), revision
@@ -57,7 +57,7 @@ WRITTEN = {b"k%d" % number for number in range(30)}
 
 
 async def write_keys(etcd):
-    """30 writes; the revision of the last."""
+    """Write 30 keys and return the last revision."""
     async with EtcdClient(etcd.client_url) as client:
         for key in sorted(WRITTEN):
             revision = await client.put(key, b"v")
@@ -66,7 +66,7 @@ async def write_keys(etcd):
 
 @pytest.fixture
 def with_member(tools, tmp_path):
-    """Runs work for the member lab-0, whose data folder is another's."""
+    """Return a function that runs an action with the member lab-0, without locking its data directory."""
     options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
 
     async def run_with_member(action, **changes):
@@ -89,7 +89,7 @@ def rebuild(with_member, run):
 
 @pytest.fixture
 def scan_survivors(with_member, run):
-    """What lab-0 finds of its group."""
+    """Return a function that finds the survivors as seen from lab-0."""
 
     def find(*snapshots, **changes):
         return run(with_member(lambda member: find_survivors(member, snapshots), **changes))
@@ -98,7 +98,7 @@ def scan_survivors(with_member, run):
 
 
 def read_recovered(data, tools, run):
-    """The revision of the new group, and its keys."""
+    """Return the revision and the keys of the recovered cluster."""
 
     async def read():
         result = find_tools(tools)
@@ -110,11 +110,11 @@ def read_recovered(data, tools, run):
 
 
 class SimulatedCrashError(Exception):
-    """Here the agent was killed."""
+    """Simulates the agent being killed."""
 
 
 def crash_at(monkeypatch, owner, name, when=lambda *_: True, *, after=False):
-    """Have the agent end instead of a call, or after it, the first time that `when` holds of its words."""
+    """Crash instead of a call whose arguments satisfy `when`, or after the call if `after` is set."""
     original = getattr(owner, name)
 
     def call(*args, **kwargs):
@@ -217,7 +217,7 @@ def test_failed_copy_reports_the_cause_and_is_removed(crashed_member, rebuild):
 def test_data_that_was_set_aside_is_found_and_recovered(
     crashed_member, rebuild, scan_survivors, tools, run, tmp_path
 ):
-    """As when a recovery that had begun was given up."""
+    """This is the state after a recovery was started and then cancelled."""
     data, _ = crashed_member
     data.set_aside()
     surviving = scan_survivors()
@@ -235,7 +235,7 @@ def delete_log(etcd_dir):
 
 
 def corrupt_log(etcd_dir):
-    """Damaged so early that the database is further on."""
+    """Corrupt the log so early that the database is ahead of it."""
     segment = max((etcd_dir / "member" / "wal").glob("*.wal"))
     content = segment.read_bytes()
     offset = content.index(b"\x02k5") + 1
@@ -249,7 +249,7 @@ def test_disk_with_a_missing_or_corrupt_log_is_recovered_from_its_database(
 ):
     etcd = start_etcd("lab-0")
     revision = run(write_keys(etcd))
-    # It writes its database before it ends.
+    # etcd flushes its database before it exits.
     etcd.process.terminate()
     etcd.process.wait()
     data = adopt_data(etcd)

@@ -1,6 +1,6 @@
-"""Whether a saved snapshot would bring a group back: a group of one is made of a copy of it, and read.
+"""Test that a saved snapshot can be restored, by starting a temporary single-member etcd from a copy.
 
-Nothing of it stays, and no member of any group is asked.
+The test leaves no files behind and does not contact any running cluster.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from dwcp_runtime.consensus.recovery import standalone_etcd
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 
 SCRATCH_DIR: Final = ".rehearsal"
-"""The folder beside the snapshot in which the group lives for a moment."""
+"""The temporary data directory, which is created next to the snapshot."""
 
 _ALL_KEYS: Final = (b"\0", b"\0")
 _NAME: Final = "rehearsal"
@@ -29,14 +29,14 @@ _NAME: Final = "rehearsal"
 @dataclass(frozen=True, kw_only=True)
 class RehearsalResult:
     snapshot: str
-    """The name of its file."""
+    """The snapshot's file name."""
     taken_at: int
     revision: int
     keys: int
 
 
 async def rehearse(directory: Path, tools: EtcdTools) -> RehearsalResult:
-    """Try the newest snapshot in `folder`. Raises RecoveryError."""
+    """Restore and read the newest snapshot in `directory`. Raises RecoveryError if that fails."""
     snapshots = snapshot_files.list_snapshots(directory)
     if not snapshots:
         raise RecoveryError(f"{directory} contains no complete snapshot")

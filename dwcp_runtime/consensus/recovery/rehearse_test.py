@@ -11,7 +11,7 @@ from dwcp_runtime.consensus.recovery.rehearse import rehearse
 
 @pytest.fixture
 def backup_dir(etcd, tools, tmp_path, run):
-    """A folder with a snapshot of a group that holds two keys."""
+    """Return a directory with a snapshot that contains two keys."""
     directory = tmp_path / "backup"
 
     async def save():

@@ -1,4 +1,4 @@
-"""An etcd that runs alone over the data of a member, so that the data can be read. Nobody else reaches it."""
+"""Run a temporary single-member etcd on free loopback ports, so that a member's data can be read."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from dwcp_runtime.consensus.member.trust import TrustBundle
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 
 START_TIMEOUT_SECONDS: Final = 60.0
-"""How long the data may take to start alone."""
+"""How long the standalone etcd may take to become the leader."""
 
 
 @asynccontextmanager
@@ -35,8 +35,12 @@ async def running(
     contexts: TlsContextFactory = no_tls,
     synced: bool = True,
 ) -> AsyncIterator[EtcdClient]:
-    """Make the data a group of one, and give a client of it. `name` is the member's. Raises RecoveryError and
-    OSError."""
+    """Turn `data` into a single-member cluster with the member `name`, and yield a client for it.
+
+    Raises:
+        RecoveryError: etcd exited, or did not become the leader in time.
+        OSError: etcd cannot be started.
+    """
     ports = {"peer_port": _free_port(), "client_port": _free_port(), "http_port": 0, "metrics_port": 0}
     me = PeerAddress(name=name, ordinal=0, host="127.0.0.1", **ports)
     options = MemberOptions(me=me, peers=PeerMap(members=(me,)), tls=tls, synced=synced)

@@ -1,9 +1,10 @@
-"""What is left of a group: members that answer, disks, snapshots. A recovery plan is made from it.
+"""Find the data from which a cluster can be recovered: responding members, disks and snapshots.
 
-A member that runs says up to where it knows entries to be committed (raftIndex, see Status in etcd's
-server/etcdserver/api/v3rpc/maintenance.go). Its log may hold more entries, and acknowledged writes may be
-among them. So its agent is also asked where the log ends. One that was started without a quorum answers no
-client at all: its agent alone says what it has, and the own one's files are read past it.
+A running member reports only its commit index (raftIndex; see `Status` in etcd's
+server/etcdserver/api/v3rpc/maintenance.go). Its log may have later entries, including acknowledged writes, so
+its agent is also asked where the log ends. An etcd that was started without a quorum does not respond to
+clients at all. In that case only its agent can describe its data, and the local member's files are read
+directly.
 """
 
 from __future__ import annotations
@@ -36,37 +37,37 @@ from dwcp_runtime.consensus.observe import fetch_agent_status
 from dwcp_runtime.consensus_client.status import ClusterStatus
 
 RESPONSE_TIMEOUT_SECONDS: Final = 3.0
-"""How long a member or its agent may take to answer."""
+"""How long a member or its agent may take to respond."""
 
 OPEN_TIMEOUT_SECONDS: Final = 60.0
-"""How long etcdutl may take to open a database. The time to read it comes on top."""
+"""How long etcdutl may take to open a database. The time to read it is added to this."""
 
 MIN_READ_BYTES_PER_SECOND: Final = 20e6
-"""With slower reading a database counts as one that can't be read."""
+"""A database that is read more slowly than this counts as unreadable."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class MemberReport:
-    """What a member says of itself and the group, or what its disk says."""
+    """The state of one member and its view of the cluster, from its etcd, its agent or its disk."""
 
     survivor: Survivor
     voters: tuple[str, ...] = ()
     learners: tuple[str, ...] = ()
     leader: str | None = None
-    """Its name, or its id if the member list has no name for it."""
+    """The leader's name, or its ID if the member list has no name for it."""
     term: int = 0
-    """The member's term, which may be newer than that of its last entry."""
+    """The member's current term, which may be newer than the term of its last entry."""
     cluster: Cluster | None = None
-    """Of whom it speaks; None for the own disk."""
+    """The cluster that the member belongs to, or None for the local disk."""
 
 
 def merge_reports(
     reports: Iterable[MemberReport], *, voters: tuple[str, ...], learners: tuple[str, ...]
 ) -> SurvivingState:
-    """The group as its newest voter knows it. If none knows it, it is `voters` and `learners`.
+    """Return the membership known to the most up-to-date voter, or `voters` and `learners` if there is none.
 
-    Answers of learners don't count: they give no member list, and they go on naming a leader that has died,
-    since a learner never starts an election.
+    Reports from learners are ignored. A learner returns no member list, and because it never starts an
+    election, it keeps reporting a leader that has died.
     """
     voter_reports = [report for report in reports if report.survivor.voter]
     leader = next((report.leader for report in voter_reports if report.leader is not None), None)
@@ -81,8 +82,11 @@ def merge_reports(
 
 
 async def find_survivors(member: LocalMember, snapshots: Iterable[Path] = ()) -> SurvivingState:
-    """Ask every member that answers, and read the own disk and the snapshots there and in `snapshots`. Those
-    get absolute paths: the agent that carries a plan out may work in another folder."""
+    """Query all members, and read the local disk, its snapshots and the extra `snapshots`.
+
+    Snapshot paths are made absolute, because the agent that executes the plan may have another working
+    directory.
+    """
     data, me = member.data, member.name
     results = await asyncio.gather(*(_query_member(peer, member) for peer in member.options.peers.members))
     disk, grant = await member.read_disk_and_grant()
@@ -117,7 +121,7 @@ async def find_survivors(member: LocalMember, snapshots: Iterable[Path] = ()) ->
             continue
         stored = await asyncio.to_thread(stored_data.read, etcd_dir, old_state, me)
         if stored is not None:
-            # It votes no more: what the group has written since is not in it.
+            # Data that was set aside no longer votes, and lacks everything that was written since.
             survivors.append(
                 replace(_report_from_disk(stored, etcd_dir, old_state, me).survivor, voter=False)
             )
@@ -141,7 +145,7 @@ def _snapshot_survivor(path: Path, member: str, **fields: Any) -> Survivor:
 
 
 async def readable_revision(etcdutl: Path, path: Path) -> int | None:
-    """The revision of a snapshot; None if etcdutl can't read it, or not in time."""
+    """Return the revision of a snapshot, or None if etcdutl cannot read it in time."""
     try:
         seconds = OPEN_TIMEOUT_SECONDS + path.stat().st_size / MIN_READ_BYTES_PER_SECOND
         return await asyncio.wait_for(database_revision(etcdutl, path), seconds)
@@ -150,7 +154,9 @@ async def readable_revision(etcdutl: Path, path: Path) -> int | None:
 
 
 async def _query_member(peer: PeerAddress, member: LocalMember) -> MemberReport | None:
-    """By its etcd, or else by its agent. The own one's agent isn't asked: its disk is here."""
+    """Query a member's etcd, or otherwise its agent. The local agent is skipped, as its disk is read
+    directly.
+    """
     is_local, peers = peer.name == member.name, member.options.peers
     url = peer.client_url(tls=member.trust is not None)
     async with EtcdClient(url, member.client_context, timeout=RESPONSE_TIMEOUT_SECONDS) as etcd:
@@ -203,14 +209,14 @@ async def _fetch_agent_status(peer: PeerAddress) -> ClusterStatus | None:
 
 
 def _reported_log_end(status: ClusterStatus | None, member_id: int) -> LogEnd | None:
-    """Where the log ends, by the report of the member's agent. None if it doesn't say it."""
+    """Return the end of the log from an agent's status, or None if it reports none for this member."""
     if status is None or status.log_end is None or status.member_id != member_id:
         return None
     return LogEnd(term=status.log_end.term, index=status.log_end.index)
 
 
 def _report_from_agent(peer: PeerAddress, status: ClusterStatus | None) -> MemberReport | None:
-    """A member whose etcd answers nobody. None if its agent speaks of no data either."""
+    """Describe a member whose etcd is unresponsive. Return None if its agent reports no data either."""
     if status is None or status.member_id is None:
         return None
     end, epoch = status.log_end, status.epoch or 1
@@ -246,7 +252,7 @@ def _report_from_agent(peer: PeerAddress, status: ClusterStatus | None) -> Membe
 
 def _report_from_disk(stored: StoredData, etcd_dir: Path, state: DiskState, me: str) -> MemberReport:
     term, index = stored.end
-    # What people have put there says nothing of the group. But it may be all that is left.
+    # Data that was copied here manually says nothing about this cluster, but it may be all that is left.
     members = stored.store.members if stored.store is not None and stored.foreign is None else ()
     learners = tuple(each.name for each in members if each.learner and each.name)
     survivor = Survivor(

@@ -1,4 +1,4 @@
-"""What is left of a group. Stopped disks are in recover_test."""
+"""Test how survivors are discovered. recover_test.py tests the disks of stopped members."""
 
 import pytest
 from aiohttp import web
@@ -66,7 +66,7 @@ def test_membership_falls_back_to_the_local_disk_if_no_voter_responds():
 
 
 def fake_agent(port, status):
-    """An agent that says `status`."""
+    """Return a server that responds like an agent with this status."""
 
     async def handle_status(_):
         return web.json_response(as_json(status))
@@ -78,7 +78,7 @@ def fake_agent(port, status):
 
 @pytest.fixture
 def discover(tools, tmp_path):
-    """What lab-1, which has no data, finds of lab-0, whose agent says `said`."""
+    """Return a function that finds survivors from lab-1, which has no data, given the status of lab-0."""
 
     async def find(agent_status, etcd=None):
         running = (
@@ -103,7 +103,7 @@ def discover(tools, tmp_path):
 async def test_running_member_is_ranked_by_the_log_end_that_its_agent_reports(
     etcd, client, discover, same_member, offset, log_end_used
 ):
-    """`member`: whether the agent speaks of that member; `beyond`: its log's end, from what is committed."""
+    """`offset` is the distance from the commit index to the reported end of the log."""
     status = await client.status()
     agent_status = ClusterStatus(
         name="lab-0",

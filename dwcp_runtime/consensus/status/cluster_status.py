@@ -1,9 +1,10 @@
-"""What an agent says of its group: by the own member's last view, by a voter's report, or by the own disk.
-Pure.
+"""Compute a cluster's members and quorum from the local view, a voter's report or the local disk. No I/O.
 
-A learner's etcd is no source for it. It gives no member list, and it never starts an election, so it goes on
-naming a leader that has died. An etcd that was started without a quorum answers nobody; the own database has
-the member list then, and the agents of the others say whether their members run.
+A learner relies on a voter's report. Its own etcd returns no member list, and because it never starts an
+election, it keeps reporting a leader that has died.
+
+An etcd that was started without a quorum does not respond at all. The member list then comes from the local
+database, and the other agents report whether their members are running.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def member_statuses(view: View) -> tuple[MemberStatus, ...]:
 
 
 def quorum_status(view: View, *, leader_responsive: bool = True) -> Quorum:
-    """Whether a majority of the voters follows the leader that the own member knows, and is `answered` by."""
+    """Return the quorum, which is held if the leader is known and responsive, and a majority is reachable."""
     voters = view.voters
     healthy = sum(member.reachable for member in voters)
     size = quorum(len(voters))
@@ -65,7 +66,7 @@ def quorum_status(view: View, *, leader_responsive: bool = True) -> Quorum:
 def summarize_view(
     view: View, *, leader_responsive: bool
 ) -> tuple[str | None, tuple[MemberStatus, ...], Quorum]:
-    """Who leads, the members and the quorum, as the own member sees them."""
+    """Return the leader's name, the members and the quorum, as seen by the local member."""
     leader = view.member(view.leader)
     return (
         leader.name if leader is not None else None,
@@ -83,8 +84,10 @@ def timings_to_status(timings: Timings | None) -> TimingStatus | None:
 
 
 def best_report(reports: Iterable[ClusterStatus], learner: EtcdStatus) -> ClusterStatus | None:
-    """The report to believe: of the newest term; then one with a quorum; then the leader's. None if no voter
-    lists the learner as a member, or all of them follow another leader than it does."""
+    """Choose the report that a learner should trust: by newest term, then with a quorum, then the leader's.
+
+    Return None if no voter lists the learner as a member, or if all of them follow a different leader.
+    """
     relevant = [report for report in reports if _is_relevant(report, learner)]
     return max(relevant, key=_rank, default=None)
 
@@ -118,8 +121,17 @@ def cluster_from_disk(
     cluster_id: int | None,
     reports: Mapping[str, ClusterStatus],
 ) -> ClusterOnDisk | None:
-    """`me`: the id of the own member, whose etcd runs. `reports`: what the other agents say, by name. None if
-    one of them is in a quorum: then only this member is not there yet."""
+    """Return the cluster's status from the member list in the local database.
+
+    Args:
+        members: The members in the database.
+        me: The ID of the local member, whose etcd is running.
+        cluster_id: The ID of the local member's cluster.
+        reports: The other agents' statuses, by name.
+
+    Returns:
+        None if there are no voters, or if another member has a quorum and this one has yet to rejoin it.
+    """
     same_cluster = {name: report for name, report in reports.items() if report.cluster_id == cluster_id}
     if any(report.has_quorum for report in same_cluster.values()):
         return None

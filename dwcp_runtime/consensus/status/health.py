@@ -1,4 +1,4 @@
-"""What an agent's status means: healthy or not, ready or not, and what people should know. Pure."""
+"""Derive health, readiness and Kubernetes-style conditions from an agent's status. No I/O."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _ALARMS: Final = (
 
 
 def conditions(status: ClusterStatus) -> tuple[Condition, ...]:
-    """Those that follow from the other fields of the status, then those that the agent has put there."""
+    """Return the conditions derived from the status fields, followed by those that the agent has set."""
     quorum_state = quorum_condition(status)
     reported = status.conditions
     if quorum_state.status is ConditionStatus.FALSE:
@@ -43,14 +43,14 @@ def conditions(status: ClusterStatus) -> tuple[Condition, ...]:
 
 
 def quorum_condition(status: ClusterStatus) -> Condition:
-    """Whether a majority of the voters follows a leader, as far as this member sees."""
+    """Return whether a majority of the voters follows a leader, as seen by this member."""
     quorum = status.quorum
     if status.phase is Phase.RUNNING and status.role is Role.LEARNER and quorum is None:
         message = (
             "this member is a learner, and no voter's agent reports a cluster with a quorum that includes it"
         )
         return Condition(QUORUM, ConditionStatus.UNKNOWN, "NotTold", message)
-    # An etcd that was started without a quorum answers nobody, and never gets further than that.
+    # An etcd that was started without a quorum does not respond, so it never leaves this phase.
     lost = status.phase is Phase.STARTING and quorum is not None and not quorum.held
     if quorum is None or not (lost or status.phase is Phase.RUNNING):
         return Condition(QUORUM, ConditionStatus.UNKNOWN, "NotAMember", _phase_message(status))
@@ -73,7 +73,7 @@ def quorum_condition(status: ClusterStatus) -> Condition:
 
 
 def leader_unresponsive(status: ClusterStatus) -> bool:
-    """Whether the member follows a leader of a majority, and gets no answer from it."""
+    """Return whether the member follows a leader that has a majority but does not respond to it."""
     quorum = status.quorum
     if status.role is not Role.FOLLOWER or quorum is None or status.leader is None:
         return False
@@ -81,17 +81,17 @@ def leader_unresponsive(status: ClusterStatus) -> bool:
 
 
 def is_healthy(status: ClusterStatus) -> bool:
-    """Whether the member is part of a quorum, as a learner too."""
+    """Return whether the member, voter or learner, is in a cluster that has a quorum."""
     return quorum_condition(status).status is ConditionStatus.TRUE and status.role is not Role.NONE
 
 
 def is_ready(status: ClusterStatus) -> bool:
-    """Whether clients should use this member. A learner answers no linearizable read."""
+    """Return whether clients should use this member. A learner cannot serve linearizable reads."""
     return is_healthy(status) and status.role is not Role.LEARNER
 
 
 def blocking_condition(status: ClusterStatus) -> Condition | None:
-    """Why keys can't be read and written here now, or None."""
+    """Return the condition that prevents this member from serving keys, or None."""
     quorum_state = quorum_condition(status)
     if quorum_state.status is not ConditionStatus.TRUE:
         return quorum_state
@@ -100,8 +100,10 @@ def blocking_condition(status: ClusterStatus) -> Condition | None:
 
 
 def writes_condition(errors: tuple[str, ...]) -> Condition:
-    """What alarms mean for those who write. `errors`: what etcd says of itself. Reads are taken in any case,
-    so the member stays ready."""
+    """Return whether writes are accepted, given the alarms among the `errors` in etcd's status.
+
+    Reads still work during an alarm, so the member stays ready.
+    """
     text = " ".join(errors)
     for alarm, reason, message in _ALARMS:
         if alarm in text:
@@ -158,7 +160,7 @@ def _unreachable_message(status: ClusterStatus) -> str:
 
 
 def foreign_cluster_conditions(foreign_addresses: Iterable[str]) -> Iterator[Condition]:
-    """Other groups at the addresses of the own one's peers."""
+    """Yield a condition if members of other clusters are at this cluster's peer addresses."""
     if addresses := ", ".join(foreign_addresses):
         message = f"ignoring members of another cluster at these peer addresses: {addresses}"
         yield Condition("AddressesAreOwn", ConditionStatus.FALSE, "AnotherGroup", message)
@@ -169,9 +171,12 @@ RUNBOOK_SNAPSHOT: Final = "docs/runbooks/novacron-consensus-snapshot-late.md"
 
 
 def maintenance_conditions(*, kills: int, snapshot_problem: str) -> Iterator[Condition]:
-    """What is wrong with the member's memory and snapshots. kills: processes that the kernel has ended for
-    lack of memory since the container started. snapshot_problem: why no snapshot can be taken; empty if
-    nothing is known to be wrong."""
+    """Yield conditions for OOM kills and failed snapshots.
+
+    Args:
+        kills: The number of processes that were OOM-killed since the container started.
+        snapshot_problem: Why a snapshot cannot be taken, or empty if no problem is known.
+    """
     if kills:
         message = (
             f"the kernel OOM-killed {kills} of this member's processes; raise consensus.resources in the "

@@ -1,1 +1,6 @@
-"""What etcd writes and reads, as values: its JSON, its log, its versions, the group's own keys. No I/O."""
+"""Parsers and encoders for etcd's data formats. No I/O.
+
+Start reading at `messages.py`, the JSON of etcd's gateway. `cluster_keys.py` defines the keys that the agents
+share. `write_ahead_log.py`, `bolt.py` and `database.py` parse etcd's files, and `version.py` lists the
+supported etcd versions.
+"""

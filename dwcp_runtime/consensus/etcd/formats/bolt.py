@@ -1,7 +1,7 @@
-"""What the buckets of etcd's database hold, read without etcd. Pure.
+"""Read the buckets of etcd's bbolt database without running etcd. No I/O.
 
-The format is bbolt's (page.go, meta.go and bucket.go in its folder internal/common). Pages have a head of 16
-bytes: id, flags, count, overflow. Two meta pages say where the buckets are, and the newer whole one counts.
+The format is defined by page.go, meta.go and bucket.go in bbolt's internal/common. Each page has a 16-byte
+header: ID, flags, count and overflow. Two meta pages point to the buckets, and the newer valid one is used.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Final
 from dwcp_runtime.consensus.etcd.errors import CorruptFileError
 
 Database = bytes | mmap
-"""A whole database, or a part of it."""
+"""A whole database or a slice of it."""
 
 _MAGIC: Final = 0xED0CDAED
 _PAGE_HEADER: Final = struct.Struct("<QHHI")
@@ -22,20 +22,24 @@ _META: Final = struct.Struct("<IIIIQQQQQQ")
 _BRANCH: Final = 0x01
 _LEAF: Final = 0x02
 _ELEMENT_BYTES: Final = 16
-"""Bytes that describe a key in a page of either kind."""
+"""The size of one key's descriptor in a branch or leaf page."""
 
 _MAX_DEPTH: Final = 32
-"""No tree of pages is deeper; a damaged one may lead in a circle."""
+"""No valid page tree is deeper than this. A corrupt one may contain a cycle."""
 
 
 def items(database: Database, bucket: bytes) -> dict[bytes, bytes]:
-    """What the topmost bucket of that name holds; nothing if there is none. Raises DamagedError."""
+    """Return the contents of a top-level bucket, or an empty dict if the bucket does not exist.
+
+    Raises:
+        CorruptFileError: The database is truncated or corrupt.
+    """
     try:
         page_size, _, root = _read_meta(database)
         for key, value in _entries(database, page_size, root):
             if key == bucket:
                 (bucket_root,) = struct.unpack_from("<Q", value)
-                # A small bucket is a page within its entry, behind 16 bytes.
+                # A small bucket is stored inline, as a page that follows a 16-byte header.
                 entries = (
                     _entries(database, page_size, bucket_root)
                     if bucket_root
@@ -48,7 +52,11 @@ def items(database: Database, bucket: bytes) -> dict[bytes, bytes]:
 
 
 def last_transaction(database: Database) -> int:
-    """The number of the last transaction: as long as it stays, all pages do. Raises DamagedError."""
+    """Return the ID of the last transaction. No page changes while this ID stays the same.
+
+    Raises:
+        CorruptFileError: The database has no valid meta page.
+    """
     try:
         return _read_meta(database)[1]
     except struct.error as error:
@@ -56,9 +64,13 @@ def last_transaction(database: Database) -> int:
 
 
 def last_key(database: Database, bucket: bytes) -> bytes | None:
-    """The last key of a topmost bucket, after a look at every page of the database. None: the bucket is empty
-    or isn't there. Raises DamagedError if a page isn't where it is looked for, as when a disk has lost
-    writes. Values have no checksums."""
+    """Check every page, and return the last key of a top-level bucket, or None if it is empty or missing.
+
+    Values have no checksums, so they are not verified.
+
+    Raises:
+        CorruptFileError: A page is not where it should be, for example because the disk lost writes.
+    """
     last = None
     try:
         page_size, _, root = _read_meta(database)
@@ -77,7 +89,7 @@ def last_key(database: Database, bucket: bytes) -> bytes | None:
 
 
 def _last_key_under(database: Database, page_size: int, root: int) -> bytes | None:
-    """The last key below a page, once all pages below it were looked at."""
+    """Check all pages under `root`, and return their last key."""
     stack, last = [(root, 0)], None
     while stack:
         page, depth = stack.pop()
@@ -98,13 +110,13 @@ def _last_key_under(database: Database, page_size: int, root: int) -> bytes | No
             if position + offset + key + value > min(start + (overflow + 1) * page_size, len(database)):
                 raise CorruptFileError(f"database page {page} is corrupt")
             if last is None:
-                # The last child of each page is taken first.
+                # The last child of each page is visited first.
                 last = bytes(database[position + offset : position + offset + key])
     return last
 
 
 def _read_meta(database: Database) -> tuple[int, int, int]:
-    """The size of a page, the last transaction, and the page where the topmost buckets begin."""
+    """Return the page size, the last transaction ID, and the root page of the top-level buckets."""
     valid_metas = []
     (_, _, first_size, *_) = _META.unpack_from(database, _PAGE_HEADER.size)
     for position in (0, first_size):
@@ -143,7 +155,7 @@ def _page_entries(
 
 
 def _fnv(content: bytes) -> int:
-    """FNV-1a with 64 bits."""
+    """Return the 64-bit FNV-1a hash."""
     digest = 0xCBF29CE484222325
     for byte in content:
         digest = (digest ^ byte) * 0x100000001B3 & 0xFFFFFFFFFFFFFFFF

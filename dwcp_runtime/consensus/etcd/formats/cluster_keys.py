@@ -1,4 +1,7 @@
-"""What the agents of a group share: keys of etcd under a prefix that no user reaches, and their values."""
+"""The etcd keys in which a cluster's agents share state, and the encoding of their values.
+
+API clients cannot access this prefix.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +14,26 @@ from dwcp_runtime.consensus.etcd.formats.messages import KeyValue
 
 PREFIX: Final = b"/novacron/acp/"
 EPOCH: Final = PREFIX + b"epoch"
-"""1 for the first group; each recovery raises it by one."""
+"""Starts at 1, and each recovery increases it by one."""
 MARK: Final = PREFIX + b"group"
-"""The group's mark, and the id of the etcd group that it was written in. One that was made anew of its data
-has another id, and may be another group: the mark counts once its first leader has written it again."""
+"""The cluster's mark, with the etcd cluster ID under which it was written. A cluster that is restored from
+this data has a new ID and may be a different cluster, so the mark is valid only after its first leader has
+rewritten it.
+"""
 VOTERS: Final = PREFIX + b"voters"
-"""How many voters are wanted. Absent: as many as there are pods for."""
+"""The desired number of voters. If the key is absent, the number of pods decides."""
 TIMINGS: Final = PREFIX + b"timings"
-"""With which Raft timings every member is to run, as JSON."""
+"""The Raft timings that every member should use, as JSON."""
 RESTARTING: Final = PREFIX + b"rolling"
-"""The one member that may restart its etcd now, by name."""
+"""The name of the only member that may currently restart its etcd."""
 MOVES: Final = PREFIX + b"moves/"
-"""Below it: a key for each move of leadership for the sake of placement. Its lease ends it after an hour."""
+"""A prefix with one key per leadership transfer for leader placement. Each key expires after an hour."""
 JOINING: Final = PREFIX + b"joining/"
-"""Below it, by name: the pods that ask to be admitted. A lease ends the key when the agent no longer asks."""
+"""A prefix with one key per pod that has requested to join. The key expires when the agent stops
+requesting.
+"""
 ADMITTED: Final = PREFIX + b"admitted/"
-"""Below it, by member id in hexadecimal: the instance of the disk that the member was admitted for."""
+"""A prefix that maps each hexadecimal member ID to the ID of the disk for which the member was admitted."""
 
 
 _Kind = TypeVar("_Kind")
@@ -51,34 +58,34 @@ class _DesiredTimings(msgspec.Struct):
 
 
 def joining_key(name: str) -> bytes:
-    """The key under which the pod `name` asks to be admitted."""
+    """Return the key of the join request of pod `name`."""
     return JOINING + name.encode()
 
 
 def admitted_key(member: int) -> bytes:
-    """The key that says for which disk `member` was added."""
+    """Return the key that records the disk for which `member` was added."""
     return ADMITTED + f"{member:x}".encode()
 
 
 def joiner_value(joiner: Joiner) -> bytes:
-    """What is stored under `joining_key`."""
+    """Encode the value of a `joining_key`."""
     return msgspec.json.encode(
         _JoinRequest(peer_url=joiner.peer_url, instance=joiner.instance, mark=joiner.mark)
     )
 
 
 def timings_value(timings: Timings, generation: int) -> bytes:
-    """What is stored under `TIMINGS`."""
+    """Encode the value of `TIMINGS`."""
     return msgspec.json.encode(_DesiredTimings(generation=generation, **timings._asdict()))
 
 
 def mark_value(mark: str, cluster_id: int) -> bytes:
-    """What is stored under `MARK`."""
+    """Encode the value of `MARK`."""
     return msgspec.json.encode(_MarkRecord(mark=mark, cluster_id=f"{cluster_id:x}"))
 
 
 def parse_mark(value: bytes | None, cluster_id: int) -> str | None:
-    """The mark of the etcd group with this id; None if the value says none."""
+    """Return the mark in `value`, or None if there is none or it was written under another cluster ID."""
     record = _parse_json(value, _MarkRecord)
     return (
         record.mark if record is not None and record.mark and record.cluster_id == f"{cluster_id:x}" else None
@@ -86,7 +93,7 @@ def parse_mark(value: bytes | None, cluster_id: int) -> str | None:
 
 
 def shared_state(kvs: tuple[KeyValue, ...], cluster_id: int = 0) -> SharedState:
-    """What a read of the whole prefix gave in the etcd group with this id."""
+    """Decode the keys under `PREFIX`, as read from the etcd cluster with this ID."""
     values = {kv.key: kv.value for kv in kvs}
     timings = _parse_json(values.get(TIMINGS), _DesiredTimings)
     joiners = []

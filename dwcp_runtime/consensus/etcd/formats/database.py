@@ -1,6 +1,6 @@
-"""What etcd's database says of its group and of its last write. Pure.
+"""Extract the membership and the last applied write from an etcd database. No I/O.
 
-The buckets are those of etcd's server/storage/schema.
+The buckets are defined in etcd's server/storage/schema.
 """
 
 from __future__ import annotations
@@ -17,24 +17,24 @@ from dwcp_runtime.consensus.etcd.formats.bolt import Database
 class DatabaseMember(msgspec.Struct, frozen=True, kw_only=True):
     id: int
     name: str = ""
-    """Empty for one that was added and has never started."""
+    """Empty for a member that was added but has never started."""
     learner: bool = msgspec.field(name="isLearner", default=False)
 
 
 @dataclass(frozen=True, kw_only=True)
 class DatabaseSummary:
     revision: int
-    """Of its last write. The log may have more."""
+    """The revision of the last write in the database. The log may have later writes."""
     term: int
     index: int
-    """Up to which entry of the log it holds everything, and of which term that is."""
+    """The index of the last log entry that was applied to the database. `term` is that entry's term."""
     members: tuple[DatabaseMember, ...]
-    """Of the group, in the order of their names."""
+    """The cluster's members, sorted by name."""
 
 
 def summarize_database(database: Database) -> DatabaseSummary:
-    """Looks at every page. Raises DamagedError for a damaged database."""
-    # The key of a write is its revision, eight bytes, and its place within that revision.
+    """Check every page and summarize the database. Raises CorruptFileError if it is corrupt."""
+    # A write's key is its revision in eight bytes, followed by its position within that revision.
     last = bolt.last_key(database, b"key") or b""
     meta = bolt.items(database, b"meta")
     members = map(_parse_member, bolt.items(database, b"members").values())

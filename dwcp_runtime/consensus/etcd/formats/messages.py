@@ -1,6 +1,7 @@
-"""etcd's JSON as its gRPC gateway writes it: bytes are base64, 64-bit numbers strings, zeros left out.
+"""The JSON messages of etcd's gRPC gateway.
 
-Field names are those of etcd's rpc.proto. Requests are plain values, in which bytes may stand.
+The gateway encodes bytes as base64 and 64-bit integers as strings, and omits zero values. Field names follow
+etcd's rpc.proto. Requests are plain mappings, which may contain bytes.
 """
 
 from __future__ import annotations
@@ -15,50 +16,54 @@ Json = Mapping[str, Any]
 ResponseT = TypeVar("ResponseT")
 
 NO_SPACE: Final = "database space exceeded"
-"""In etcd's answer to a write when its database has reached the quota. It looks at the quota before it
-proposes a write and again when it applies it, and then writes it all the same and answers with this."""
+"""Part of etcd's error for a write when the database has reached its quota. etcd checks the quota before it
+proposes a write and again when it applies it. If the second check fails, it still writes, but returns this
+error.
+"""
 
 NO_SPACE_ALARM: Final = "NOSPACE"
-"""The alarm that is raised from then on. While it is, every put is refused."""
+"""The alarm that etcd raises at its quota. All puts are rejected while it is active."""
 
 CORRUPT_ALARM: Final = "CORRUPT"
-"""The alarm for a store that differs from the others'. While it is raised, every write is refused."""
+"""The alarm for a database that differs from the other members'. All writes are rejected while it is
+active.
+"""
 
 
 class Header(Struct, frozen=True):
     cluster_id: int = 0
-    """One that was made anew has another."""
+    """Changes when the cluster is recovered or bootstrapped again."""
     member_id: int = 0
-    """Who answers."""
+    """The member that responded."""
     revision: int = 0
 
 
 class EtcdResponse(Struct, frozen=True, kw_only=True):
-    """What every answer has."""
+    """The fields that every response has."""
 
     header: Header = Header()
 
     @property
     def revision(self) -> int:
-        """Of the store."""
+        """The current revision of the database."""
         return self.header.revision
 
 
 class KeyValue(Struct, frozen=True, kw_only=True):
-    """One key as it is at a revision."""
+    """A key and its value at one revision."""
 
     key: bytes = b""
     value: bytes = b""
     create_revision: int = 0
     mod_revision: int = 0
-    """At which it was last written."""
+    """The revision at which the key was last written."""
     lease: int = 0
 
 
 class RangeResult(EtcdResponse, frozen=True, kw_only=True):
     kvs: tuple[KeyValue, ...] = ()
     count: int = 0
-    """Keys in the range, also those beyond the limit."""
+    """The number of keys in the range, including those beyond the limit."""
     more: bool = False
     """Whether there are keys beyond the limit."""
 
@@ -68,7 +73,7 @@ class Deletion(Struct, frozen=True):
 
 
 class OperationResult(Struct, frozen=True, kw_only=True):
-    """What one operation of a transaction did: the field of its kind is there."""
+    """The result of one operation in a transaction. Only the field for its type is set."""
 
     response_range: RangeResult = RangeResult()
     response_delete_range: Deletion = Deletion()
@@ -80,12 +85,12 @@ class TxnResult(EtcdResponse, frozen=True, kw_only=True):
 
     @property
     def deleted(self) -> int:
-        """How many keys, by all operations together."""
+        """The number of keys that all operations deleted."""
         return sum(each.response_delete_range.deleted for each in self.responses)
 
 
 class Event(Struct, frozen=True, kw_only=True):
-    """A change of one key. A deletion carries the key and its `mod_revision` alone."""
+    """A change to one key. A deletion has only the key and its `mod_revision`."""
 
     kind: Literal["PUT", "DELETE"] = field(name="type", default="PUT")
     kv: KeyValue
@@ -93,21 +98,21 @@ class Event(Struct, frozen=True, kw_only=True):
 
 class WatchMessage(EtcdResponse, frozen=True, kw_only=True):
     events: tuple[Event, ...] = ()
-    """In the order of their revisions. None: etcd only says that it has sent all events up to `revision`."""
+    """In revision order. If empty, the message only confirms that all events up to `revision` were sent."""
     fragment: bool = False
-    """Whether the message was cut here, between any two events, and its next part follows."""
+    """Whether the message continues in the next one. It can be split between any two events."""
     compact_revision: int = 0
-    """The oldest that is kept, where an older one was asked for."""
+    """The oldest available revision. Set only if an older one was requested."""
     canceled: bool = False
     cancel_reason: str = ""
 
 
 class MemberEntry(Struct, frozen=True, kw_only=True):
-    """A line of etcd's member list."""
+    """An entry in etcd's member list."""
 
     id: int = field(name="ID", default=0)
     name: str = ""
-    """Empty until the member has started once."""
+    """Empty until the member first starts."""
     peer_urls: tuple[str, ...] = field(name="peerURLs", default=())
     client_urls: tuple[str, ...] = field(name="clientURLs", default=())
     learner: bool = field(name="isLearner", default=False)
@@ -120,31 +125,30 @@ class MemberList(EtcdResponse, frozen=True, kw_only=True):
 class LeaseEntry(EtcdResponse, frozen=True, kw_only=True):
     id: int = field(name="ID", default=0)
     seconds: int = field(name="TTL", default=0)
-    """Until it ends by itself, from then on."""
+    """The remaining time until the lease expires."""
     keys: tuple[bytes, ...] = ()
 
     @property
     def cluster_id(self) -> int:
-        """The group's id."""
         return self.header.cluster_id
 
 
 class EtcdStatus(EtcdResponse, frozen=True, kw_only=True):
-    """What a member's etcd says of itself."""
+    """The status that an etcd member reports about itself."""
 
     leader: int = 0
-    """The leader's member id; 0: it knows none."""
+    """The leader's member ID, or 0 if no leader is known."""
     term: int = field(name="raftTerm", default=0)
     raft_index: int = field(name="raftIndex", default=0)
-    """The last entry that it knows to be committed."""
+    """The index of the last entry that the member knows to be committed."""
     raft_applied: int = field(name="raftAppliedIndex", default=0)
-    """The last entry that is in its database."""
+    """The index of the last entry that was applied to its database."""
     db_size: int = field(name="dbSize", default=0)
-    """Bytes of the database."""
+    """The size of the database, in bytes."""
     db_in_use: int = field(name="dbSizeInUse", default=0)
-    """Those of them that are not free."""
+    """The size of the database without its free pages."""
     db_quota: int = field(name="dbSizeQuota", default=0)
-    """The size at which it takes no more writes; 0 where etcd doesn't say, as 3.5 doesn't."""
+    """The size at which writes are rejected, or 0 if it is not reported, as in etcd 3.5."""
     learner: bool = field(name="isLearner", default=False)
     errors: tuple[str, ...] = ()
 
@@ -179,16 +183,16 @@ class SnapshotChunk(Struct, frozen=True):
 
 
 class ErrorResponse(Struct, frozen=True):
-    """Why etcd did not do something."""
+    """The body of an error response."""
 
     message: str = ""
     code: int = 0
     grpc_code: int = 0
-    """The same, where the gateway streams."""
+    """Replaces `code` in streaming responses."""
 
 
 def decode(document: bytes, kind: type[ResponseT]) -> ResponseT:
-    """Raises ValueError, which says what is wrong where."""
+    """Decode a response. Raises ValueError with the problem and its location if it is invalid."""
     try:
         return msgspec.json.decode(document, type=kind, strict=False)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -196,26 +200,28 @@ def decode(document: bytes, kind: type[ResponseT]) -> ResponseT:
 
 
 def put_op(key: bytes, value: bytes, *, lease: int = 0) -> Json:
-    """An operation that writes."""
+    """Return a transaction operation that writes a key."""
     return {"request_put": {"key": key, "value": value, "lease": lease}}
 
 
 def delete_op(key: bytes, end: bytes = b"") -> Json:
-    """An operation that deletes a key, or all from `key` up to `end`, which is left out."""
+    """Return a transaction operation that deletes a key, or the range from `key` up to but excluding
+    `end`.
+    """
     return {"request_delete_range": {"key": key, "range_end": end}}
 
 
 def compare_revision(key: bytes, revision: int) -> Json:
-    """A comparison: the key was last written at `revision`; 0: it isn't there."""
+    """Return a comparison that holds if the key was last written at `revision`. 0 means that it is absent."""
     return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": revision}
 
 
 def compare_value(key: bytes, value: bytes) -> Json:
-    """A comparison: the key is there and holds `value`."""
+    """Return a comparison that holds if the key exists and has this value."""
     return {"key": key, "target": "VALUE", "result": "EQUAL", "value": value}
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The end of the range of all keys that begin with `prefix`."""
+    """Return the exclusive end of the range of all keys that start with `prefix`."""
     stem = prefix.rstrip(b"\xff")
     return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"

@@ -1,6 +1,6 @@
-"""Classes for messages of protocol buffers, by a table of their fields instead of a compiler. No I/O.
+"""Build protobuf message classes from a table of fields, without running protoc. No I/O.
 
-Only the fields that are used. Others are passed over.
+Only the fields that are used need to be declared. Others are ignored.
 """
 
 from __future__ import annotations
@@ -20,8 +20,11 @@ BOOL: Final = Field.TYPE_BOOL
 
 
 def message_classes(package: str, messages: Mapping[str, Mapping[str, tuple[int, Any]]]) -> list[Any]:
-    """One for each message, whose fields have a number and a kind: one of those above, or the name of another
-    message, which may then come many times if the field's name ends in `s`."""
+    """Return one class per message.
+
+    Each field has a number and a type, which is one of this module's constants or the name of another
+    message. A message field is repeated if its name ends in `s`.
+    """
     file = FileDescriptorProto(name=f"{package}.proto", package=package, syntax="proto3")
     for message, fields in messages.items():
         descriptor = file.message_type.add(name=message)

@@ -1,4 +1,4 @@
-"""Which versions of etcd may be used, and which faults the others have."""
+"""Check that an etcd version is supported, and name the known bug if it is not."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from charts_py.contract.program.user_error import UserError
 Version = tuple[int, int, int]
 
 MIN_VERSIONS: Final[dict[tuple[int, int], Version]] = {(3, 5): (3, 5, 33), (3, 6): (3, 6, 14)}
-"""The first version of each series that has none of the faults below."""
+"""The first version of each release series that has none of the bugs below."""
 
 _KNOWN_BUGS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
     (
@@ -30,11 +30,11 @@ _KNOWN_BUGS: Final[tuple[tuple[dict[tuple[int, int], Version], str], ...]] = (
         "permission to read one key lets a client watch every key after it (GHSA-xg4h-6gfc-h4m8)",
     ),
 )
-"""Pairs: the first version of each series without the fault, and the fault."""
+"""Each entry has the first fixed version of each series, and a description of the bug."""
 
 
 def parse_version(text: str) -> Version:
-    """The version in what `etcd --version` prints, or a bare `3.6.16`. Raises UserError."""
+    """Parse the output of `etcd --version`, or a bare `3.6.16`. Raises UserError if there is no version."""
     match = re.search(r"(?a:(?:etcd Version: |^)(\d{1,4})\.(\d{1,4})\.(\d{1,4}))", text)
     if match is None:
         raise UserError(f"cannot parse an etcd version from {text[:80]!r}")
@@ -42,7 +42,7 @@ def parse_version(text: str) -> Version:
 
 
 def check_version(version: Version) -> None:
-    """Raise UserError unless the version may be used."""
+    """Raise UserError unless the version is supported."""
     series = version[:2]
     label = ".".join(map(str, version))
     allowed = " or ".join(

@@ -1,10 +1,11 @@
-"""Where an etcd's write-ahead log ends, and how to mark all of it as committed. Pure.
+"""Find the end of etcd's write-ahead log, and mark all its entries as committed. No I/O.
 
-The format is etcd's (server/storage/wal): frames of an 8-byte little-endian length, whose top byte says how
-much padding there is, around protocol buffers. etcd only appends to a file. So a file that is being written
-is read like one that a crash has left: its last records may be incomplete, and their checksums show it. Every
-checksum is compared: a crash may leave any part of what was not synced yet, and that has no bound. Save in
-server/storage/wal/wal.go syncs only after it has written all entries that have come in meanwhile.
+The format is defined in etcd's server/storage/wal. Each frame is a protobuf record with an 8-byte
+little-endian length, whose top byte gives the padding. etcd only appends, so a segment that is being written
+looks like one left by a crash: its last records may be incomplete, which their checksums reveal.
+
+Every checksum is verified, because a crash can damage any unsynced data, and the amount of that is unbounded:
+`Save` in server/storage/wal/wal.go syncs only after it has written all pending entries.
 """
 
 from __future__ import annotations
@@ -21,16 +22,16 @@ from dwcp_runtime.consensus.etcd.errors import CorruptFileError
 from dwcp_runtime.consensus.etcd.formats.protobuf import BYTES, UINT64, message_classes
 
 METADATA: Final = 1
-"""The record's type for whose log it is. Each segment begins with one."""
+"""The record type that identifies the log's owner. Each segment starts with one."""
 
 ENTRY: Final = 2
-"""That for an entry of Raft's log."""
+"""The record type of a Raft log entry."""
 
 STATE: Final = 3
-"""That for Raft's hard state: term, vote, and the last entry that is known to be committed."""
+"""The record type of Raft's hard state: the term, the vote and the commit index."""
 
 SNAPSHOT: Final = 5
-"""That for a snapshot, which stands for all entries before it."""
+"""The record type of a snapshot, which replaces all earlier entries."""
 
 _PADDED: Final = 0x80
 
@@ -48,18 +49,20 @@ _Record, _Metadata, _Entry, _State, _Snapshot = message_classes(
 
 @dataclass(frozen=True, kw_only=True)
 class LogEnd:
-    """The last sound entry of a log."""
+    """The last valid entry of a log."""
 
     term: int = 0
     index: int = 0
     committed: int = 0
-    """The index up to which the member knew that entries are committed."""
+    """The highest index that the member knew to be committed."""
 
     @property
     def complete(self) -> bool:
-        """Whether every entry is there that was known to be committed. After a mere crash that is so: an
-        entry is synced before the member counts it as committed. Only one that arrived together with the news
-        of its commit may be missing."""
+        """Whether the log has every entry that was known to be committed.
+
+        This holds after a plain crash, because an entry is synced before the member counts it as committed.
+        Only an entry that arrived together with its commit notice can be missing.
+        """
         return self.index >= self.committed
 
 
@@ -72,15 +75,15 @@ class LogOwner:
 @dataclass(frozen=True, kw_only=True)
 class Record:
     kind: int
-    """`METADATA`, `ENTRY`, `STATE`, `SNAPSHOT`, or one that doesn't matter here."""
+    """`METADATA`, `ENTRY`, `STATE`, `SNAPSHOT`, or a type that is ignored."""
     crc: int
-    """Of its data and that of all records before it."""
+    """The checksum of this record's data and the data of all earlier records."""
     data: bytes
     end: int
 
 
 def segment_owner(segment: bytes) -> LogOwner | None:
-    """Whose log a segment is of. Its first bytes are enough. None if they don't say it."""
+    """Return the owner of a segment, or None if it is not recorded. The segment's first bytes are enough."""
     metadata = next(
         (_decode(_Metadata, each.data) for each in records(segment) if each.kind == METADATA), None
     )
@@ -90,8 +93,10 @@ def segment_owner(segment: bytes) -> LogOwner | None:
 
 
 def find_end(segments: Iterable[bytes]) -> LogEnd:
-    """The end of the log whose last segments are given, oldest first. It ends where a frame is cut short or
-    missing, or has a wrong checksum. No later segment counts then: its checksums go on from what is missing.
+    """Return the end of a log, given its last segments, oldest first.
+
+    The log ends at the first frame that is truncated, missing or has a wrong checksum. Later segments do not
+    count, because their checksums continue from the missing data.
     """
     term = index = committed = 0
     previous_crc: int | None = None
@@ -103,15 +108,17 @@ def find_end(segments: Iterable[bytes]) -> LogEnd:
             elif record.kind == SNAPSHOT and (snapshot := _decode(_Snapshot, record.data)).index > index:
                 term, index = snapshot.term, snapshot.index
             previous_crc = record.crc
-        # Records after a damaged one may still say up to where entries were committed.
+        # Records after a corrupt one may still show up to which index entries were committed.
         states = (_decode(_State, each.data) for each in records(segment) if each.kind == STATE)
         committed = max((committed, *(state.commit for state in states)))
     return LogEnd(term=term, index=index, committed=committed)
 
 
 def valid_records(segment: bytes, previous_crc: int | None = None) -> Iterator[Record]:
-    """The records of a segment before the first one with a wrong checksum. `before` is the checksum of the
-    last record of the segment before; without it that of the first record isn't checked."""
+    """Yield the records of a segment up to the first wrong checksum.
+
+    `previous_crc` is the last checksum of the previous segment. Without it, the first record is not verified.
+    """
     for record in records(segment):
         if previous_crc is not None and extend(previous_crc, record.data) != record.crc:
             return
@@ -120,14 +127,14 @@ def valid_records(segment: bytes, previous_crc: int | None = None) -> Iterator[R
 
 
 def records(segment: bytes) -> Iterator[Record]:
-    """The records of a segment, as far as there are complete frames."""
+    """Yield the record of each complete frame, without verifying checksums."""
     for start, end, padding in _frames(segment):
         message = _decode(_Record, segment[start:end])
         yield Record(kind=message.type, crc=message.crc, data=message.data, end=end + padding)
 
 
 def _frames(segment: bytes) -> Iterator[tuple[int, int, int]]:
-    """Where each record begins and ends, and its padding."""
+    """Yield the start, end and padding of each record."""
     offset = 0
     while offset + 8 <= len(segment):
         (header,) = struct.unpack_from("<Q", segment, offset)
@@ -141,7 +148,7 @@ def _frames(segment: bytes) -> Iterator[tuple[int, int, int]]:
 
 
 def _decode(kind: Any, message: bytes) -> Any:
-    """An empty one where a crash has left something else: its checksum is wrong, too."""
+    """Decode a message, or return an empty one if it is corrupt. Its checksum is then wrong as well."""
     try:
         return kind.FromString(message)
     except DecodeError:
@@ -149,13 +156,17 @@ def _decode(kind: Any, message: bytes) -> Any:
 
 
 def mark_all_committed(segments: Sequence[bytes]) -> bytes:
-    """New content for the last of a log's `segments` (oldest first): it is cut after its last sound record,
-    and a record is added which says that all entries are committed. Raises DamagedError.
+    """Return new content for the last of `segments` (oldest first) that marks all entries as committed.
 
-    A write is acknowledged when a majority has it in their logs. A log says that an entry is committed only
-    in a later record, and `--force-new-cluster` drops every entry that is not marked so. That would lose the
-    last acknowledged writes. With the added record they are kept. So are writes that were never acknowledged;
-    any other election may keep such writes, too.
+    The segment is truncated after its last valid record, and a new hard state record is appended.
+
+    A write is acknowledged once a majority has it in their logs, but a log marks it as committed only in a
+    later record. `--force-new-cluster` drops every unmarked entry, which would lose the last acknowledged
+    writes. The new record preserves them. It also preserves writes that were never acknowledged, as any
+    election can.
+
+    Raises:
+        CorruptFileError: The last segment has no records, or no hard state.
     """
     valid = list(valid_records(segments[-1])) if segments else []
     if not valid:

@@ -29,7 +29,7 @@ def varint_fields(**fields):
 
 
 def frames(*specs):
-    """One log's frames of (type, data), whose checksums go on."""
+    """Encode (type, data) pairs as consecutive frames with chained checksums."""
     out, crc = [], 7
     for kind, data in specs:
         crc = extend(crc, data)
@@ -103,14 +103,14 @@ def segment(etcd, run):
 
 
 def last_entry(segment):
-    """The record before the last entry, and that entry."""
+    """Return the last entry's preceding record, and the last entry."""
     all_records = list(records(segment))
     position = max(position for position, each in enumerate(all_records) if each.kind == ENTRY)
     return all_records[position - 1], all_records[position]
 
 
 def corrupt_last_entry(segment):
-    """With a byte of the last entry's data flipped, as a write that a crash has torn."""
+    """Flip one byte of the last entry's data, to simulate a torn write."""
     _, entry = last_entry(segment)
     start = segment.index(entry.data)
     assert segment.count(entry.data) == 1
