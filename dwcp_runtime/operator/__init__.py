@@ -1,29 +1,35 @@
-"""The operator: what a region's cluster needs and Git can't say. Certificates, members, volumes, status.
+"""The Kubernetes operator, which manages what Git cannot: certificates, etcd members, volumes and status.
 
-    API server ══ watches ══> Caches ── changed ──> WorkQueue ──> a work ──> decisions ──> writes
-                                 ^                                                       │
-                                 └──────────────── answers to the own writes ────────────┘
+    API server ══ watches ══> Caches ── changed ──> WorkQueue ──> reconciler ──> decisions ──> writes
+                                 ^                                                               │
+                                 └──────────────── responses to its own writes ──────────────────┘
 
-1. `Manager` serves health and metrics. Of several, the one that has the Lease works (`lease`).
-2. `Caches` has a copy of each kind that matters, kept by the watches of `Informer`.
-3. A change puts the works into `WorkQueue` that look at that kind (`run.WORK_AFTER`). Each runs once at a
-   time.
-4. A work compares everything that is wanted with everything that is there, and writes the difference. It
-   never relies on what it did before, so it may be killed anywhere. What to do is decided by pure functions
-   (`decisions`).
-5. `StatusReconciler` writes last what a person or an alert should know of all that.
+Start reading at `run`, which connects these pieces:
 
-The works: `certificates` makes and renews those of all members and agents, `consensus` brings the group to
-the number of members that is wanted, one at a time, `volumes` lets volumes grow, `StoreTokenReconciler` makes the
-Secret by which the API gives orders to the store, `links` asks how the store reaches other regions, and `vms`
-has KubeVirt's machines copied to those.
+1. `Manager` serves health checks and metrics. Only the replica that holds the Lease reconciles.
+2. `Caches` holds one `Informer` for each kind of object that the operator reads.
+3. A change adds the reconcilers that depend on that kind to the `WorkQueue` (see `run.RECONCILERS_BY_KIND`).
+   A reconciler never runs concurrently with itself.
+4. A reconciler compares the desired state with the observed state and writes the difference. It never relies
+   on an earlier run, so it can be killed at any point. The pure functions in `decisions` determine what it
+   does.
+5. `StatusReconciler` runs last and writes the status that users and alerts read.
 
-To try again: a work simply fails. `WorkQueue` repeats it whole, with longer pauses, and logs each error once.
-So no work repeats a request, and `KubeClient` only waits where the API server asks for that (`Retry-After`).
-`backup_drill` is a process of its own without a queue: there `kubernetes.answered` repeats the calls that are
-wrapped in it, and any other one that fails ends the drill. Whether an error is worth another try says
-`KubeError.passes`, and nothing else.
+The reconcilers:
 
-Where no Git and no Argo CD applies the regions, `delivery` does: a process of its own, built of the same
-parts.
+- `certificates` issues and renews the workloads' certificates. It also creates the token with which the API
+  authenticates to the replica store.
+- `consensus` scales the etcd cluster to the desired number of members, one member at a time.
+- `volumes` expands PVCs.
+- `links` polls the replica store for the state of its links to other regions.
+- `vm_replication` replicates KubeVirt VMs to other regions.
+
+Reconcilers do not retry requests. They raise, and `WorkQueue` reruns the whole reconciler with exponential
+backoff and logs each error once. `KubeClient` waits only if the API server sends `Retry-After`.
+`backup_drill` is a separate process without a queue: it retries the calls that are wrapped in
+`retry_transient`, and any other failed call fails the drill. `KubeError.is_transient` alone decides whether
+an error is worth a retry.
+
+`kube` contains the Kubernetes client, the informer, the work queue and leader election. `delivery` is a
+separate process, built from the same pieces, that deploys regions without Git and Argo CD.
 """

@@ -1,5 +1,9 @@
-"""A recovery drill: the newest backup restored beside everything that runs, tried, and taken away again. Its
-pod is soon gone, so the operator reads how the last one went and tells Prometheus."""
+"""Run a restore test (drill): restore the newest Velero backup into a separate namespace, verify it, and
+clean up.
+
+The drill's pod is short-lived, so it saves its result in a ConfigMap. The operator reads that ConfigMap and
+exports the result to Prometheus.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from dwcp_runtime.process.metrics import MetricSamples
 
 RESTORE_TIMEOUT_SECONDS: Final = 3600
 DELETE_TIMEOUT_SECONDS: Final = 120
-"""How long an earlier Restore may take to go: Velero deletes its logs first."""
+"""Time allowed for deleting the previous Restore. Velero deletes its logs first."""
 
 
 async def run(
@@ -31,7 +35,11 @@ async def run(
     clock: Callable[[], float] = time.time,
     poll_seconds: float = 2.0,
 ) -> BackupDrillResult:
-    """Hold one, and keep how it went for the metrics. Raises KubeError if that can't be kept."""
+    """Run one drill and save its result for the metrics.
+
+    Raises:
+        KubeError: The result could not be saved.
+    """
     result = BackupDrillResult(started_at=clock())
     await _save_result(kube, result)
     try:
@@ -55,7 +63,7 @@ async def run(
     finally:
         await _delete_restored_pods(kube)
     if result.passed:
-        # One that failed stays until the next drill, because its logs would go with it.
+        # A failed Restore is kept until the next drill, because deleting it also deletes its logs.
         await _delete_restore(kube)
     await _save_result(kube, result)
     return result
@@ -68,7 +76,7 @@ async def _restore(kube: KubeClient, source: SourceBackup, poll_seconds: float) 
     read = partial(kube.get, RESTORES.object_path(names.DRILL))
     try:
         async with asyncio.timeout(RESTORE_TIMEOUT_SECONDS):
-            # An API server that is away says nothing of the backup.
+            # An unavailable API server does not mean that the backup is bad, so keep polling.
             while not plan.is_finished(restored := await retry_transient(read, interval=poll_seconds)):
                 await asyncio.sleep(poll_seconds)
     except TimeoutError:
@@ -84,7 +92,7 @@ async def _restore(kube: KubeClient, source: SourceBackup, poll_seconds: float) 
 
 
 async def _clean_up_previous_drill(kube: KubeClient, poll_seconds: float) -> None:
-    """Take away what an earlier drill may have left."""
+    """Delete the pods and the Restore that an earlier drill may have left behind."""
     await _delete_restored_pods(kube)
     await _delete_restore(kube)
     try:
@@ -99,7 +107,7 @@ async def _clean_up_previous_drill(kube: KubeClient, poll_seconds: float) -> Non
 
 
 async def _delete_restored_pods(kube: KubeClient) -> None:
-    """Those that a drill has restored. People may restore something there, too."""
+    """Delete only the pods that a drill restored. Users may also restore into the drill's namespace."""
     await kube.delete_by_label(DRILL_PODS.path, plan.RESTORE_NAME_LABEL, names.DRILL)
 
 
@@ -122,13 +130,13 @@ async def _save_result(kube: KubeClient, result: BackupDrillResult) -> None:
 
 
 async def read_last_result(kube: KubeClient) -> BackupDrillResult | None:
-    """What the last one has kept; None: there was none yet."""
+    """Return the saved result of the last drill, or None if no drill has run yet."""
     config_map = await kube.find(DRILL_RESULTS.object_path(names.DRILL))
     return parse_drill_result((config_map or {}).get("data") or {})
 
 
 def metric_values(result: BackupDrillResult | None) -> MetricSamples:
-    """For the metrics of the operator."""
+    """Convert a drill result to values for the operator's metrics."""
     if result is None:
         return {}
     values = {

@@ -1,4 +1,4 @@
-"""Everything that the operator looks at in one cluster, each kind followed by a watch of its own."""
+"""The operator's informers: one cache, with its own watch, for each kind of object that it reads."""
 
 from __future__ import annotations
 
@@ -14,15 +14,16 @@ from dwcp_runtime.operator.kube.informer import Informer
 from dwcp_runtime.operator.kube.kind import Kind
 
 ALL_PODS = "all-pods"
-"""What `changed` gets for a pod of any workload, beside `pods` for those of consensus members."""
+"""The key that `on_change` receives for a pod of any workload. The key `pods` covers only consensus pods."""
 
 TLS_SECRETS = tuple(names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API))
 
 
 class Caches:
-    """The informers. `changed` gets the plural of a kind whose objects have changed.
+    """The informers for one region. `on_change` is called with the plural name of each kind that changes.
 
-    What has a known name is asked for by that name: the operator's role allows no more.
+    Objects with a fixed name are selected by that name, because the operator's RBAC role allows nothing
+    broader.
     """
 
     def __init__(
@@ -48,7 +49,7 @@ class Caches:
             selector={"labelSelector": workload_selector},
             transform=stuck_pods.trim_pod,
         )
-        """Only what tells why they don't run."""
+        """The pods of all workloads, reduced to the fields that explain why a pod is not running."""
         pvc_selector = f"{labels.APP} in ({names.CONSENSUS},{names.DWCP_STORE})"
         self.pvcs = self._informer(kind.PVCS, labelSelector=pvc_selector)
         self.secrets = {name: self._named_informer(kind.SECRETS, name) for name in TLS_SECRETS}
@@ -60,11 +61,11 @@ class Caches:
 
     @property
     def region(self) -> Manifest | None:
-        """The own NovaCronRegion."""
+        """Return this cluster's NovaCronRegion, or None if it does not exist."""
         return self.regions.objects.get(self.region_name)
 
     def __iter__(self) -> Iterator[Informer]:
-        """Those that are followed now."""
+        """Iterate over the informers that are currently running."""
         return iter(tuple(self._watch_tasks))
 
     async def run(self) -> None:
@@ -76,7 +77,11 @@ class Caches:
             await asyncio.Event().wait()
 
     def set_watching(self, informer: Informer, *, enabled: bool = True) -> None:
-        """Follow one more, or stop it. The operator's role lets it look at nothing that its region lacks."""
+        """Start or stop an informer.
+
+        Optional informers must run only when needed: the operator's role grants no access to components that
+        the region does not have.
+        """
         if enabled and informer not in self._watch_tasks:
             self._watch_tasks[informer] = self._task_group.create_task(informer.run())
         elif not enabled and informer in self._watch_tasks:
@@ -92,10 +97,13 @@ class Caches:
 
 
 def all_synced(*informers: Informer) -> bool:
-    """Whether these have read their objects once. When they do, whatever looks at them is asked to look."""
+    """Return whether all informers have completed their first list.
+
+    A reconciler can return early if they have not, because the first list enqueues it again.
+    """
     return all(informer.synced.is_set() for informer in informers)
 
 
 def single_object(informer: Informer) -> Manifest | None:
-    """The object of an informer that asks for one by its name."""
+    """Return the object of an informer that selects by name, or None if it does not exist."""
     return next(iter(informer.objects.values()), None)

@@ -1,4 +1,7 @@
-"""Makes keys and signs certificates. The shape is that of cert-manager's, so either may follow the other."""
+"""Generate keys and sign certificates.
+
+The certificates have the same form as cert-manager's, so a region can switch between the two issuers.
+"""
 
 from __future__ import annotations
 
@@ -23,19 +26,19 @@ from charts_py.contract.access.certificates import LIFETIME
 from dwcp_runtime.operator.decisions.certificate_plan import CA_LIFETIME
 
 BACKDATE: Final = timedelta(minutes=5)
-"""Clocks of nodes differ by a little, and nobody takes a certificate that begins later."""
+"""Node clocks differ slightly, and a certificate that is not valid yet would be rejected."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class KeyPair:
-    """A certificate and its private key, in PEM."""
+    """A certificate and its private key, in PEM format."""
 
     certificate: bytes
     key: bytes
 
 
 def create_ca(environment: str, region: str, now: float) -> KeyPair:
-    """A new authority of a region, signed by itself. No two have the same name."""
+    """Create a self-signed CA for a region. Every CA gets a unique subject."""
     key, serial = ec.generate_private_key(ec.SECP256R1()), x509.random_serial_number()
     name = x509.Name(
         [
@@ -52,8 +55,11 @@ def create_ca(environment: str, region: str, now: float) -> KeyPair:
 
 
 def issue_certificate(ca: KeyPair, names: Collection[str], now: float) -> KeyPair:
-    """A new certificate, for both sides of a connection. It has no subject, as the contract says; so its
-    names are critical (RFC 5280, 4.2.1.6)."""
+    """Issue a certificate for both server and client authentication.
+
+    As the contract specifies, it has no subject, so its subjectAltName is critical (RFC 5280, section
+    4.2.1.6).
+    """
     issuer, signer = x509.load_pem_x509_certificate(ca.certificate), load_pem_private_key(ca.key, None)
     assert isinstance(signer, ec.EllipticCurvePrivateKey)
     ca_key_id = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
@@ -81,7 +87,7 @@ def _sign(
     lifetime: timedelta,
     signed_by: tuple[x509.Name, ec.EllipticCurvePrivateKey],
 ) -> KeyPair:
-    """extensions: each with whether it is critical."""
+    """Build and sign a certificate. `extensions` maps each extension to whether it is critical."""
     start, (issuer, signer) = datetime.fromtimestamp(issued_at, UTC), signed_by
     builder = (
         x509.CertificateBuilder()
@@ -101,7 +107,7 @@ def _sign(
 
 
 def _alternative_name(text: str) -> x509.GeneralName:
-    """A DNS name, or an address where members know each other by theirs."""
+    """Return a DNS name, or an IP address for members that address each other by IP."""
     try:
         return x509.IPAddress(ip_address(text))
     except ValueError:

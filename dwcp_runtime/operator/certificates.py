@@ -1,4 +1,6 @@
-"""Makes the Secrets that workloads ask the operator for: certificates, and the token of the store."""
+"""Create and renew the Secrets that workloads request by annotation: TLS certificates and the replica store's
+token.
+"""
 
 from __future__ import annotations
 
@@ -42,25 +44,32 @@ from dwcp_runtime.operator.kube.informer import Informer
 from dwcp_runtime.operator.kube.kind import SECRETS
 
 RESYNC_INTERVAL_SECONDS: Final = 3600.0
-"""How often certificates are looked at without a change. They end by themselves."""
+"""Certificates expire without a watch event, so check them at least this often."""
 
 CLOCK_SKEW_RETRY_SECONDS: Final = 5.0
-"""The same while clocks differ: nothing is made then."""
+"""Retry interval while the local clock differs from the API server's. No certificate is issued during that
+time.
+"""
 
 TOKEN_CHECK_INTERVAL_SECONDS: Final = 60.0
-"""How long after a look the store's token may be missing until it is made again."""
+"""Minimum time between two attempts to create the replica store's token."""
 
 
 class CertificateReconciler:
+    """Maintains the region's CA and the TLS Secrets of its workloads and hosts."""
+
     def __init__(self, caches: Caches) -> None:
         self.foreign_secrets: tuple[str, ...] = ()
-        """Secrets that somebody else has put where new ones are due."""
+        """Names of Secrets that are due for a new certificate but that the operator does not own."""
         self._caches = caches
         self._hosts = HostCertificateReconciler(caches)
 
     async def run(self, reports: tuple[ClusterStatus, ...] | None) -> float:
-        """Take every step that is due; in how many seconds to look again. reports: of the members; None
-        before they were asked."""
+        """Issue or renew every certificate that is due, and return the seconds until the next run.
+
+        Args:
+            reports: The status of each etcd member that responded, or None before the first poll.
+        """
         caches = self._caches
         requeue_after = RESYNC_INTERVAL_SECONDS
         if not all_synced(caches.stateful_set, caches.daemon_set, caches.deployment):
@@ -74,7 +83,8 @@ class CertificateReconciler:
         if not requested or not all_synced(caches.ca_secret, *secrets):
             return requeue_after
         if caches.kube.clocks.now() is None:
-            # By a wrong one, all that is in use would have ended, or begin years later.
+            # With a wrong clock, the certificates in use would appear expired, or new ones would become valid
+            # only years later.
             return CLOCK_SKEW_RETRY_SECONDS
         for informer in (caches.ca_secret, *secrets):
             await self._exclude_from_backups(informer)
@@ -99,7 +109,9 @@ class CertificateReconciler:
         return requeue_after
 
     def expiry_times(self) -> dict[str, float | None]:
-        """By Secret, in seconds since 1970; None while there is no certificate."""
+        """Return the expiry of each Secret's certificate as a Unix timestamp, or None if it has no
+        certificate yet.
+        """
         expiries = {}
         for request, _ in self._requested_certificates():
             files = _read_tls_secret(single_object(self._caches.secrets[request.secret]))
@@ -108,7 +120,7 @@ class CertificateReconciler:
         return expiries | self._hosts.expiry_times(self._region_settings())
 
     def _requested_certificates(self) -> list[tuple[CertificateRequest, Manifest]]:
-        """The requests of the workloads that ask for a certificate, each with its workload."""
+        """Return each certificate request together with the workload whose annotation asks for it."""
         workloads = {
             names.CONSENSUS: single_object(self._caches.stateful_set),
             names.DWCP: single_object(self._caches.daemon_set),
@@ -123,8 +135,11 @@ class CertificateReconciler:
         return requested
 
     def _region_settings(self) -> Region:
-        """What the names in certificates depend on. The endpoint is known once the NovaCronRegion is there;
-        a certificate that lacks its name is then issued anew."""
+        """Return the region settings that determine the DNS names in certificates.
+
+        The DWCP endpoint is known only once the NovaCronRegion exists. A certificate that lacks its name is
+        then reissued.
+        """
         spec, name = (self._caches.region or {}).get("spec", {}), self._caches.region_name
         endpoint = spec.get("network", {}).get("dwcpEndpoint")
         hosts = spec.get("store", {}).get("hosts", ())
@@ -138,7 +153,10 @@ class CertificateReconciler:
         )
 
     async def _ensure_ca(self) -> KeyPair | None:
-        """None if somebody else's Secret is in the place of a new one."""
+        """Return the region's CA, and create a new one if necessary.
+
+        Return None if a new CA is needed but the operator does not own the existing Secret.
+        """
         informer = self._caches.ca_secret
         secret = single_object(informer)
         files = _read_tls_secret(secret)
@@ -164,7 +182,10 @@ class CertificateReconciler:
         ca: KeyPair,
         reports: tuple[ClusterStatus, ...] | None,
     ) -> float | None:
-        """In how many seconds to look again; None if somebody else's Secret is in the place of a new one."""
+        """Take the next step for one workload's Secret, and return the seconds until the next check.
+
+        Return None if the Secret must change but the operator does not own it.
+        """
         informer, now = self._caches.secrets[request.secret], time.time()
         files = _read_tls_secret(single_object(informer))
         step = next_step(
@@ -197,13 +218,17 @@ class CertificateReconciler:
         ca: KeyPair,
         reports: tuple[ClusterStatus, ...] | None,
     ) -> bool:
-        """Whether nobody would refuse a certificate of this authority."""
+        """Return whether every peer of the workload would accept a certificate signed by this CA."""
         if request.app == names.CONSENSUS:
             return _all_members_trust(files, reports)
         return request.app != names.DWCP or self._hosts.all_trust(self._region_settings(), ca)
 
     async def _exclude_from_backups(self, informer: Informer) -> None:
-        """Whoever reads a backup would have the keys in it. Older versions made Secrets without the label."""
+        """Label the Secret so that Velero skips it.
+
+        Anyone who can read a backup would otherwise get the private keys. Older versions created Secrets
+        without the label.
+        """
         secret = single_object(informer)
         if (
             secret is None
@@ -216,18 +241,20 @@ class CertificateReconciler:
 
 
 async def _write_tls_secret(informer: Informer, name: str, app: str, pair: KeyPair, ca_bundle: bytes) -> None:
-    """The whole Secret. If somebody else has written it since it was read, everything is looked at anew."""
+    """Write a complete TLS Secret. If it has changed since it was read, the conflict reruns the
+    reconciler.
+    """
     data = {"tls.crt": pair.certificate, "tls.key": pair.key, "ca.crt": ca_bundle}
     body = secret_manifest(name, data, app=app, component="certificates", kind=informer.kind)
     body["metadata"]["annotations"] = {labels.CHANGED: format_time(time.time())}
     if single_object(informer) is None:
-        # Nobody may change the type of one that is there.
+        # The type of an existing Secret is immutable.
         body["type"] = "kubernetes.io/tls"
     await informer.write(body)
 
 
 def _all_members_trust(files: TlsSecret | None, reports: tuple[ClusterStatus, ...] | None) -> bool:
-    """Whether every running member trusts the authorities in the Secret, as far as members answer."""
+    """Return whether every etcd member that responded has loaded the Secret's CA bundle."""
     if files is None or reports is None:
         return False
     digest = hashlib.sha256(files.ca_bundle).hexdigest()
@@ -247,11 +274,12 @@ def _read_tls_secret(secret: Manifest | None) -> TlsSecret | None:
 
 
 class StoreTokenReconciler:
-    """The token of the region's store. The operator may make it and can't read it, so to look whether it is
-    there is to try to make it.
+    """Creates the token of the region's replica store.
 
-    The agents' DaemonSet asks for it. It is there long before the NovaCronRegion, and a pod that waits for a
-    Secret looks less and less often.
+    The operator may create the Secret but not read it, so it checks for the Secret by trying to create it.
+
+    The request is an annotation on the agents' DaemonSet, which exists long before the NovaCronRegion. That
+    matters because a pod that waits for a Secret retries with increasing backoff.
     """
 
     def __init__(self, caches: Caches) -> None:
@@ -259,7 +287,7 @@ class StoreTokenReconciler:
         self._not_before = 0.0
 
     async def run(self) -> float | None:
-        """Make it if it is asked for and there is none; in how many seconds to look again."""
+        """Create the token if it is requested and missing, and return the seconds until the next check."""
         daemon_set, now = single_object(self._caches.daemon_set), asyncio.get_running_loop().time()
         if daemon_set is None or labels.CREATE_TOKEN not in (daemon_set["metadata"].get("annotations") or {}):
             return None

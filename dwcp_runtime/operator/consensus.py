@@ -1,5 +1,8 @@
-"""Brings the members of the region's group to the number that is wanted, one step at a time, and remembers
-the group in the operator's own namespace, which outlives its members'."""
+"""Scale the region's etcd cluster to the desired number of voters, one step at a time.
+
+The reconciler also records the etcd cluster's volumes in a ConfigMap in the operator's namespace, which
+outlives the members' namespace. That record reveals when the etcd cluster was re-initialized.
+"""
 
 from __future__ import annotations
 
@@ -24,33 +27,33 @@ from dwcp_runtime.operator.kube.kind import STATEFUL_SETS, SYSTEM_CONFIG_MAPS
 from dwcp_runtime.operator.pod_client import PodClient
 
 IDLE_INTERVAL_SECONDS: Final = 10.0
-"""How often members are asked while nothing changes."""
+"""How often the members are polled while membership is stable."""
 
 BUSY_INTERVAL_SECONDS: Final = 1.0
-"""The same while members come or go: their agents take a step a second."""
+"""How often the members are polled during a membership change. Their agents take one step per second."""
 
 STATUS_WRITE_DELAY_SECONDS: Final = 0.1
-"""How long the region's status takes to be written."""
+"""Time allowed for writing the region's status."""
 
 
 class ConsensusReconciler:
     def __init__(self, caches: Caches, pod_client: PodClient) -> None:
         self.reports: tuple[ClusterStatus, ...] | None = None
-        """What the agents said last that answered; None before they were asked."""
+        """The latest status from each agent that responded, or None before the first poll."""
         self.desired: DesiredVoters | None = None
-        """How many voters there are to be. The region's status keeps it."""
+        """The desired number of voters. It is persisted in the region's status."""
         self._caches = caches
         self._pod_client = pod_client
 
     @property
     def etcd_record(self) -> EtcdClusterRecord | None:
-        """The one that is remembered."""
+        """Return the record that is stored in the ConfigMap, if there is a valid one."""
         return etcd_cluster_record.parse_record(
             (single_object(self._caches.etcd_record) or {}).get("data") or {}
         )
 
     async def run(self) -> float:
-        """Ask the agents and take one step; in how many seconds to look again."""
+        """Poll the agents, take one scaling step, and return the seconds until the next run."""
         requeue_after = await self._scale()
         await self._update_etcd_record()
         return requeue_after
@@ -68,13 +71,15 @@ class ConsensusReconciler:
         self.desired = desired_voters(recorded, nodes=nodes, pods=pods, reports=reports)
         voters = self.desired.voters
         if recorded is None or (recorded.voters, recorded.nodes) != (voters, nodes):
-            # Nothing is done that the next leader would take for somebody else's doing.
+            # Wait until the status records the decision. Otherwise, the next leader could mistake our scaling
+            # for a manual change.
             return STATUS_WRITE_DELAY_SECONDS
         step = next_step(desired=voters, pods=pods, reports=reports)
         if isinstance(step, ScaleStatefulSet):
             scale = {"spec": {"replicas": step.pods}}
             path = STATEFUL_SETS.object_path(names.CONSENSUS, "scale")
-            # With the version that this was decided on: a late write of an earlier leader changes nothing.
+            # Pass the resourceVersion that the decision was based on, so that a delayed write from a previous
+            # leader has no effect.
             await caches.kube.merge(path, scale, version=stateful_set["metadata"]["resourceVersion"])
             await record_event(
                 caches.kube, region, "MembersScaled", f"scaled from {pods} to {step.pods} pods: {step.reason}"
@@ -93,8 +98,10 @@ class ConsensusReconciler:
         return IDLE_INTERVAL_SECONDS if settled and reports else BUSY_INTERVAL_SECONDS
 
     async def _update_etcd_record(self) -> None:
-        """Keep what is new of the group. Whoever deletes the ConfigMap says that the one that runs is
-        right."""
+        """Update the record of the etcd cluster's volumes.
+
+        An administrator accepts the running cluster as the right one by deleting the ConfigMap.
+        """
         caches = self._caches
         if not all_synced(caches.pvcs, caches.etcd_record):
             return

@@ -1,5 +1,4 @@
-"""What people are told: events, for `kubectl describe` and `kubectl get events`, and the status of
-objects."""
+"""Write what users see in `kubectl describe` and `kubectl get events`: Events and the status of objects."""
 
 from __future__ import annotations
 
@@ -25,7 +24,7 @@ from dwcp_runtime.operator.kube.kind import EVENTS, object_reference
 from dwcp_runtime.process import logs
 
 DEDUP_WINDOW_SECONDS: Final = 3600.0
-"""The API server keeps events for an hour."""
+"""The API server retains events for one hour."""
 
 _log = logs.logger("operator")
 
@@ -39,10 +38,11 @@ async def record_event(
     event_type: Literal["Normal", "Warning"] = "Normal",
     dedup_key: str = "",
 ) -> None:
-    """Make an event about an object, and log the same. An event that can't be made stops nothing.
+    """Create an Event for an object and log it. A failure to create the Event is logged but not raised.
 
-    once: what makes the event the same as an earlier one, which is then not told again. Without it, that is
-    its text, within an hour: somebody may undo at once whatever the operator does.
+    Args:
+        dedup_key: Identifies the event, so that it is recorded only once. By default, the same message is
+            recorded once per hour, because another client may immediately undo whatever the operator does.
     """
     name, uid, now = resource["metadata"]["name"], resource["metadata"].get("uid", ""), time.time()
     events = replace(EVENTS, namespace=resource["metadata"].get("namespace", names.NAMESPACE))
@@ -83,8 +83,14 @@ async def record_event(
 async def write_status(
     informer: Informer, resource: Manifest, status: dict[str, Any], *, emit_event: bool
 ) -> None:
-    """Nothing is sent if it is the same as before. tells: whether an event says that Ready has changed.
-    KubeError with status 409 or 422 if another object has the name by now."""
+    """Apply an object's status, unless it is unchanged.
+
+    Args:
+        emit_event: Whether to record an Event if the status or reason of the Ready condition changes.
+
+    Raises:
+        KubeError: With status 409 or 422 if the object was replaced by another one with the same name.
+    """
     previous: Mapping[str, Any] = resource.get("status") or {}
     if _sort_lists(status) == _sort_lists(previous):
         return
@@ -109,7 +115,7 @@ async def write_status(
 
 
 def _sort_lists(value: Any) -> Any:
-    """Every list of a status has entries that are known by a key; their order is the API server's affair."""
+    """Normalize a status for comparison. Its lists are keyed, so the API server may reorder them."""
     if isinstance(value, Mapping):
         return {key: _sort_lists(each) for key, each in value.items()}
     return sorted(json.dumps(each, sort_keys=True) for each in value) if isinstance(value, list) else value

@@ -1,6 +1,7 @@
-"""Keeps the certificates of the hosts that bring copies of their machines, all in one Secret.
+"""Issue and renew the certificates of the hypervisor hosts that replicate their VMs to this region.
 
-In one, the operator may go on to change it when a host has left the fleet file: its role names each Secret.
+All of them are stored in one Secret. The operator's role lists each Secret by name, so with one Secret per
+host, it could not clean up after a host is removed from the fleet file.
 """
 
 from __future__ import annotations
@@ -30,19 +31,23 @@ from dwcp_runtime.operator.events import record_event
 class HostCertificateReconciler:
     def __init__(self, caches: Caches) -> None:
         self.is_foreign = False
-        """Whether somebody else has put a Secret where a new one is due."""
+        """Whether the Secret needs a change but the operator does not own it."""
         self._caches = caches
         self._informer = caches.host_secret
 
     def update_watch(self) -> bool:
-        """Follow the Secret where the tree lets the operator do so. Whether all is known for `keep`."""
+        """Watch the Secret if the deployed manifests allow it, and return whether `reconcile` can run."""
         requested = self._requesting_daemon_set() is not None
         self._caches.set_watching(self._informer, enabled=requested)
-        # Without the word of the fleet nobody has left it.
+        # Without the NovaCronRegion, every host would appear to have been removed.
         return requested and all_synced(self._informer) and self._caches.region is not None
 
     async def reconcile(self, region: Region, ca: KeyPair, agent_secret: TlsSecret) -> float | None:
-        """Take the steps that are due; in how many seconds to look again. of_agents: their own files."""
+        """Update the Secret, and return the seconds until the next check.
+
+        Args:
+            agent_secret: The contents of the agents' own TLS Secret.
+        """
         daemon_set, secret, now = self._requesting_daemon_set(), single_object(self._informer), time.time()
         assert daemon_set is not None
         data, dns_names = issued_secrets.decode_data(secret), _dns_names_by_host(region)
@@ -71,14 +76,17 @@ class HostCertificateReconciler:
         return 1.0
 
     def all_trust(self, region: Region, ca: KeyPair) -> bool:
-        """Whether the agents may show a certificate of this authority."""
+        """Return whether all hosts trust the CA, so that the agents can use a certificate signed by it."""
         if self._requesting_daemon_set() is None:
             return True
         data = issued_secrets.decode_data(single_object(self._informer))
         return all_hosts_trust(ca.certificate, data, _dns_names_by_host(region), time.time())
 
     def expiry_times(self, region: Region) -> dict[str, float | None]:
-        """As `Certificates.ends`: the first one that ends counts. Empty without hosts."""
+        """Return the earliest expiry of any host certificate, keyed by the Secret's name.
+
+        The expiry is None while a host has no certificate. The result is empty if there are no hosts.
+        """
         hosts = _dns_names_by_host(region)
         if not hosts or self._requesting_daemon_set() is None:
             return {}
@@ -88,12 +96,12 @@ class HostCertificateReconciler:
         return {names.DWCP_HOSTS: min(expiries) if len(expiries) == len(hosts) else None}
 
     def _requesting_daemon_set(self) -> Manifest | None:
-        """Their DaemonSet, if it asks for certificates of hosts."""
+        """Return the agents' DaemonSet if its annotation requests host certificates, or None."""
         daemon_set = single_object(self._caches.daemon_set)
         annotations = (daemon_set or {}).get("metadata", {}).get("annotations") or {}
         return daemon_set if annotations.get(labels.ISSUE_FOR_HOSTS) == names.DWCP_HOSTS else None
 
 
 def _dns_names_by_host(region: Region) -> Mapping[str, Sequence[str]]:
-    """Those in the certificate of each host."""
+    """Return the DNS names for each host's certificate."""
     return {each.dns_names[0]: each.dns_names for each in host_certificates(region)}

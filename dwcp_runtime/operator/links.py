@@ -1,4 +1,4 @@
-"""Asks the region's store how its ways to other regions are."""
+"""Poll the region's replica store for the state of its links to other regions."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from dwcp_runtime.operator.kube.kind import PODS
 from dwcp_runtime.operator.pod_client import PodClient, PodError
 
 POLL_INTERVAL_SECONDS: Final = 15.0
-"""How often. The store tries each way as often."""
+"""The replica store probes each link at the same interval."""
 
 MAX_FAILED_POLLS: Final = 3
-"""After so many looks without an answer nothing is claimed any more."""
+"""The links are reported as unknown after this many failed polls in a row."""
 
 _STORE_POD: Final = f"{names.DWCP_STORE}-0"
 
@@ -23,13 +23,13 @@ _STORE_POD: Final = f"{names.DWCP_STORE}-0"
 class LinkMonitor:
     def __init__(self, caches: Caches, pod_client: PodClient) -> None:
         self.entries: list[dict[str, Any]] | None = None
-        """As the region's status has them; None before the store was asked."""
+        """The links as entries of the region's status, or None before the first poll."""
         self._caches = caches
         self._pod_client = pod_client
         self._failed_polls = 0
 
     async def run(self) -> float:
-        """Ask once; in how many seconds to look again."""
+        """Poll once, and return the seconds until the next poll."""
         region = self._caches.region
         if region is None:
             return POLL_INTERVAL_SECONDS

@@ -1,4 +1,6 @@
-"""One of several equal processes: it serves health and metrics, and works while it leads."""
+"""The base class of the operator's processes: it serves health checks and metrics, and works while it is the
+leader.
+"""
 
 from __future__ import annotations
 
@@ -30,15 +32,15 @@ _log = logs.logger("operator")
 class ManagerOptions:
     server: ApiServer
     pod: str
-    """The own name, by which the Lease knows the leader."""
+    """The name of this pod, which identifies the leader in the Lease."""
     host: str | None = None
-    """Where health and metrics are served; None: on every address."""
+    """The address for health checks and metrics. None means all addresses."""
     health_port: int = ports.OPERATOR_HEALTH.number
     metrics_port: int = ports.OPERATOR_METRICS.number
 
 
 class Manager(ABC):
-    """A replica from its start to its end. about: what its log says that it works for."""
+    """The life cycle of one replica. `scope` is logged as the region that the replica works for."""
 
     def __init__(
         self, kube: KubeClient, options: ManagerOptions, *, scope: str, lease: str = names.OPERATOR
@@ -48,7 +50,7 @@ class Manager(ABC):
         self._scope = scope
         self._elector = LeaderElector(kube, identity=options.pod, lease=lease)
         self.runs: Counter[tuple[str, str]] = Counter()
-        """Of works, by name and outcome."""
+        """The number of reconciler runs, by name and outcome."""
         self._registry = metrics.registry(AppCollector(names.OPERATOR, self.metric_values))
         self._listeners: list[HttpPort] = []
         self._stop = asyncio.Event()
@@ -62,7 +64,11 @@ class Manager(ABC):
         }
 
     async def run(self) -> None:
-        """Serve until a signal to end. Raises OSError if a port is in use."""
+        """Run until SIGTERM, SIGINT or `stop`.
+
+        Raises:
+            OSError: A port is in use.
+        """
         loop = asyncio.get_running_loop()
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(signal_number, self.stop)
@@ -92,7 +98,7 @@ class Manager(ABC):
         return self._elector.leading
 
     def stop(self) -> None:
-        """End, and let another replica lead."""
+        """Shut down and let another replica become the leader."""
         self._stop.set()
 
     async def _serve(self, port: int, handlers: dict[str, Any]) -> None:
@@ -109,17 +115,19 @@ class Manager(ABC):
 
     @abstractmethod
     async def _lead(self) -> None:
-        """Work until cancelled."""
+        """Do the leader's work until cancelled."""
 
     def _leader_metric_values(self) -> MetricSamples:
-        """What is known only while leading."""
+        """Return the metric values that only the leader has."""
         return {}
 
     async def _close(self) -> None:  # noqa: B027 - not every replica holds anything
-        """Let go of what the replica holds beside the API server."""
+        """Release any resources other than the Kubernetes client."""
 
 
 async def _handle_health(_request: web.Request) -> web.Response:
-    """A replica that doesn't lead is as healthy as the one that does, and so is one whose API server is away:
-    a restart would help neither."""
+    """Always report success, even on a standby replica or while the API server is down.
+
+    A restart would not help in either case.
+    """
     return web.json_response({"status": "ok"})

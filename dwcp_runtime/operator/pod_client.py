@@ -1,4 +1,4 @@
-"""Asks single pods over their HTTP ports: the agents of consensus members, and the region's store."""
+"""An HTTP client for individual pods: the consensus agents and the region's replica store."""
 
 from __future__ import annotations
 
@@ -25,33 +25,41 @@ from dwcp_runtime.process import tls_context
 from dwcp_runtime.process.tls_context import TlsFilesError
 
 REQUEST_TIMEOUT_SECONDS: Final = 3.0
-"""How long a pod may take. It answers from memory."""
+"""A short timeout is enough, because the pods respond from memory."""
 
 MAX_RESPONSE_BYTES: Final = 1 << 20
 
 
 class PodError(Exception):
-    """A pod refused, or didn't answer."""
+    """A pod rejected a request or did not respond."""
 
 
 class PodClient:
-    """Close it. `certificate` gives the TLS context for members that want one."""
+    """Sends requests to pods by IP address. Call `close` when done.
+
+    `load_tls_context` provides the TLS context for members that require a client certificate.
+    """
 
     def __init__(self, load_tls_context: Callable[[], Awaitable[ssl.SSLContext]]) -> None:
         self._load_tls_context = load_tls_context
         self._session: aiohttp.ClientSession | None = None
 
     async def reports(self, pods: Collection[Manifest]) -> tuple[ClusterStatus, ...]:
-        """What each member's agent says that answers, in the order of their names."""
+        """Return the status from each consensus agent that responds, sorted by name."""
         results = await asyncio.gather(*(self._report(pod) for pod in pods))
         return tuple(sorted((report for report in results if report), key=lambda report: report.name))
 
     async def set_desired_voters(self, pod: Manifest, voters: int) -> None:
-        """Tell the group how many voters it is to have. Raises PodError."""
+        """Set the etcd cluster's desired number of voters through one member's agent.
+
+        Raises:
+            PodError: The agent rejected the change or did not respond.
+        """
         body, endpoint = json.dumps({"voters": voters}).encode(), _member_address(pod)
         status, content = await self._request("POST", endpoint, http_paths.CONSENSUS_MEMBERS, body)
         if status == HTTPStatus.FORBIDDEN:
-            # Older members, and those in a mesh, take a plain request, and speak no TLS here.
+            # TLS is only the second attempt, because older members and members in a service mesh accept plain
+            # HTTP and do not speak TLS on this port.
             context = await self._load_tls_context()
             status, content = await self._request(
                 "POST", endpoint, http_paths.CONSENSUS_MEMBERS, body, context
@@ -62,7 +70,11 @@ class PodClient:
             )
 
     async def links(self, store: Manifest) -> bytes:
-        """What the store says of its ways to other regions. Raises PodError."""
+        """Return the replica store's report on its links to other regions.
+
+        Raises:
+            PodError: The replica store returned an error or did not respond.
+        """
         endpoint = pod_address(store, names.DWCP_STORE, ports.DWCP_ADMIN)
         status, content = await self._request("GET", endpoint, http_paths.DWCP_LINKS)
         if status != HTTPStatus.OK:
@@ -118,10 +130,16 @@ def _member_address(pod: Manifest) -> tuple[str, str]:
 
 
 def pod_address(pod: Manifest, service: str, port: Port) -> tuple[str, str]:
-    """`address:port` for the URL, and what the header `Host` says. Raises PodError while there is no address.
+    """Return the `address:port` for the URL and the value of the `Host` header.
 
-    service: the headless one. By address, since a name may still lead to the pod's predecessor. A mesh finds
-    its way by the name.
+    The URL uses the IP address, because the DNS name may still resolve to the pod's predecessor. A service
+    mesh routes by the `Host` header.
+
+    Args:
+        service: The name of the pod's headless Service.
+
+    Raises:
+        PodError: The pod has no IP address yet.
     """
     name, address = pod["metadata"]["name"], (pod.get("status") or {}).get("podIP")
     if not address:
@@ -131,11 +149,17 @@ def pod_address(pod: Manifest, service: str, port: Port) -> tuple[str, str]:
 
 
 async def member_tls_context(kube: KubeClient) -> ssl.SSLContext:
-    """By which members let the operator change the group: their own certificate, read when it is needed and
-    kept nowhere. Raises KubeError, and PodError if the Secret holds none."""
+    """Return a TLS context with the members' own certificate, which authorizes membership changes.
+
+    The certificate is read on demand and is not cached.
+
+    Raises:
+        KubeError: The Secret could not be read.
+        PodError: The Secret has no usable certificate.
+    """
     name = names.tls_secret(names.CONSENSUS)
     data = (await kube.get(SECRETS.object_path(name))).get("data") or {}
-    # OpenSSL takes a private key from a file only.
+    # OpenSSL loads private keys only from files.
     with TemporaryDirectory() as directory:
         for file in (tls_context.CERTIFICATE, tls_context.KEY, tls_context.CA_BUNDLE):
             (Path(directory) / file).write_bytes(base64.b64decode(data.get(file) or ""))

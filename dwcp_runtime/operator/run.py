@@ -1,4 +1,4 @@
-"""The operator's process: it waits for its turn to lead, then keeps its region as the fleet asks for."""
+"""The operator's process: it waits to become the leader and then runs the reconcilers for its region."""
 
 from __future__ import annotations
 
@@ -56,11 +56,11 @@ class OperatorOptions(ManagerOptions):
     environment: str
     region: str
     drills: bool = False
-    """Whether the region has recovery drills, of which the metrics tell."""
+    """Whether the region runs restore tests, whose results are exported as metrics."""
 
 
 class RegionController:
-    """The work for the region of one cluster, while this replica leads there."""
+    """Runs the caches and reconcilers for the local region while this replica is the leader."""
 
     def __init__(
         self,
@@ -131,12 +131,14 @@ class RegionController:
     async def _reconcile(self, name: str) -> float | None:
         requeue_after = await self._reconcilers[name]()
         if name != STATUS:
-            # The answers to own writes are in the caches already, so no watch asks for this.
+            # The responses to our own writes are already cached, so no watch event would trigger this.
             self._queue.add(STATUS)
         return requeue_after
 
 
 class Operator(Manager):
+    """One replica of a region's operator."""
+
     def __init__(self, options: OperatorOptions) -> None:
         super().__init__(KubeClient(options.server), options, scope=options.region)
         self._options = options

@@ -1,8 +1,8 @@
-"""Says that a region's status is old when no operator looks any more, as Kubernetes says it of nodes.
+"""Set a region's status conditions to Unknown while the operator is down, as Kubernetes does for nodes.
 
-A condition that nobody keeps up to date holds for ever: `kubectl wait` believes it, and so does Argo CD. The
-operator can't say that it is away. So the agents of consensus run this, which are there for as long as the
-region is. While an operator renews its Lease they only read that.
+A condition that is no longer updated keeps its last value, and both `kubectl wait` and Argo CD trust it. The
+operator cannot report its own outage, so this code runs in the consensus agents, which exist for as long as
+the region does. While an operator renews its Lease, the agents only read that Lease.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ from dwcp_runtime.process.api_server import ApiServer
 POLL_INTERVAL_SECONDS: Final = 15.0
 
 OPERATOR_DOWN_AFTER_SECONDS: Final = 60.0
-"""After so long without a renewal nobody looks at the region. Another replica leads within 20 seconds."""
+"""Treat the operator as down if its Lease is not renewed for this long. Leader failover takes at most 20
+seconds.
+"""
 
 REASON: Final = "OperatorAway"
 
@@ -34,7 +36,10 @@ _log = logs.logger("operator")
 
 @asynccontextmanager
 async def monitor_operator(server: ApiServer | None, environment: Mapping[str, str]) -> AsyncIterator[None]:
-    """Look for the operator meanwhile, by what Kubernetes tells a pod. Outside of one nobody does."""
+    """Monitor the operator's Lease in the background while the context is active.
+
+    The region and environment come from the pod's environment variables. Outside a pod, this does nothing.
+    """
     region, cluster = (
         environment.get(name) for name in (commands.REGION_VARIABLE, commands.ENVIRONMENT_VARIABLE)
     )
@@ -58,14 +63,14 @@ async def _poll_lease(server: ApiServer, paths: Sequence[str]) -> None:
         while True:
             try:
                 lease = await kube.find(LEASES.object_path(names.OPERATOR)) or {}
-                # Clocks need not agree: what counts is whether it changes.
+                # Only a change of the value counts, so the clocks do not have to agree.
                 previous_renew_time, renew_time = (
                     renew_time,
                     str((lease.get("spec") or {}).get("renewTime", "")),
                 )
                 last_change = last_change if renew_time == previous_renew_time else clock()
             except KubeError:
-                # An API server that doesn't answer or refuses says nothing of the operator.
+                # A failed request is no evidence that the operator is down.
                 last_change = clock()
             for path in paths if clock() - last_change >= OPERATOR_DOWN_AFTER_SECONDS else ():
                 with suppress(KubeError):
@@ -80,7 +85,8 @@ async def _mark_unknown(kube: KubeClient, path: str, *, since: str) -> None:
     status = resource.get("status") or {}
     conditions = unknown_conditions(status.get("conditions") or (), since=since, now=time.time())
     if conditions is not None:
-        # With the version that was read: an operator that has just come back is not overruled.
+        # The write carries the resourceVersion that was read, so it cannot overwrite the status from an
+        # operator that has just come back.
         await kube.replace(f"{path}/status", {**resource, "status": {**status, "conditions": conditions}})
         logs.event(_log, "operator-down", level=logging.WARNING, since=since, status=path)
 
@@ -88,9 +94,10 @@ async def _mark_unknown(kube: KubeClient, path: str, *, since: str) -> None:
 def unknown_conditions(
     conditions: Sequence[Mapping[str, Any]], *, since: str, now: float
 ) -> list[dict[str, Any]] | None:
-    """The same conditions as nobody knows them any more; None if they say that already, or if there are none.
+    """Return the conditions with the status Unknown, or None if there is nothing to change.
 
-    since: when the operator last renewed its Lease; empty if there is none.
+    Args:
+        since: When the operator last renewed its Lease. Empty if there is no Lease.
     """
     if all(each["status"] == "Unknown" for each in conditions):
         return None

@@ -1,4 +1,4 @@
-"""Writes the status of the region's custom resources, whenever it says something new."""
+"""Write the status of the NovaCronRegion and NovaCronCluster objects whenever it changes."""
 
 from __future__ import annotations
 
@@ -20,13 +20,15 @@ from dwcp_runtime.operator.links import LinkMonitor
 from dwcp_runtime.operator.volumes import VolumeReconciler
 
 SYNC_POLL_SECONDS: Final = 2.0
-"""How often to see whether everything is known that a status speaks of."""
+"""How often to check whether all inputs of the status are available yet."""
 
 EVENT_CACHE_SECONDS: Final = 20.0
 
 
 class StatusReconciler:
-    """The status of what this cluster holds of the fleet."""
+    """Combines the caches and the results of the other reconcilers into the status of the custom
+    resources.
+    """
 
     def __init__(
         self,
@@ -42,10 +44,10 @@ class StatusReconciler:
         self._volumes = volumes
         self._links = links
         self._event_cache: dict[str, tuple[float, StuckPod]] = {}
-        """What events said, by the pod's UID, and until when that counts."""
+        """The expiry time and the result of each event lookup, by pod UID."""
 
     async def run(self) -> float | None:
-        """Write what has changed; in how many seconds the same observations mean something else."""
+        """Write every status that has changed, and return the seconds until it could change by time alone."""
         caches, now = self._caches, self._caches.kube.now()
         if (own_region := caches.region) is not None:
             caches.set_watching(caches.rollout, enabled=region_status.has_rollout(own_region))
@@ -71,19 +73,19 @@ class StatusReconciler:
             if is_operator_managed and names.DELIVERY_FINALIZER in (
                 cluster["metadata"].get("finalizers") or ()
             ):
-                # Whoever applies its regions says how they are.
+                # The delivery controller writes the status of the platforms that it deploys.
                 continue
             status = (
                 build_conditions(cluster, [cluster_status.NOT_MANAGED], now)
                 if is_operator_managed
                 else cluster_status.build_status(cluster, local_region, now)
             )
-            # A cluster says what its region says, and one event is enough.
+            # The NovaCronCluster only mirrors its region, so a second Event would be redundant.
             await write_status(caches.clusters, cluster, status, emit_event=False)
         return requeue_after
 
     def _watch_errors(self) -> dict[str, str]:
-        """What can't be observed, by the plural of its kind, and why."""
+        """Return the error of each stale informer, by the plural name of its kind."""
         now = asyncio.get_running_loop().time()
         return {each.kind.plural: str(each.problem) for each in self._caches if each.is_stale(now)}
 
@@ -112,9 +114,9 @@ class StatusReconciler:
         )
 
     async def _find_stuck_pods(self) -> tuple[StuckPod, ...]:
-        """The region's pods that something keeps from running, by name."""
+        """Return the region's stuck pods, sorted by name."""
         stuck = stuck_pods.find_stuck_pods(self._caches.all_pods.objects.values(), self._caches.kube.now())
-        # Pods of one workload mostly wait for the same, so one of them is asked about.
+        # The pods of one workload are usually stuck for the same reason, so read the events of only one.
         sample_by_app = {each.app: each for each in reversed(stuck) if each.needs_events}
         sampled_uids = {each.uid for each in sample_by_app.values()}
         self._event_cache = {uid: cached for uid, cached in self._event_cache.items() if uid in sampled_uids}
@@ -132,6 +134,6 @@ class StatusReconciler:
         try:
             events = (await self._caches.kube.get(EVENTS.path, query)).get("items") or []
         except KubeError:
-            # The status has the rest to say.
+            # The status is still useful without the events.
             events = []
         self._event_cache[pod.uid] = now + EVENT_CACHE_SECONDS, stuck_pods.explain_from_events(pod, events)

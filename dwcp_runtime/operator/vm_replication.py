@@ -1,4 +1,7 @@
-"""Has KubeVirt's machines copied to other regions, as the fleet asks for. `decisions.vm_plan` says how."""
+"""Replicate the KubeVirt VMs that the fleet file selects to other regions.
+
+This module lists the objects in each namespace and executes the actions that `decisions.vm_plan` returns.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ from dwcp_runtime.operator.kube.kind import Kind
 IDLE_INTERVAL_SECONDS: Final = 15.0
 
 BUSY_INTERVAL_SECONDS: Final = 3.0
-"""The same while a copy is on its way."""
+"""The poll interval while a sync is in progress."""
 
 
 class VmReconciler:
@@ -39,11 +42,13 @@ class VmReconciler:
         self._caches = caches
 
     async def run(self) -> float | None:
-        """Do what is due; in how many seconds to look again. None without such machines."""
+        """Execute all due actions, and return the seconds until the next run, or None if the region selects
+        no VMs.
+        """
         spec = (self._caches.region or {}).get("spec", {})
         entries = [load(ProtectedVms, each) for each in spec.get("vms") or ()]
         namespaces = dict.fromkeys(each.select.namespace for each in entries)
-        # What fails in one namespace holds up no other.
+        # A failure in one namespace must not block the others.
         calls = [partial(self._reconcile_namespace, each, entries) for each in namespaces]
         return min(await run_concurrently(calls, len(calls)), default=None)
 
@@ -70,7 +75,8 @@ class VmReconciler:
             each: await self._caches.kube.find(kind.object_path(names.vm_pods(each)))
             for each in target_regions
         }
-        # What is made of others is listed before them: else it could seem to be a leftover.
+        # List the ProtectedVMs before the objects that they own, which could otherwise be mistaken for
+        # leftovers.
         protected = await list_objects(names.API_VERSION, "ProtectedVM")
         instances = await list_objects("kubevirt.io/v1", "VirtualMachineInstance")
         backups: list[Manifest] | None = None
@@ -84,7 +90,8 @@ class VmReconciler:
                     vm_backup.API_VERSION, "VirtualMachineBackupTracker", **REPLICATION_SELECTOR
                 )
             except KubeError as error:
-                # Of another version, which may mean other things by its words.
+                # A 404 means that KubeVirt serves another version of the API, whose fields may have other
+                # meanings.
                 if error.status != 404:
                     raise
         return ObservedState(
@@ -105,7 +112,9 @@ class VmReconciler:
         )
 
     async def _execute(self, action: VmAction) -> None:
-        """KubeError."""
+        """Execute one action. A failed snapshot is reported in the status. Other failed requests raise
+        `KubeError`.
+        """
         kube = self._caches.kube
         match action:
             case CreateObject(body=body):

@@ -1,4 +1,7 @@
-"""All disks of a machine as of one instant: by KubeVirt's own backup, or by snapshots of a frozen guest."""
+"""Capture all disks of a KubeVirt VM at one point in time, with a KubeVirt backup or with VolumeSnapshots.
+
+For VolumeSnapshots, the guest's file systems are quiesced until every snapshot has been taken.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from dwcp_runtime.operator.kube.kind import Kind
 from dwcp_runtime.vms.recovery_points.snapshot_job import SnapshotJob
 
 FREEZE_TIMEOUT_SECONDS: Final = 10
-"""How long the guest's writes wait at most, also when nobody thaws it: KubeVirt does so then."""
+"""The longest time for which the guest's writes are blocked. After that, KubeVirt thaws the guest itself."""
 
 POLL_INTERVAL_SECONDS: Final = 0.2
 
@@ -29,13 +32,20 @@ _WRITE_CONFLICT: Final = "the object has been modified"
 
 
 async def take_snapshot(kube: KubeClient, region: str, request: TakeSnapshot) -> SnapshotJob:
-    """HinderedError, KubeError. Then parts of it may be left that no status names."""
+    """Capture the VM's disks and return the description of the new recovery point.
+
+    After an error, objects that no status refers to may remain. The next plan deletes them.
+
+    Raises:
+        ReconcileBlockedError: No consistent snapshot could be taken.
+        KubeError: A request failed.
+    """
     if request.cbt_disks:
         return await _start_backup(kube, region, request)
     disks = [each.name for each in request.disks if not each.is_state]
     clock = asyncio.get_running_loop().time
     taken_at = _now()
-    # From before the freeze, so that the guest was frozen all the time if this isn't over.
+    # Start the timer before the freeze. If it has not expired, the guest was then quiesced the whole time.
     deadline = clock() + FREEZE_TIMEOUT_SECONDS
     not_quiesced_reason = await _freeze(kube, request.instance)
     try:
@@ -47,7 +57,7 @@ async def take_snapshot(kube: KubeClient, region: str, request: TakeSnapshot) ->
         snapshots = vm_plan.snapshot_manifests(request, taken_at)
         kind = kinds.kind_of(snapshots[0])
         created = await asyncio.gather(*(_create(kube, each) for each in snapshots))
-        # A single disk is of one moment, whenever that is.
+        # If the guest is not quiesced, there is only one disk, and its snapshot may be taken at any time.
         while not_quiesced_reason is None and not all(map(vm_plan.is_snapshot_taken, created)):
             if failure := _fatal_error(request, created):
                 raise ReconcileBlockedError(failure)
@@ -68,7 +78,7 @@ async def take_snapshot(kube: KubeClient, region: str, request: TakeSnapshot) ->
 
 
 async def _start_backup(kube: KubeClient, region: str, request: TakeSnapshot) -> SnapshotJob:
-    """KubeVirt freezes the guest by itself."""
+    """Start a KubeVirt backup. KubeVirt quiesces the guest itself."""
     taken_at = _now()
     backup = await _create(
         kube, vm_backup.backup_manifest(request.protected_vm, taken_at, full=request.needs_full_backup)
@@ -91,8 +101,11 @@ def _now() -> datetime:
 
 
 async def _freeze(kube: KubeClient, instance: Manifest) -> str | None:
-    """Why the guest isn't frozen; None if it is. HinderedError while another program has frozen it: that may
-    thaw it at any moment."""
+    """Quiesce the guest's file systems. Return None on success, or the reason for the failure.
+
+    Raises:
+        ReconcileBlockedError: Another program has quiesced the guest and could thaw it at any time.
+    """
     status = instance["status"]
     if status.get("fsFreezeStatus"):
         raise ReconcileBlockedError("another program has already quiesced the guest")
@@ -102,7 +115,7 @@ async def _freeze(kube: KubeClient, instance: Manifest) -> str | None:
         await kube.call(_subresource(instance, "freeze"), {"unfreezeTimeout": f"{FREEZE_TIMEOUT_SECONDS}s"})
     except KubeError as error:
         if error.is_transient:
-            # It may have been frozen all the same.
+            # The request may have taken effect despite the error.
             await _thaw(kube, instance)
         return str(error)
     return None
@@ -114,7 +127,7 @@ def _has_agent(instance: Manifest) -> bool:
 
 
 async def _thaw(kube: KubeClient, instance: Manifest) -> None:
-    """As well as can be: KubeVirt does it by itself after `FREEZE_TIMEOUT_SECONDS`."""
+    """Try to thaw the guest. If this fails, KubeVirt thaws it after `FREEZE_TIMEOUT_SECONDS`."""
     try:
         await kube.call(_subresource(instance, "unfreeze"), {})
     except KubeError:

@@ -14,7 +14,7 @@ UID = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
 
 
 class FakeKubeClient:
-    """Cuts snapshots of all claims but those that are `late`."""
+    """A client on which the snapshots of all PVCs except `slow_pvcs` are taken immediately."""
 
     def __init__(self, *slow_pvcs, refuses=False, error=None):
         self.slow_pvcs, self.refuses, self.error = slow_pvcs, refuses, error

@@ -1,4 +1,4 @@
-"""Lets volumes grow to the size that the fleet asks for: those of the members and the store's."""
+"""Expand the PVCs of the etcd members and the replica store to the sizes in the fleet file."""
 
 from __future__ import annotations
 
@@ -10,36 +10,39 @@ from dwcp_runtime.operator.events import record_event
 from dwcp_runtime.operator.kube.kind import PVCS, STORAGE_CLASSES
 
 RECHECK_INTERVAL_SECONDS: Final = 60.0
-"""How often a class that lets no volume grow is looked at again."""
+"""How often to recheck a storage class that does not allow volume expansion."""
 
 
 class VolumeReconciler:
     def __init__(self, caches: Caches) -> None:
         self.problem: str | None = None
-        """Why they can't have the size that is asked for."""
+        """Why some volumes cannot be expanded to the desired size."""
         self.pending: str | None = None
-        """Which of them don't have it yet. An accepted claim is only a wish: the driver may refuse."""
+        """A message that lists the volumes that are still too small. The driver may refuse an expansion that
+        the API server has accepted.
+        """
         self._caches = caches
 
     async def run(self) -> float | None:
-        """Ask for every growth that is due; in how many seconds to look again."""
+        """Request every expansion that is due, and return the seconds until the next run."""
         caches = self._caches
         region = caches.region
         if region is None or not all_synced(caches.pvcs):
             return None
         desired = desired_sizes(region["spec"], stateful_set=single_object(caches.stateful_set))
         pvcs = dict(caches.pvcs.objects)
-        # Classes are only asked for where something should grow.
+        # Read storage classes only for PVCs that need to be expanded.
         initial_plan = plan_expansion(desired=desired, pvcs=pvcs.values(), expandable={})
         expandable = {name: await self._allows_expansion(name) for name in initial_plan.blocking_classes}
         plan = plan_expansion(desired=desired, pvcs=pvcs.values(), expandable=expandable)
         self.problem, self.pending = plan.problem, plan.pending
         for pvc, size in plan.expansions.items():
             if pvc not in caches.pvcs.objects:
-                # It went meanwhile, and only its StatefulSet makes a new one.
+                # The PVC was deleted in the meantime, and only its StatefulSet should recreate it.
                 continue
             body = {"spec": {"resources": {"requests": {"storage": size}}}}
-            # With the version that this was decided on: somebody may have asked for more since.
+            # Pass the resourceVersion that the decision was based on, because a user may have requested a
+            # larger size since.
             version = pvcs[pvc]["metadata"]["resourceVersion"]
             caches.pvcs.record_write(await caches.kube.merge(PVCS.object_path(pvc), body, version=version))
             await record_event(caches.kube, region, "VolumeGrows", f"expanding {pvc} to {size}")

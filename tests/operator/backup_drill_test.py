@@ -1,4 +1,4 @@
-"""A recovery drill against a played API server, on which a played Velero restores a pod."""
+"""Test the restore test (drill) against a fake API server on which a fake Velero restores a pod."""
 
 import asyncio
 
@@ -24,7 +24,7 @@ OTHER = {"metadata": {"name": "the-drill-itself", "labels": {"app": names.DRILL}
 
 
 async def fake_velero(server, status, responses):
-    """Restore whatever is ordered, and say `status` of it. `meanwhile`: answers to who looks at it."""
+    """Finish each Restore with `status`. The first requests that read it get `responses` instead."""
     while True:
         restore = server.objects.get(RESTORES.path, {}).get(names.DRILL)
         if restore is not None and "status" not in restore:
@@ -35,7 +35,9 @@ async def fake_velero(server, status, responses):
 
 
 async def run_drill(directory, *, status, backups=(BACKUP,), responses=()):
-    """Hold a drill at a quarter past midnight of 1970; the result, what is left, and the metrics."""
+    """Run a drill at 00:15 on 1 January 1970. Return the result, the fake API server and the metric
+    values.
+    """
     server = FakeKubernetes()
     for each in backups:
         await server.put(BACKUPS.path, each)

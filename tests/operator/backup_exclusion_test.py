@@ -1,5 +1,7 @@
-"""A backup lies in another region for months, and whoever reads its bucket reads every Secret in it. So it
-holds none that the operator makes anew."""
+"""Test that backups exclude every Secret that the operator can recreate.
+
+A backup stays in another region for months, and anyone who can read its bucket can read every Secret in it.
+"""
 
 from charts_py.contract import labels, names
 from charts_py.contract.region import Region

@@ -1,4 +1,4 @@
-"""An authority is replaced under three real consensus members. The plan's minutes and days are seconds."""
+"""Test CA rotation with three real etcd members. The waits of minutes and days are shortened to seconds."""
 
 from dataclasses import replace
 
@@ -17,7 +17,7 @@ TLS = names.tls_secret(names.CONSENSUS)
 
 
 class RealEtcdCluster(FakeEtcdCluster):
-    """Agents as processes, which get the files of the Secret one after the other, as pods do."""
+    """Runs real consensus agents, which receive changes to the Secret at different times, as pods do."""
 
     def __init__(self, lab, files):
         super().__init__()
@@ -28,7 +28,7 @@ class RealEtcdCluster(FakeEtcdCluster):
         self.steps += 1
         files = self.files()
         for ordinal in range(self.pods if files else 0):
-            # Each folder is looked at in its own turn.
+            # Update each member's directory in a different step.
             if ordinal in self.lab.agents and self.steps % 30 != ordinal * 10:
                 continue
             for name, content in files.items():
@@ -40,7 +40,7 @@ class RealEtcdCluster(FakeEtcdCluster):
 
 
 class PodNamedLab(CertifiedLab):
-    """Its members have the names of pods."""
+    """A lab whose members are named like the consensus pods."""
 
     def member_args(self, ordinal):
         return [word.replace("lab-", f"{names.CONSENSUS}-") for word in super().member_args(ordinal)]
@@ -57,7 +57,8 @@ async def test_etcd_members_never_reject_each_other_during_ca_rotation(lab, tmp_
     monkeypatch.setattr(certificate_plan, "CA_OVERLAP_SECONDS", 3.0)
     monkeypatch.setattr(certificates, "RESYNC_INTERVAL_SECONDS", 1.0)
 
-    # etcd compares the names in certificates with what it dials. These members know each other by address.
+    # etcd checks the names in a certificate against the address that it dials. These members use IP
+    # addresses.
     addresses = tuple(f"{lab.net}.{ordinal + 1}" for ordinal in range(3))
     requests = certificates.region_certificates
     monkeypatch.setattr(

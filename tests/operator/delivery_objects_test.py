@@ -1,4 +1,4 @@
-"""What is applied without Git, beside what Git would deliver."""
+"""Compare the objects that the operator deploys without Git with the generated manifests."""
 
 import yaml
 
@@ -32,7 +32,7 @@ def test_guide_manifest_yields_the_same_objects_as_an_equivalent_fleet_file(tmp_
     for applied, written in zip(regions_from_cluster(GUIDE), environment.regions, strict=True):
         delivered = {ObjectId.of(each): each for each in region_manifests(applied)}
         generated = {ObjectId.of(each): each for each in region_manifests(written)}
-        # The object that was applied by hand is in the cluster where that was done.
+        # Without Git, the NovaCronCluster exists only in the cluster where the user applied it.
         generated = {
             identity: each for identity, each in generated.items() if identity.kind != "NovaCronCluster"
         }
@@ -41,7 +41,7 @@ def test_guide_manifest_yields_the_same_objects_as_an_equivalent_fleet_file(tmp_
             for identity in delivered.keys() | generated.keys()
             if delivered.get(identity) != generated.get(identity)
         }
-        # Only the home region's members have a role for that object.
+        # Only the home region's members have a role for the NovaCronCluster.
         assert {(identity.kind, identity.name) for identity in differing} <= {
             ("Role", "novacron-operator-away")
         }

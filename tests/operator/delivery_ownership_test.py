@@ -1,4 +1,4 @@
-"""Whoever brings a region about beside somebody else changes nothing of his, whatever both are called."""
+"""Test that deploying a region never changes another owner's objects, even if the names are the same."""
 
 import json
 from contextlib import asynccontextmanager
@@ -20,7 +20,7 @@ def pvc(name="data-novacron-consensus-0"):
 @pytest.fixture
 @asynccontextmanager
 async def empty_cluster(tmp_path):
-    """An empty cluster, and what a Secret says that leads to it."""
+    """Yield an empty cluster and the data of a Secret that registers it."""
     with short_intervals():
         async with fake_clusters(tmp_path, 1) as [cluster_and_credentials]:
             yield cluster_and_credentials
@@ -113,7 +113,7 @@ async def test_recreated_region_adopts_retained_volumes(tmp_path, empty_cluster)
 
 
 def downgrade_to_legacy_labels(cluster):
-    """Leave the marks alone that the first releases gave."""
+    """Reduce the ownership labels to the one that the first releases set."""
     for path, manifest in cluster.content().items():
         parsed = json.loads(manifest)
         for label in (labels.OWNER, labels.HUB, labels.DELIVERED_REGION):

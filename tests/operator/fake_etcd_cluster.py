@@ -1,4 +1,4 @@
-"""Consensus agents that are played. Each has the address of its pod; the group takes a step now and then."""
+"""Fake consensus agents that serve HTTP on their pods' addresses and change membership one step at a time."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests import worker
 
 
 class FakeEtcdCluster:
-    """One group. `pods` says how many there are; those below it answer."""
+    """One etcd cluster. The agents with an ordinal below `pods` respond."""
 
     def __init__(self) -> None:
         self.network = worker.network()
@@ -29,28 +29,28 @@ class FakeEtcdCluster:
         self.voters = [0]
         self.desired_voters: int | None = None
         self.voter_requests: list[int] = []
-        """Every number of voters that was asked for."""
+        """Every number of voters that was requested, in order."""
         self.requires_certificate = False
-        """Whether the next order is refused for lack of one."""
+        """Whether to reject the next request for lack of a client certificate."""
         self.ca_digest = ""
         self.epoch = 1
         self._runners: dict[int, web.AppRunner] = {}
 
     def address(self, ordinal: int) -> str:
-        """Of a pod."""
+        """Return the IP address of the pod with this ordinal."""
         return f"{self.network}.{ordinal + 1}"
 
     def trust(self, ca_bundle: bytes) -> None:
-        """What all members trust from now on."""
+        """Make all members report that they trust this CA bundle."""
         self.ca_digest = hashlib.sha256(ca_bundle).hexdigest()
 
     async def step(self) -> None:
-        """Have an agent for each pod, and take one step towards the wanted voters."""
+        """Start or stop agents to match `pods`, and add or remove one voter if necessary."""
         for ordinal in range(self.pods):
             if ordinal not in self._runners:
                 await self._serve(ordinal)
         for ordinal in [each for each in self._runners if each >= self.pods]:
-            # A pod that goes while its member votes is what the operator must never bring about.
+            # The operator must never remove the pod of a member that still votes.
             assert ordinal not in self.voters, f"the pod of voter {ordinal} was taken away"
             await self._runners.pop(ordinal).cleanup()
         desired = self.desired_voters or self.pods
@@ -60,7 +60,7 @@ class FakeEtcdCluster:
             self.voters.append(min(set(range(self.pods)) - set(self.voters)))
 
     async def close(self) -> None:
-        """End all agents."""
+        """Stop all agents."""
         for runner in self._runners.values():
             await runner.cleanup()
 
@@ -83,7 +83,7 @@ class FakeEtcdCluster:
         await web.TCPSite(runner, self.address(ordinal), ports.CONSENSUS_HTTP.number).start()
 
     def status(self, ordinal: int) -> ClusterStatus:
-        """What an agent says; as much of it as the operator reads."""
+        """Return the fields of an agent's status that the operator reads."""
         voters, is_voter, leader = len(self.voters), ordinal in self.voters, min(self.voters)
         members = (
             MemberStatus(name=f"{names.CONSENSUS}-{each}", id=EtcdId(each), learner=False, reachable=True)

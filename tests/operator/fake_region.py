@@ -1,4 +1,4 @@
-"""The example's region in a played cluster: its own objects, and workloads that do as they are told."""
+"""The example region in a fake cluster, with its generated manifests and simulated workload controllers."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ KINDS = {each.kind: each for each in _WATCHED_KINDS}
 
 
 def waiting_api_pod(reason: str) -> dict[str, Any]:
-    """A pod of the API that can't run for this reason."""
+    """Return an API pod whose container is waiting for the given reason."""
     scheduled = {"type": "PodScheduled", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"}
     container = {"name": "api", "image": "novacron/api:3.0.9", "state": {"waiting": {"reason": reason}}}
     status = {"phase": "Pending", "conditions": [scheduled], "containerStatuses": [container]}
@@ -33,12 +33,12 @@ def waiting_api_pod(reason: str) -> dict[str, Any]:
 
 @cache
 def example_manifests() -> RegionTree:
-    """What `fleet/example.yaml` publishes."""
+    """Return the manifests generated from `fleet/example.yaml`."""
     return read_region(ROOT / "generated" / "example" / "local")
 
 
 class FakeRegion:
-    """A cluster with the objects of `fleet/example.yaml` that the operator looks at."""
+    """A fake cluster with the objects from `fleet/example.yaml` that the operator watches."""
 
     def __init__(self, directory: Path) -> None:
         self.server = FakeKubernetes()
@@ -47,40 +47,42 @@ class FakeRegion:
         self.ready = True
         """Whether pods become ready."""
         self.volume_count = 0
-        """How many were made for members."""
+        """The number of volumes that were created for etcd members."""
 
     async def deliver(self, *kinds: str) -> None:
-        """Apply these kinds of the tree, or all."""
+        """Apply the generated manifests of these kinds, or of all watched kinds."""
         for file in example_manifests().files:
             if file.kind in (kinds or KINDS) and file.object["metadata"]["namespace"] == names.NAMESPACE:
                 await self.server.put(KINDS[file.kind].path, file.object)
 
     async def simulate(self) -> None:
-        """Pods and agents, until cancelled."""
+        """Simulate the workload controllers and the consensus agents until cancelled."""
         while True:
             await self._step()
             await asyncio.sleep(0.02)
 
     def find(self, object_kind: Kind, name: str) -> Any:
-        """An object, or None."""
+        """Return an object, or None if it does not exist."""
         return self.server.objects.get(object_kind.path, {}).get(name)
 
     def secret(self, name: str, object_kind: Kind = kind.SECRETS) -> dict[str, bytes]:
-        """The files in a Secret."""
+        """Return the decoded data of a Secret."""
         manifest = self.find(object_kind, name)
         return {key: base64.b64decode(value) for key, value in (manifest or {}).get("data", {}).items()}
 
     def condition(
         self, condition_type: str, object_kind: Kind = kind.REGIONS, name: str = "local"
     ) -> tuple[str, str]:
-        """Status and reason of a condition."""
+        """Return the status and reason of a condition."""
         for each in (self.find(object_kind, name) or {}).get("status", {}).get("conditions", []):
             if each["type"] == condition_type:
                 return each["status"], each["reason"]
         return "", ""
 
     async def change_spec(self, **fields: Any) -> None:
-        """Other settings of the region, by the first two keys of their path: `dwcp_acp={"nodes": 3}`."""
+        """Change the region's spec. Each keyword joins the first two keys of a path, as in
+        `dwcp_acp={"nodes": 3}`.
+        """
         region = self.find(kind.REGIONS, "local")
         spec = dict(region["spec"])
         for path, value in fields.items():
@@ -89,12 +91,12 @@ class FakeRegion:
         await self.server.put(kind.REGIONS.path, {"metadata": {"name": "local"}, "spec": spec})
 
     async def lose_volumes(self) -> None:
-        """Take the members' claims away, as with their namespace. They get new ones."""
+        """Delete all PVCs, as deleting the namespace would. The etcd members then get new ones."""
         for name in list(self.server.objects.get(kind.PVCS.path, {})):
             await self.server.delete(kind.PVCS.path, name)
 
     async def add_pvc(self, name: str, size: str) -> None:
-        """Have a volume of this size, of a class whose volumes can grow."""
+        """Create a bound PVC of this size in a storage class that allows expansion."""
         fast = {"metadata": {"name": "fast"}, "allowVolumeExpansion": True}
         await self.server.put(kind.STORAGE_CLASSES.path, fast)
         spec = {"storageClassName": "fast", "volumeName": "pvc-0"}
@@ -151,7 +153,7 @@ class FakeRegion:
 
 @asynccontextmanager
 async def simulated_region(directory: Path) -> AsyncIterator[FakeRegion]:
-    """A region whose objects are not delivered yet."""
+    """Yield a running `FakeRegion` whose manifests have not been applied yet."""
     fake = FakeRegion(directory)
     simulation = asyncio.create_task(fake.simulate())
     try:
@@ -168,7 +170,7 @@ async def simulated_region(directory: Path) -> AsyncIterator[FakeRegion]:
 async def running_operator(
     fake: FakeRegion, name: str = "operator-0", *, drills: bool = False, metrics_port: int = 0
 ) -> AsyncIterator[Operator]:
-    """A replica that works on it."""
+    """Run one replica of the operator against the fake region."""
     async with fake.server.served(fake.directory) as api_server:
         options = OperatorOptions(
             server=api_server,
@@ -191,7 +193,7 @@ async def running_operator(
 
 @asynccontextmanager
 async def region_with_operator(directory: Path, kinds: Iterable[str] = ()) -> AsyncIterator[FakeRegion]:
-    """A region whose objects are delivered, or those of some kinds, with an operator that works on it."""
+    """Yield a fake region with a running operator and the manifests of the given kinds, or of all kinds."""
     async with simulated_region(directory) as fake:
         await fake.deliver(*kinds)
         async with running_operator(fake):
@@ -199,7 +201,7 @@ async def region_with_operator(directory: Path, kinds: Iterable[str] = ()) -> As
 
 
 async def until(predicate: Any, seconds: float = 60.0) -> None:
-    """Wait for a state."""
+    """Wait until `predicate` returns a true value."""
     async with asyncio.timeout(seconds):
         while not predicate():
             await asyncio.sleep(0.02)

@@ -1,4 +1,4 @@
-"""What may happen to the operator and to its API server, and what must hold after it."""
+"""Test that the operator converges after crashes, API server errors and competing replicas."""
 
 import random
 from collections import Counter
@@ -15,7 +15,7 @@ TLS = [names.tls_secret(app) for app in (names.CONSENSUS, names.DWCP, names.API)
 
 
 async def wait_until_settled(fake, nodes):
-    """Wait until the region is as the fleet asks for, and look whether anything is there twice."""
+    """Wait until the region matches its spec, and check that no Event was recorded twice."""
     await until(lambda: len(fake.etcd.voters) == fake.etcd.pods == nodes, 60)
     await until(lambda: fake.condition("Ready") == ("True", "AllReady"), 60)
     await until(lambda: set(fake.server.objects[kind.SECRETS.path]) == {*TLS, names.DWCP_TOKEN}, 60)
@@ -40,7 +40,7 @@ async def test_operator_killed_a_hundred_times_converges_without_duplicates_or_l
             async with running_operator(fake):
                 with suppress(TimeoutError):
                     await until(lambda: fake.server.requests_until_abort < 0, 0.5)
-                # It may have nothing left to do, and is killed all the same.
+                # Kill the operator even if it has nothing left to do.
                 fake.server.requests_until_abort = min(fake.server.requests_until_abort, -1)
         fake.server.requests_until_abort = None
         await fake.change_spec(dwcp_acp={"nodes": 3})

@@ -1,4 +1,4 @@
-"""Somebody else's Secrets under the operator's names stay as they are."""
+"""Test that the operator does not overwrite Secrets that use its names but that it does not own."""
 
 import pytest
 

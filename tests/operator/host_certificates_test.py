@@ -1,4 +1,4 @@
-"""Hosts that bring copies get certificates of the operator, where no cert-manager is."""
+"""Test the certificates that the operator issues to hypervisor hosts in regions without cert-manager."""
 
 from charts_py.contract import labels, names
 from dwcp_runtime.operator.kube import kind
@@ -9,7 +9,7 @@ SECRET = names.DWCP_HOSTS
 
 
 def host_files(fake, host):
-    """A host's own part of the Secret."""
+    """Return one host's files from the shared Secret."""
     data = fake.secret(SECRET)
     return {file: data.get(names.host_file(host, file)) for file in names.TLS_FILES}
 

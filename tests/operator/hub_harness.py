@@ -1,4 +1,6 @@
-"""Somebody who brings regions about from his own hub, in clusters that others may use, too."""
+"""A test harness for deployment without Git: hubs that deploy regions to clusters that other hubs may also
+use.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,7 @@ PLATFORM = "production"
 
 
 class HubHarness:
-    """A hub with its operator. `uid` is that of its cluster."""
+    """A fake hub cluster with a real delivery controller. `uid` is the UID of its `kube-system` namespace."""
 
     def __init__(self, uid: str) -> None:
         self.server = FakeKubernetes()
@@ -35,7 +37,7 @@ class HubHarness:
         self._created_count = 0
 
     async def register(self, name: str, credentials: dict[str, str], *, secret: str = "") -> None:
-        """Have a Secret say where the cluster of region `name` is."""
+        """Create the Secret that registers the cluster of the region `name`."""
         metadata = {
             "name": secret or name,
             "namespace": names.SYSTEM_NAMESPACE,
@@ -47,6 +49,7 @@ class HubHarness:
     async def apply(
         self, *regions: str, platform_name: str = PLATFORM, namespace: str = names.NAMESPACE, **spec: Any
     ) -> None:
+        """Create or update a NovaCronCluster with these regions."""
         entries = [{"name": each} for each in regions]
         full_spec = {"version": "3.0.0", "management": "Operator", "regions": entries, **spec}
         cluster_kind = replace(kind.CLUSTERS, namespace=namespace)
@@ -57,29 +60,30 @@ class HubHarness:
         await self.server.put(cluster_kind.path, manifest)
 
     async def deploy(self, region: str, credentials: dict[str, str], **spec: Any) -> None:
-        """Have a platform with this region alone, which is ready."""
+        """Deploy a platform with only this region, and wait until it is ready."""
         await self.register(region, credentials)
         await self.apply(region, **spec)
         await until(lambda: self.ready()[0] == "True")
 
     async def delete(self, platform_name: str = PLATFORM, *, at: float = 1.9e9) -> None:
-        """A finalizer keeps it."""
+        """Set the platform's deletion timestamp. Its finalizer keeps it from disappearing."""
         manifest = self.server.objects[kind.CLUSTERS.path][platform_name]
         metadata = {**manifest["metadata"], "deletionTimestamp": format_time(at)}
         await self.server.put(kind.CLUSTERS.path, {**manifest, "metadata": metadata})
 
     def has_no_finalizer(self, platform_name: str = PLATFORM) -> bool:
-        """Whether no finalizer keeps it."""
         return not self.server.objects[kind.CLUSTERS.path][platform_name]["metadata"].get("finalizers")
 
     async def delete_and_wait(self, platform_name: str = PLATFORM) -> None:
-        """Delete the platform, and wait until it has gone."""
+        """Delete the platform and wait until it is gone."""
         await self.delete(platform_name)
         await until(lambda: self.has_no_finalizer(platform_name), 60)
         await self.server.delete(kind.CLUSTERS.path, platform_name)
 
     def ready(self, platform_name: str = PLATFORM) -> tuple[str, str, str]:
-        """Status, reason and message, if they speak of the newest spec."""
+        """Return the status, reason and message of the Ready condition, or empty strings if it is out of
+        date.
+        """
         manifest = self.server.objects.get(kind.CLUSTERS.path, {}).get(platform_name, {})
         for condition in (manifest.get("status") or {}).get("conditions", ()):
             if (
@@ -93,12 +97,12 @@ class HubHarness:
         return sorted(self.server.objects.get(kind.CLUSTERS.path, {}))
 
     def is_settled(self, platform_name: str) -> bool:
-        """Whether its status says of the newest spec what came of it."""
+        """Return whether the status reports an outcome for the latest spec."""
         return self.ready(platform_name)[1] not in ("", "Delivering", "Removing")
 
     @asynccontextmanager
     async def running(self, directory: Path) -> AsyncIterator[None]:
-        """With an operator."""
+        """Run the delivery controller while the context is active."""
         hub_dir = directory / self.uid
         hub_dir.mkdir(exist_ok=True)
         async with self.server.served(hub_dir) as api_server:
@@ -116,7 +120,7 @@ class HubHarness:
 
 @contextmanager
 def short_intervals(resync_seconds: float = 0.2) -> Iterator[None]:
-    """Looks that are minutes apart otherwise."""
+    """Shorten the delivery controller's intervals, which are otherwise up to an hour long."""
     with ExitStack() as stack:
         for module, name, seconds in (
             (remote_cluster, "RESYNC_INTERVAL_SECONDS", resync_seconds),
@@ -135,7 +139,7 @@ def short_intervals(resync_seconds: float = 0.2) -> Iterator[None]:
 async def fake_clusters(
     directory: Path, count: int
 ) -> AsyncIterator[list[tuple[FakeRegionCluster, dict[str, str]]]]:
-    """Empty ones, each with what a Secret says that leads there."""
+    """Yield empty fake clusters, each with the data of a Secret that registers it."""
     async with AsyncExitStack() as stack:
         clusters = [FakeRegionCluster() for _ in range(count)]
         yield [(each, await stack.enter_async_context(each.served(directory))) for each in clusters]

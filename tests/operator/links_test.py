@@ -1,4 +1,4 @@
-"""The status of a region tells how its store reaches other regions."""
+"""Test that a region's status reports the replica store's links to other regions."""
 
 from contextlib import asynccontextmanager
 
@@ -24,7 +24,9 @@ PEERS = Peers.from_config(
 
 @asynccontextmanager
 async def fake_store(fake, reached):
-    """Its admin port, and its pod. reached: what it has found, by region."""
+    """Create the replica store's pod and serve its admin port. `reached` holds the probe result for each
+    region.
+    """
 
     async def handle_links(_request):
         return web.json_response({"links": describe_links(PEERS, {}, reached, TransferStats(), 1500)})

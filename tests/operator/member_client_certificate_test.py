@@ -1,4 +1,4 @@
-"""The operator changes a group whose members ask for a certificate, and one of an older version."""
+"""Test that the operator can change the membership of an etcd cluster that requires a client certificate."""
 
 import base64
 

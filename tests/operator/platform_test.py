@@ -1,4 +1,4 @@
-"""What the operator that applies platforms makes of their regions. The regions themselves are played."""
+"""Test how the delivery controller schedules the removal and scale-down of regions. The regions are fakes."""
 
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -17,7 +17,7 @@ from tests.operator.hub_harness import PLATFORM, HubHarness
 
 
 class FakeRegionDelivery:
-    """The delivery to one region, which notes at the hub what is there."""
+    """Replaces `RegionDelivery` and records in the hub what would be deployed."""
 
     def __init__(self, hub, desired, owner, _limits, *, on_change, previous_status):
         self.desired, self.last_delivered = desired, None
@@ -58,16 +58,16 @@ class FakeRegionDelivery:
 
 
 class RecordingHub(HubHarness):
-    """The cluster in which people apply platforms."""
+    """A hub that tracks the state of its fake regions and has an adjustable clock."""
 
     def __init__(self):
         super().__init__("ours")
         self.deployed = {}
-        """Regions by name, with what was last delivered."""
+        """The settings that were last delivered to each region, by name."""
         self.data_deleted = set()
-        """Those whose volumes were deleted."""
+        """The regions whose volumes were deleted."""
         self.unreachable = set()
-        """Regions that no Secret leads to."""
+        """The regions that no Secret registers."""
         self.clock = 1e9
 
     async def federate(self, *regions):
@@ -86,7 +86,7 @@ class RecordingHub(HubHarness):
 @pytest.fixture
 @asynccontextmanager
 async def hub(tmp_path, monkeypatch):
-    """One with an operator that applies what is there."""
+    """Yield a hub with a running delivery controller."""
     hub = RecordingHub()
     monkeypatch.setattr(platform, "RegionDelivery", partial(FakeRegionDelivery, hub))
     monkeypatch.setattr(platform, "REMOVAL_POLL_SECONDS", 0.05)
@@ -117,7 +117,7 @@ async def test_misspelled_region_survives_if_corrected_within_the_grace_period(h
     await until(lambda: "Add it back to keep it" in hub.region_messages().get("us-east-1", ""))
     assert hub.status()["removal"]["region"] == "us-east-1"
     await hub.apply("us-east-1", "us-west-1")
-    # The name that never was a region needs no turn to go, and no hour has begun.
+    # The misspelled region never ran, so it needs no removal slot, and the hourly limit has not started.
     await until(
         lambda: set(hub.region_messages()) == {"us-east-1", "us-west-1"} and "removal" not in hub.status()
     )

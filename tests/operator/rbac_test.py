@@ -1,4 +1,4 @@
-"""The tree's role for the operator, beside all that the operator asks for in a region's life."""
+"""Compare the operator's generated RBAC roles with the requests that it makes over a region's life cycle."""
 
 from charts_py.contract import names
 from dwcp_runtime.operator.kube import kind

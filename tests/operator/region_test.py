@@ -1,4 +1,4 @@
-"""The whole operator on a played cluster: it is the real program but for its process."""
+"""Run the complete operator in-process against a fake cluster."""
 
 import asyncio
 import time
@@ -130,7 +130,7 @@ async def test_stuck_pod_is_reported_in_the_status_with_its_cause(tmp_path):
         await fake.server.put(kind.PODS.path, waiting_api_pod("ContainerCreating"))
         await until(lambda: 'api-1 cannot start: secret "tls" not found' in message())
 
-        # The next pod of a StatefulSet has the name of the last one, whose events stay for an hour.
+        # A StatefulSet's next pod reuses the name of the previous one, whose events remain for an hour.
         await fake.server.delete(kind.PODS.path, "api-1")
         await fake.server.put(kind.PODS.path, waiting_api_pod("ContainerCreating"))
         await until(lambda: "api-1 cannot start yet" in message())
@@ -162,7 +162,7 @@ async def test_reinitialized_etcd_cluster_is_reported_until_accepted_or_restored
 
         await fake.lose_volumes()
         await until(lambda: fake.condition("Ready") == ("True", "FoundedAnew"))
-        # As the runbook restores: all disks are taken away, and a snapshot becomes the next epoch.
+        # Restore as the runbook does: delete all volumes, and start the next epoch from a snapshot.
         fake.etcd.epoch = 2
         await fake.lose_volumes()
         await until(lambda: fake.condition("Ready") == ("True", "AllReady"))

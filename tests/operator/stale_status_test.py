@@ -1,4 +1,4 @@
-"""What a region says of itself when its operator is away, by the agents of consensus."""
+"""Test that the consensus agents mark a region's status as Unknown while its operator is down."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""An operator that begins reads each kind by itself, and the answers come in any order."""
+"""Test that the operator starts correctly whatever the order in which its informers sync."""
 
 import asyncio
 

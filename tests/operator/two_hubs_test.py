@@ -1,5 +1,7 @@
-"""Two hubs with equally named platforms and regions do at random what people do. Whatever one does, no byte
-that belongs to the other changes."""
+"""Run random user actions on two hubs whose platforms and regions have the same names.
+
+Neither hub may ever change an object that belongs to the other.
+"""
 
 import asyncio
 import random
@@ -23,7 +25,7 @@ class RandomScenario:
         self.directory = directory
         self.clusters = clusters
         self.history = []
-        """What was done, to read where a seed fails."""
+        """The actions taken, for debugging a seed that fails."""
 
     async def set_up(self, hub):
         for index, region in enumerate(REGIONS):
@@ -31,11 +33,13 @@ class RandomScenario:
         await hub.apply(*REGIONS)
 
     async def register(self, hub, region, index):
-        """The token in the Secret says who comes."""
+        """Register a cluster for the region. The token identifies the hub in the cluster's change log."""
         await hub.register(region, {**self.clusters[index][1], "token": hub.uid})
 
     async def run_hub(self, hub):
-        """One party's steps, each under an operator that ends when it is done, or in its midst."""
+        """Run one hub's steps. Its controller is stopped after each step, sometimes before it has
+        finished.
+        """
         async with hub.running(self.directory):
             await until(lambda: hub.is_settled("production"), 60)
         for _ in range(STEPS):
@@ -63,7 +67,7 @@ class RandomScenario:
             await hub.delete_and_wait(name)
 
     def violations(self):
-        """Changes of what had the marks of the other party, or none and was made by people."""
+        """Return the changes to objects that the other hub owned or that a user created."""
         return [
             (actor, path)
             for cluster, _ in self.clusters

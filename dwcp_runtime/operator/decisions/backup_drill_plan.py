@@ -1,4 +1,4 @@
-"""What a recovery drill restores, and whether that was a recovery."""
+"""Choose the Velero backup for a restore test (drill), build its Restore, and evaluate the outcome."""
 
 from __future__ import annotations
 
@@ -13,28 +13,32 @@ from charts_py.contract.processes import commands, snapshot_restore
 from dwcp_runtime.operator.kube.kind import RESTORES
 
 SCHEDULE_LABEL: Final = "velero.io/schedule-name"
-"""The label by which Velero says which schedule made a backup."""
+"""Velero's label for the schedule that created a backup."""
 
 RESTORE_NAME_LABEL: Final = "velero.io/restore-name"
-"""The label by which Velero says which Restore brought an object."""
+"""Velero's label for the Restore that created an object."""
 
 _HOOK_NAME: Final = "rehearsal"
 
 _LOCAL_LOCATIONS: Final = (names.BACKUP_LOCATION, names.CROSS_REGION_LOCATION)
-"""Other regions have schedules of the same names, and a restore may have shown their backups here."""
+"""The region's own storage locations. Other regions use the same schedule names, and their backups may be
+visible here after a restore.
+"""
 
 _FINAL_PHASES: Final = frozenset({"Completed", "PartiallyFailed", "Failed", "FailedValidation"})
 
 
 @dataclass(frozen=True, kw_only=True)
 class SourceBackup:
+    """The Velero backup that a drill restores."""
+
     name: str
     started_at: float
-    """In seconds since 1970. It holds nothing that was written later."""
+    """Unix timestamp of the start of the backup. The backup contains no later writes."""
 
 
 def newest_backup(backups: Iterable[Manifest]) -> SourceBackup | None:
-    """The newest whole backup that the region's own schedules have made."""
+    """Return the newest completed backup from this region's own schedules, or None."""
     candidates = [
         SourceBackup(name=each["metadata"]["name"], started_at=_parse_time(each["status"]["startTimestamp"]))
         for each in backups
@@ -46,7 +50,7 @@ def newest_backup(backups: Iterable[Manifest]) -> SourceBackup | None:
 
 
 def restore_manifest(source: SourceBackup, *, wait_seconds: int) -> Manifest:
-    """Velero's Restore: the snapshot comes into the drill's namespace, and a group is made of it there."""
+    """Build the Restore that puts the etcd snapshot into the drill's namespace and starts etcd from it."""
     exec_hook = {
         "container": names.CONSENSUS_BACKUP_CONTAINER,
         "command": list(commands.REHEARSE_COMMAND),
@@ -65,7 +69,9 @@ def restore_manifest(source: SourceBackup, *, wait_seconds: int) -> Manifest:
 
 
 def is_drill_restore(restore: Manifest) -> bool:
-    """Whether a Restore is one that `restore` gives. People may have made one of its name."""
+    """Return whether `restore_manifest` built this Restore. A user may have created one with the same
+    name.
+    """
     hooks = (restore["spec"].get("hooks") or {}).get("resources") or ()
     return [(each["name"], each.get("includedNamespaces")) for each in hooks] == [
         (_HOOK_NAME, [names.DRILL_NAMESPACE])
@@ -73,12 +79,12 @@ def is_drill_restore(restore: Manifest) -> bool:
 
 
 def is_finished(restore: Manifest) -> bool:
-    """Whether Velero has done all that it will do."""
+    """Return whether the Restore has reached a final phase."""
     return _status(restore).get("phase") in _FINAL_PHASES
 
 
 def failure_reason(restore: Manifest) -> str | None:
-    """Why an ended restore is no recovery; None if it is one."""
+    """Return why a finished Restore failed the drill, or None if it passed."""
     status = _status(restore)
     phase, hooks = status["phase"], status.get("hookStatus") or {}
     backup = restore["spec"]["backupName"]

@@ -1,14 +1,14 @@
-"""When a certificate or an authority is made anew, and who is trusted meanwhile.
+"""Decide when to renew a certificate or rotate the CA, and which CAs each workload trusts in the meantime.
 
-An authority is replaced in four steps, each of which follows from what lies in the Secrets:
+CA rotation has four steps, each derived only from the contents of the Secrets:
 
-1. The new authority is made.
-2. Every Secret's `ca.crt` gets it beside the old one. The certificates stay.
-3. When all who read a Secret have taken that up, it gets a certificate of the new authority.
-4. A day later the old authority leaves `ca.crt`.
+1. Create the new CA.
+2. Add it to `ca.crt` in every Secret, next to the old CA. The certificates do not change.
+3. Once every consumer of a Secret has loaded that bundle, issue a certificate from the new CA.
+4. One day later, remove the old CA from `ca.crt`.
 
-So at no time does anybody refuse a certificate that is in use. An authority whose Secret was deleted is
-replaced in the same way.
+A certificate that is in use is therefore never rejected. A CA whose Secret was deleted is replaced in the
+same way.
 """
 
 from __future__ import annotations
@@ -27,31 +27,31 @@ from dwcp_runtime.process.certificate_names import subject_alt_names
 from dwcp_runtime.process.tls_check import certificates
 
 CA_LIFETIME: Final = 10 * LIFETIME
-"""Far longer than that of a certificate, which must not outlive its authority."""
+"""Much longer than a certificate's lifetime, because a certificate must not outlive its CA."""
 
 ROTATE_CA_BEFORE: Final = 2 * LIFETIME
 SECRET_PROPAGATION_SECONDS: Final = 600.0
-"""How long a changed Secret may take until all pods have it: the kubelet looks about once a minute."""
+"""Time allowed for a changed Secret to reach all pods. The kubelet syncs about once a minute."""
 
 CA_OVERLAP_SECONDS: Final = 86400.0
-"""How long an old authority is still trusted after the last certificate of it was replaced."""
+"""How long the old CA stays trusted after the last certificate that it signed was replaced."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TlsSecret:
-    """What a Secret holds, all in PEM."""
+    """The contents of a TLS Secret, in PEM format."""
 
     certificate: bytes
     key: bytes
     ca_bundle: bytes
-    """`ca.crt`: everybody whose certificates are taken."""
+    """The contents of `ca.crt`: all trusted CAs."""
     changed_at: float
-    """When the Secret was last written, in seconds since 1970."""
+    """Unix timestamp of the last write to the Secret."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class IssueCertificate:
-    """A new certificate with a new key."""
+    """Plan step: issue a new certificate with a new key."""
 
     ca_bundle: bytes
     reason: str
@@ -59,7 +59,7 @@ class IssueCertificate:
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateCaBundle:
-    """Other authorities; certificate and key stay."""
+    """Plan step: change the trusted CAs, and keep the certificate and key."""
 
     ca_bundle: bytes
     reason: str
@@ -67,13 +67,13 @@ class UpdateCaBundle:
 
 @dataclass(frozen=True, kw_only=True)
 class Wait:
-    """Nothing to do until `until`, in seconds since 1970."""
+    """Plan step: do nothing before the Unix timestamp `until`."""
 
     until: float
 
 
 def parse_certificate(pem: bytes) -> x509.Certificate | None:
-    """The first certificate; None if there is none that can be read."""
+    """Return the first certificate in `pem`, or None if it cannot be parsed."""
     try:
         return x509.load_pem_x509_certificate(pem)
     except ValueError:
@@ -81,12 +81,12 @@ def parse_certificate(pem: bytes) -> x509.Certificate | None:
 
 
 def expiry_time(certificate: x509.Certificate) -> float:
-    """In seconds since 1970."""
+    """Return the certificate's expiry as a Unix timestamp."""
     return certificate.not_valid_after_utc.timestamp()
 
 
 def ca_rotation_reason(secret: TlsSecret | None, now: float) -> str | None:
-    """Why a region needs a new authority; None if it has a good one."""
+    """Return why the region needs a new CA, or None if the current CA is usable."""
     if secret is None:
         return "no certificate existed"
     ca = parse_certificate(secret.certificate)
@@ -101,10 +101,12 @@ def ca_rotation_reason(secret: TlsSecret | None, now: float) -> str | None:
 def next_step(
     secret: TlsSecret | None, *, ca: bytes, dns_names: Collection[str], now: float, ca_trusted: bool
 ) -> IssueCertificate | UpdateCaBundle | Wait:
-    """What is next for the Secret of one workload.
+    """Return the next step for one workload's TLS Secret.
 
-    authority: the region's, in PEM. wanted: the names that the certificate must have. taken_up: whether all
-    who use the Secret are known to trust its `ca.crt`, or can't be asked.
+    Args:
+        ca: The region's CA certificate, in PEM format.
+        dns_names: The names that the certificate must contain.
+        ca_trusted: Whether every consumer of the Secret is known to trust its `ca.crt`, or cannot be asked.
     """
     current_ca = _split_bundle(ca)[0]
     certificate = None if secret is None else parse_certificate(secret.certificate)
@@ -125,7 +127,7 @@ def next_step(
     renewal_reason = _renewal_reason(certificate, current_ca, dns_names, now)
     if renewal_reason is not None:
         propagated_at = secret.changed_at + SECRET_PROPAGATION_SECONDS
-        # Where the old certificate is refused already, waiting would help nobody.
+        # If the old certificate is already rejected, there is no point in waiting.
         if len(trusted) == 1 or expires_at <= now or (ca_trusted and propagated_at <= now):
             return IssueCertificate(ca_bundle=secret.ca_bundle, reason=renewal_reason)
         return Wait(until=max(propagated_at, now + 10.0))
@@ -173,7 +175,7 @@ def _key_matches(certificate: x509.Certificate, key: bytes) -> bool:
 
 
 def _unexpired(ca_bundle: bytes, now: float) -> tuple[bytes, ...]:
-    """Those that have not ended."""
+    """Return the certificates in the bundle that have not expired."""
     return tuple(
         pem
         for pem in _split_bundle(ca_bundle)

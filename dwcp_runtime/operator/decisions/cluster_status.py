@@ -1,7 +1,8 @@
-"""The status of a NovaCronCluster: what its regions are like, as far as they are in this cluster.
+"""Compute the status of a NovaCronCluster that is deployed from Git, based on the region in the local
+cluster.
 
-A region is a cluster, and the operator sees its own. If the object waited for regions elsewhere, a delivery
-that goes region by region would never leave the first one.
+Each region is a separate Kubernetes cluster, and the operator sees only its own. If the object waited for
+remote regions, a region-by-region rollout would never get past the first one.
 """
 
 from __future__ import annotations
@@ -28,11 +29,15 @@ NOT_MANAGED = ComponentHealth(
     "no controller in this cluster deploys regions. Run `novacron operator deployment | kubectl apply -f "
     "-` and apply a NovaCronCluster, or deploy from Git and set management: GitOps",
 )
-"""What is to be said of an object with `management: Operator`."""
+"""The health reported for an object with `management: Operator` that no controller deploys."""
 
 
 def build_status(cluster: Manifest, region: Manifest | None, now: float) -> dict[str, Any]:
-    """The whole `status`. region: the NovaCronRegion of this cluster, with its newest status."""
+    """Return the complete `status` of a NovaCronCluster.
+
+    Args:
+        region: The local NovaCronRegion with its latest status.
+    """
     spec, region_status = cluster["spec"], (region or {}).get("status") or {}
     listed = [each["name"] for each in spec["regions"]]
     local_name = region["metadata"]["name"] if region is not None else None
@@ -77,8 +82,10 @@ def _local_region_health(region: Manifest | None, listed: list[str]) -> Componen
 
 
 def _ignored_scale_note(spec: Mapping[str, Any], region: Manifest | None) -> str:
-    """What to tell whoever has scaled the cluster: its number is the home region's, and only that one's own
-    object is obeyed."""
+    """Return a note for a user who scaled the NovaCronCluster, or an empty string.
+
+    The object's member count mirrors the home region's, but only the NovaCronRegion takes effect.
+    """
     cluster_nodes = _acp_nodes(spec)
     region_nodes = _acp_nodes(region["spec"]) if region is not None else None
     if region is None or cluster_nodes is None or region_nodes is None or cluster_nodes == region_nodes:

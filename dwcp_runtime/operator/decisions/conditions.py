@@ -1,6 +1,7 @@
-"""Ready, Progressing and Degraded: what they say, and since when.
+"""Compute the Ready, Progressing and Degraded conditions of a custom resource from the health of its
+components.
 
-The three follow from the parts of a region. Argo CD's health check and `kubectl wait` read them.
+Argo CD's health check and `kubectl wait` read these conditions.
 """
 
 from __future__ import annotations
@@ -15,63 +16,68 @@ from charts_py.contract.manifest import Manifest
 from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
 
 PROGRESS_DEADLINE_SECONDS: Final = 900.0
-"""After so long without being ready or getting further, something that is still changing counts as degraded.
-A member that gets a whole store may take ten minutes."""
+"""A resource that is not ready and makes no progress for this long is degraded. A new etcd member may need
+ten minutes to receive a full database.
+"""
 
 MAX_MESSAGE_LENGTH: Final = 1024
-"""Of a message. The rest is in the parts."""
+"""Condition messages are truncated to this length. The components hold the full text."""
 
 ALL_READY: Final = "AllReady"
-"""The reason of a ready region of which nothing else is to be said."""
+"""The reason of the Ready condition if there is nothing else to report."""
 
 
 class ReconcileBlockedError(Exception):
-    """Something can't be as things are. The message says what hinders it, for people."""
+    """Reconciliation cannot proceed in the current state. The message explains the cause to the user."""
 
     def __init__(self, message: str, *, reason: str = "") -> None:
         super().__init__(message)
         self.reason = reason
-        """A CamelCase word, where a condition tells of it."""
+        """The CamelCase reason to use if the error is reported in a condition."""
 
 
 class Health(Enum):
     READY = "ready"
     PROGRESSING = "changing"
-    """On its way by itself."""
+    """Expected to become ready without intervention."""
     DEGRADED = "broken"
-    """Somebody must look, or something that failed must come back."""
+    """Needs an administrator, or a failed dependency has to recover."""
 
 
 @dataclass(frozen=True)
 class ComponentHealth:
-    """One part of a region, such as its consensus members."""
+    """The health of one component of a region, such as its etcd cluster."""
 
     state: Health
     reason: str
-    """A CamelCase word, for conditions."""
+    """The CamelCase reason for the conditions."""
     message: str
-    """For people. It changes only when the part does: every other text is one more write."""
+    """Text for users. It must change only when the component does, because each change costs a status
+    write.
+    """
     notable: bool = False
-    """Whether people must hear of it although it is ready. Its reason is then that of a ready region."""
+    """Whether to report the component even though it is ready. Its reason then becomes the reason of a true
+    Ready condition.
+    """
 
 
 def format_time(timestamp: float) -> str:
-    """As Kubernetes writes times: RFC 3339 in whole seconds."""
+    """Format a Unix timestamp as Kubernetes does: RFC 3339 in whole seconds."""
     return datetime.fromtimestamp(int(timestamp), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def parse_time(text: str) -> float:
-    """The reverse of `stamp`, in seconds since 1970."""
+    """Parse an RFC 3339 time into a Unix timestamp."""
     return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
 def clamp_to_now(text: str, now: float) -> str:
-    """A time that an object keeps; `now` for one that is yet to come, which a wrong clock has written."""
+    """Return a stored time, or `now` if it is in the future, which means that a wrong clock wrote it."""
     return text if parse_time(text) <= now + MAX_SKEW_SECONDS else format_time(now)
 
 
 def find_condition(status: Mapping[str, Any] | None, condition_type: str) -> Mapping[str, Any]:
-    """That of a status; empty if it has none."""
+    """Return the condition of the given type, or an empty mapping if the status has none."""
     return next(
         (each for each in (status or {}).get("conditions") or () if each["type"] == condition_type), {}
     )
@@ -84,8 +90,11 @@ def is_condition_true(status: Mapping[str, Any] | None, condition_type: str) -> 
 def build_conditions(
     resource: Manifest, components: Sequence[ComponentHealth], now: float, *, last_progress: float = 0.0
 ) -> dict[str, Any]:
-    """The part of an object's new status that all kinds have: for which spec it speaks, and the three
-    conditions. `progressed`: when what changes last got further."""
+    """Return the status fields that all kinds share: `observedGeneration` and the three conditions.
+
+    Args:
+        last_progress: Unix timestamp at which an ongoing change last made progress.
+    """
     generation: int = resource["metadata"]["generation"]
     progressing_components = [component for component in components if component.state is Health.PROGRESSING]
     degraded_components = [component for component in components if component.state is Health.DEGRADED]
@@ -144,7 +153,9 @@ def build_conditions(
 def seconds_until_degraded(
     status: Mapping[str, Any], now: float, *, last_progress: float = 0.0
 ) -> float | None:
-    """In how many seconds a region that is still changing counts as degraded; None if it isn't changing."""
+    """Return the seconds until a progressing resource counts as degraded, or None if it is ready or
+    degraded.
+    """
     if is_condition_true(status, "Ready") or is_condition_true(status, "Degraded"):
         return None
     since = parse_time(find_condition(status, "Ready")["lastTransitionTime"])

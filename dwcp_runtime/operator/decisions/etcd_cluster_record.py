@@ -1,8 +1,9 @@
-"""Whether the consensus group is the one that the region had, or was founded anew in its place.
+"""Detect that a region's etcd cluster was re-initialized and has lost its data.
 
-etcd can't tell: the ids of a group follow from its members' addresses. But a group never changes all of its
-volumes at once. So the operator keeps their names where they outlive the workloads' namespace. A group that
-has none of them, and that nobody made from a snapshot, begins without any key.
+etcd cannot detect this, because its IDs are derived from the members' addresses. However, a cluster never
+replaces all of its volumes at once. The operator therefore records the volume names in a place that outlives
+the workloads' namespace. A cluster that has none of those volumes, and was not restored from a snapshot,
+started with no keys.
 """
 
 from __future__ import annotations
@@ -18,27 +19,30 @@ from dwcp_runtime.operator.decisions.conditions import ComponentHealth, Health
 from dwcp_runtime.operator.decisions.membership_plan import leader_report
 
 FIRST_EPOCH: Final = 1
-"""Of a group that was founded. Each recovery and each restore makes a later one."""
+"""The epoch of a newly bootstrapped cluster. Each quorum recovery and each restore increases it."""
 
 _MAX_VOLUMES_IN_MESSAGE: Final = 3
-"""Volumes in a message."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RunningEtcdCluster:
-    """The group that has a leader now."""
+    """The etcd cluster that currently has a leader."""
 
     epoch: int
     volumes: frozenset[str]
-    """Those of its voters."""
+    """The PersistentVolumes of its voters."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class EtcdClusterRecord:
+    """The volumes of the region's etcd cluster, as stored in a ConfigMap."""
+
     volumes: frozenset[str]
-    """Those of its voters, when they last changed."""
+    """The PersistentVolumes of the voters, as of the last change."""
     former_volumes: frozenset[str] = frozenset()
-    """Those of the group in whose place it was founded. Empty if there was none, or somebody knows of it."""
+    """The volumes of the cluster that this one replaced. Empty if there was none, or if an administrator
+    accepted the loss.
+    """
 
     def to_data(self) -> dict[str, str]:
         return {
@@ -48,7 +52,7 @@ class EtcdClusterRecord:
 
 
 def parse_record(data: Mapping[str, str]) -> EtcdClusterRecord | None:
-    """The reverse of `data`; None for anything else."""
+    """Parse the output of `to_data`. Return None for any other data."""
     volumes, former = (frozenset(data.get(key, "").split()) for key in ("volumes", "formerVolumes"))
     return EtcdClusterRecord(volumes=volumes, former_volumes=former) if volumes else None
 
@@ -56,7 +60,7 @@ def parse_record(data: Mapping[str, str]) -> EtcdClusterRecord | None:
 def running_cluster(
     reports: Iterable[ClusterStatus], pvcs: Collection[Manifest]
 ) -> RunningEtcdCluster | None:
-    """None while there is no leader, or while a voter's volume isn't known."""
+    """Return the running etcd cluster, or None if it has no leader or the volume of a voter is unknown."""
     leader = leader_report(reports)
     if leader is None:
         return None
@@ -69,11 +73,15 @@ def running_cluster(
 
 
 def updated_record(previous: EtcdClusterRecord | None, current: RunningEtcdCluster) -> EtcdClusterRecord:
-    """What is to be kept from now on. before: None where there was no group, or where somebody has deleted
-    the record to say that all is right."""
+    """Return the record to store from now on.
+
+    Args:
+        previous: The stored record. None if there was no cluster, or if an administrator deleted the record
+            to accept the running cluster.
+    """
     record = EtcdClusterRecord(volumes=current.volumes)
     if previous is None or current.volumes & previous.former_volumes:
-        # With one of its old volumes the members have the old keys, too.
+        # If one of the former volumes is back, so are the former keys.
         return record
     if current.volumes & previous.volumes:
         return EtcdClusterRecord(volumes=current.volumes, former_volumes=previous.former_volumes)
@@ -87,8 +95,10 @@ def updated_record(previous: EtcdClusterRecord | None, current: RunningEtcdClust
 def reinitialized_notice(
     record: EtcdClusterRecord | None, *, environment: str, region: str
 ) -> ComponentHealth | None:
-    """What the region's status says of a group that was founded anew. The region works, so it is ready:
-    whoever restores it needs that."""
+    """Return the status entry for a re-initialized etcd cluster, or None.
+
+    The entry counts as ready: the region works, and the restore procedure needs a ready region.
+    """
     if record is None or not record.former_volumes:
         return None
     volumes = sorted(record.former_volumes)

@@ -15,7 +15,7 @@ def cluster(*volumes, epoch=1):
 
 
 def record_after(*clusters):
-    """What is remembered after these were seen, one after the other."""
+    """Return the record after these clusters were observed in order."""
     record = None
     for each in clusters:
         record = updated_record(record, each)

@@ -1,7 +1,7 @@
-"""What the Secret with the certificates of all hosts gets next. Each is renewed as that of a workload is.
+"""Plan changes to the Secret that holds the certificates of all hypervisor hosts.
 
-Hosts trust whom the region's agents trust. So the authority of the agents' certificate is always among them,
-also while it is replaced.
+Each certificate is renewed like a workload's. Hosts get the same CA bundle as the region's agents, so they
+always trust the CA of the agents' certificate, even during a CA rotation.
 """
 
 from __future__ import annotations
@@ -21,18 +21,19 @@ from dwcp_runtime.operator.decisions.certificate_plan import (
 )
 
 CA_DISTRIBUTION_SECONDS: Final = 86400.0
-"""How long hosts have to fetch a new authority until the agents show a certificate of it. They look once an
-hour. One that is off for longer has to be let in anew."""
+"""How long hosts have to fetch a new CA before the agents present a certificate signed by it. Hosts poll once
+an hour. A host that is offline for longer than this must be enrolled again.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HostCertificatePlan:
     steps: Mapping[str, IssueCertificate | UpdateCaBundle] = field(default_factory=dict)
-    """By host."""
+    """The step for each host that needs a change."""
     stale_keys: tuple[str, ...] = ()
-    """Keys of the Secret that belong to no host of the region."""
+    """Keys in the Secret that belong to none of the region's hosts."""
     until: float | None = None
-    """When to look again, in seconds since 1970. None: when another Secret has changed."""
+    """Unix timestamp of the next check. None means that only a change to another Secret requires one."""
 
 
 def plan_host_certificates(
@@ -43,8 +44,14 @@ def plan_host_certificates(
     ca: bytes,
     now: float,
 ) -> HostCertificatePlan:
-    """data: what the Secret holds. wanted: the names in each host's certificate. agents: what theirs holds.
-    authority: the region's, in PEM."""
+    """Return the certificates to issue, the CA bundles to update and the keys to delete.
+
+    Args:
+        data: The contents of the hosts' Secret.
+        dns_names_by_host: The names that each host's certificate must contain.
+        agent_secret: The contents of the agents' TLS Secret.
+        ca: The region's CA certificate, in PEM format.
+    """
     steps: dict[str, IssueCertificate | UpdateCaBundle] = {}
     check_times = []
     for host, dns_names in dns_names_by_host.items():
@@ -68,7 +75,9 @@ def plan_host_certificates(
 
 
 def all_hosts_trust(ca: bytes, data: Mapping[str, bytes], hosts: Collection[str], now: float) -> bool:
-    """Whether all hosts have had the time to fetch an authority. Then agents may show its certificates."""
+    """Return whether all hosts have had time to fetch the CA, so that agents can use certificates signed by
+    it.
+    """
     if not hosts:
         return True
     certificate, ca_pem = parse_certificate(ca), ca.strip()

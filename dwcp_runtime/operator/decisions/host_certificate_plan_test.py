@@ -31,7 +31,7 @@ def host_entries(host, secret):
 
 
 def is_trusted(certificate, ca_bundle):
-    """Whether who trusts these takes the certificate."""
+    """Return whether the certificate's issuer is in the CA bundle."""
     parsed = x509.load_pem_x509_certificate(certificate)
     return parsed.issuer in [each.subject for each in x509.load_pem_x509_certificates(ca_bundle)]
 
@@ -61,7 +61,7 @@ def test_hourly_polling_hosts_and_agents_trust_each_other_throughout_ca_rotation
     for minute in range(0, 5 * 24 * 60, 10):
         now = NOW + 60.0 * minute
         if minute == 12 * 60:
-            # One more host in the middle of it: what it gets at once is good, too.
+            # Add a host in the middle of the rotation. Its first certificate must be accepted too.
             hosts[HOST_2] = [HOST_2]
         may_sign = all_hosts_trust(new_ca.certificate, data, hosts, now)
         step = next_step(agents, ca=new_ca.certificate, dns_names=["agents"], now=now, ca_trusted=may_sign)

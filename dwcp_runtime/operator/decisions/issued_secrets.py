@@ -1,4 +1,4 @@
-"""The Secrets that the operator makes: how they look, whose one is, and what it holds."""
+"""Build, identify and decode the Secrets that the operator creates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _CERT_MANAGER_ANNOTATION: Final = "cert-manager.io/certificate-name"
 def secret_manifest(
     name: str, data: Mapping[str, bytes | None], *, app: str, component: str, kind: Kind = SECRETS
 ) -> Manifest:
-    """One that the operator makes anew where there is none: no backup needs it. None takes a key away."""
+    """Build a Secret. A value of None in `data` removes that key when the manifest is used as a patch.
+
+    The Secret is excluded from backups, because the operator recreates it if it is missing.
+    """
     extra_labels = {labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
     return kind.manifest(
         name,
@@ -28,27 +31,30 @@ def secret_manifest(
 
 
 def is_managed_by_operator(metadata: Mapping[str, Any]) -> bool:
-    """Whether a region's operator has made an object, in whatever version. Others may have been first, and a
-    name isn't proof."""
+    """Return whether any version of the operator created the object.
+
+    The name is not proof, because another client may have used it first.
+    """
     return bool((metadata.get("labels") or {}).get(labels.MANAGED_BY_KEY) == names.OPERATOR)
 
 
 def is_issued_for_region(metadata: Mapping[str, Any]) -> bool:
-    """Whether it is a Secret of the operator's, or one that cert-manager has made in its place."""
+    """Return whether the Secret was created by the operator, or by cert-manager in its place."""
     return is_managed_by_operator(metadata) or _CERT_MANAGER_ANNOTATION in (metadata.get("annotations") or {})
 
 
 def is_foreign(secret: Manifest | None) -> bool:
+    """Return whether the Secret exists and belongs to neither the operator nor cert-manager."""
     return secret is not None and not is_issued_for_region(secret["metadata"])
 
 
 def decode_data(secret: Manifest | None) -> dict[str, bytes]:
-    """What can't be read is empty."""
+    """Return the Secret's decoded data. A value that is not valid base64 becomes empty."""
     return {key: _decode(value) for key, value in ((secret or {}).get("data") or {}).items()}
 
 
 def last_changed(secret: Manifest) -> float:
-    """When the operator last wrote it, in seconds since 1970."""
+    """Return the Unix timestamp of the operator's last write to the Secret."""
     metadata = secret["metadata"]
     try:
         return parse_time((metadata.get("annotations") or {})[labels.CHANGED])

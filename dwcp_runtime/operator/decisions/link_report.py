@@ -1,4 +1,4 @@
-"""What the region's store says of its ways to other regions, as the region's status keeps it."""
+"""Convert the replica store's report on its links to other regions into entries of the region's status."""
 
 from __future__ import annotations
 
@@ -7,17 +7,19 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 MAX_MESSAGE_LENGTH: Final = 300
-"""Of a message."""
 
 _RELATIVE_TOLERANCE: Final = 0.25
 _RTT_TOLERANCE_MICROSECONDS: Final = 1000
 _LOSS_TOLERANCE_PER_MILLE: Final = 5
-"""By how much a figure must differ to be written anew: by a part of it, and by so many microseconds or
-thousandths."""
+"""A measurement is rewritten only if it changes by more than both the relative and the absolute tolerance."""
 
 
 def parse_links(document: bytes) -> list[dict[str, Any]]:
-    """The answer of an agent to GET /links as entries of the status. ValueError for anything else."""
+    """Parse an agent's response to `GET /links` into status entries.
+
+    Raises:
+        ValueError: The document is not a valid link report.
+    """
     response = json.loads(document)
     try:
         return [_status_entry(each) for each in response["links"]]
@@ -28,14 +30,16 @@ def parse_links(document: bytes) -> list[dict[str, Any]]:
 def stabilize_links(
     previous: Iterable[Mapping[str, Any]], current: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
-    """The same with the figures of before where they differ little: each other one would be one more write.
-    While nothing is sent, the last loss holds."""
+    """Return the current links, but keep previous measurements that changed little, to avoid status writes.
+
+    An idle link reports no packet loss, so it keeps its last value.
+    """
     previous_by_region = {each["region"]: each for each in previous}
     return [_stabilize_link(previous_by_region.get(each["region"], {}), each) for each in current]
 
 
 def unknown_links(previous: Iterable[Mapping[str, Any]], message: str) -> list[dict[str, Any]]:
-    """The same links when the store tells nothing."""
+    """Return the previous links with only a message, for use while the replica store is not responding."""
     return [{"region": each["region"], "message": message} for each in previous]
 
 

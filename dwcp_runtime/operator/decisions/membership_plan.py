@@ -1,12 +1,13 @@
-"""How many members consensus is to have, and the next step towards that.
+"""Decide how many voters the etcd cluster should have, and the next safe step toward that number.
 
-Wanted is what whoever spoke last asks for, the fleet or somebody at the StatefulSet. `kubectl scale
-statefulset` may raise the number, and it holds until the fleet asks for another one. The API server doesn't
-always tell who wrote `spec.replicas`. So the region's status keeps what was seen last. A number above it that
-the operator has no reason to write is somebody's wish.
+The most recent request wins, whether it comes from the fleet file or from scaling the StatefulSet. `kubectl
+scale statefulset` can raise the number, which then applies until the fleet file specifies a different one.
+The API server does not always record who wrote `spec.replicas`, so the region's status stores the last
+observed value. A higher value that the operator had no reason to write counts as a manual request.
 
-The agents change the group, one member at a time, and never so that one more failure would stop it. The
-operator says how many voters there are to be, and has a pod for each member: more pods first, fewer last.
+The consensus agents change the membership one member at a time, and never in a way that lets one more failure
+stop the cluster. The operator only sets the desired number of voters and provides a pod for each member. It
+adds pods first and removes them last.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ from dwcp_runtime.consensus_client.status import ClusterStatus
 
 
 def leader_report(reports: Iterable[ClusterStatus]) -> ClusterStatus | None:
-    """What the leader of a group with a quorum says; it knows best. None without one."""
+    """Return the report of the leader, which is authoritative, or None if no leader has a quorum."""
     return next((report for report in reports if report.is_leader), None)
 
 
 def required_pods(reports: Collection[ClusterStatus]) -> int:
-    """How many pods there must be for each member that is known to have its own."""
+    """Return the number of replicas that gives every known member its pod."""
     leader = leader_report(reports)
     members = leader.members if leader else [member for report in reports for member in report.members]
     ordinals = [member.name.rpartition("-")[2] for member in members]
@@ -34,21 +35,21 @@ def required_pods(reports: Collection[ClusterStatus]) -> int:
 
 @dataclass(frozen=True, kw_only=True)
 class DesiredVoters:
-    """What holds, and on what it was decided."""
+    """The desired number of voters, and the inputs from which it was decided."""
 
     voters: int
     nodes: int
-    """What the fleet asked for."""
+    """The number that the fleet file specified."""
     pods: int
     """`spec.replicas` of the StatefulSet."""
 
     def to_status(self) -> dict[str, int]:
-        """As the region's status keeps it."""
+        """Return the value of `status.consensus.wanted`."""
         return asdict(self)
 
 
 def recorded_voters(region: Manifest) -> DesiredVoters | None:
-    """What the region's status keeps."""
+    """Return the decision that is stored in the region's status, if any."""
     recorded = ((region.get("status") or {}).get("consensus") or {}).get("wanted")
     return DesiredVoters(**recorded) if recorded else None
 
@@ -56,13 +57,13 @@ def recorded_voters(region: Manifest) -> DesiredVoters | None:
 def desired_voters(
     previous: DesiredVoters | None, *, nodes: int, pods: int, reports: Collection[ClusterStatus]
 ) -> DesiredVoters:
-    """What holds from now on. reports: of every agent that answers."""
+    """Return the updated decision. `reports` has one entry for each agent that responded."""
 
     def with_voters(voters: int) -> DesiredVoters:
         return DesiredVoters(voters=voters, nodes=nodes, pods=pods)
 
     if previous is None:
-        # Somebody may have scaled the group before there was an operator.
+        # The StatefulSet may have been scaled before the operator was installed.
         return with_voters(pods if pods > nodes and pods in CONSENSUS_SIZES else nodes)
     if nodes != previous.nodes:
         return with_voters(nodes)
@@ -74,13 +75,15 @@ def desired_voters(
 
 @dataclass(frozen=True, kw_only=True)
 class ScaleStatefulSet:
+    """Plan step: set the replicas of the consensus StatefulSet."""
+
     pods: int
     reason: str
 
 
 @dataclass(frozen=True, kw_only=True)
 class SetDesiredVoters:
-    """Tell the group how many voters it is to have, by the agent of the member `through`."""
+    """Plan step: set the etcd cluster's desired number of voters through the agent of `member`."""
 
     voters: int
     member: str
@@ -89,16 +92,18 @@ class SetDesiredVoters:
 def next_step(
     *, desired: int, pods: int, reports: Collection[ClusterStatus]
 ) -> ScaleStatefulSet | SetDesiredVoters | None:
-    """One step that is safe now; None if there is nothing to do but wait, or nothing at all.
+    """Return one step that is safe now, or None if there is nothing to do or it is necessary to wait.
 
-    wanted: voters that there are to be. pods: `spec.replicas` of the StatefulSet. reports: of every agent
-    that answers.
+    Args:
+        desired: The desired number of voters.
+        pods: `spec.replicas` of the StatefulSet.
+        reports: The status from each agent that responded.
     """
     leader = leader_report(reports)
     needed = max(desired, required_pods(reports))
     if pods < needed:
-        # Always safe. A new pod joins as a learner. And a group whose StatefulSet was made anew, with one
-        # pod, gets its quorum back only by this.
+        # Adding pods is always safe, because a new pod joins as a learner. It is also the only way to regain
+        # quorum after the StatefulSet was recreated with one pod.
         return ScaleStatefulSet(
             pods=needed, reason=f"the desired number of voters is {desired}, and each member needs a pod"
         )
@@ -107,7 +112,7 @@ def next_step(
     if leader.wanted_voters != desired:
         return SetDesiredVoters(voters=desired, member=leader.name)
     if pods > needed:
-        # The group knows how many are wanted, so no pod above that number can join any more.
+        # The cluster already knows the desired number, so no surplus pod can join any more.
         return ScaleStatefulSet(
             pods=needed, reason=f"the pods beyond the first {needed} are no longer members"
         )

@@ -11,7 +11,7 @@ from tests.fakes.consensus_statuses import cluster_status
 
 
 class FakeRegion:
-    """A region, with the status that each look leaves behind."""
+    """A region that carries its status from one reconciliation to the next."""
 
     def __init__(self, *, nodes, pods=1):
         self.nodes, self.pods = nodes, pods
@@ -70,7 +70,7 @@ def test_restoring_pods_of_existing_members_is_not_a_manual_scale_up():
     region.reconcile(members=5)
     region.nodes = 3
     region.reconcile(members=5)
-    # The StatefulSet was made anew, and the operator gives it a pod for each member.
+    # The StatefulSet was recreated, and the operator scales it back to one pod per member.
     region.pods = 1
     region.reconcile(members=5)
     region.pods = 5
@@ -108,14 +108,14 @@ def step(desired, pods, *reports):
         (3, 3, member_report(0), "3 voters"),
         (3, 3, member_report(0, desired=3), "rest"),
         (3, 3, member_report(0, 1, 2, desired=3), "rest"),
-        # Down: the members go before their pods, and each pod stays as long as its member.
+        # Scaling down: members are removed before their pods, and each pod stays for as long as its member.
         (3, 5, member_report(0, 1, 2, 3, 4, desired=5), "3 voters"),
         (3, 5, member_report(0, 1, 2, 3, 4, desired=3), "rest"),
         (3, 5, member_report(0, 1, 2, 3, desired=3), "4 pods"),
         (3, 4, member_report(0, 1, 2, desired=3), "3 pods"),
         (3, 5, member_report(0, 1, 4, desired=3), "rest"),
         (3, 5, member_report(0, 1, 2, desired=3, learners=(4,)), "rest"),
-        # Pods that somebody added by hand, and that the fleet doesn't ask for.
+        # Pods that were added manually and that the fleet file does not ask for.
         (3, 9, member_report(0, 1, 2, desired=3), "3 pods"),
     ],
 )

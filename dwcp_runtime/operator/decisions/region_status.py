@@ -1,4 +1,4 @@
-"""The status of a region, from what is wanted and what was observed."""
+"""Compute the status of a NovaCronRegion from its spec and the observed state of its workloads."""
 
 from __future__ import annotations
 
@@ -29,39 +29,43 @@ CERTIFICATE_WARNING_SECONDS: Final = 14 * 86400.0
 
 @dataclass(frozen=True, kw_only=True)
 class RegionObservations:
-    """What there is of a region. None: it is not there."""
+    """The observed state of a region. A workload is None if it does not exist."""
 
     stateful_set: Manifest | None
     daemon_set: Manifest | None
     deployment: Manifest | None
     rollout: Manifest | None = None
-    """What runs the API's pods where new versions are judged. The Deployment has none there."""
+    """The Argo Rollout that runs the API's pods if new versions are analyzed. The Deployment then has no
+    pods.
+    """
     store: Manifest | None = None
     reports: tuple[ClusterStatus, ...] = ()
     desired: DesiredVoters | None = None
-    """How many voters there are to be; None before that was decided."""
+    """The desired number of voters, or None before it has been decided."""
     certificates: Mapping[str, float | None] = field(default_factory=dict)
-    """When each ends, by its Secret, in seconds since 1970; None while there is none."""
+    """The expiry of each Secret's certificate as a Unix timestamp, or None if it has no certificate yet."""
     foreign_secrets: tuple[str, ...] = ()
-    """Secrets that somebody else has put where new ones are due."""
+    """Secrets that are due for a new certificate but that the operator does not own."""
     volume_problem: str | None = None
     volumes_growing: str | None = None
     watch_errors: tuple[str, ...] = ()
-    """Why something can't be observed."""
+    """The errors of watches that have been failing for too long."""
     stuck_pods: tuple[StuckPod, ...] = ()
     lost_volumes: Mapping[str, str] = field(default_factory=dict)
-    """Volumes that are gone, by the claim that was bound to them."""
+    """The names of lost volumes, keyed by the PVC that was bound to each."""
     links: Sequence[Mapping[str, Any]] | None = None
-    """Of the store to other regions, as the status has them; None before the store was asked."""
+    """The replica store's links to other regions as status entries, or None before the first poll."""
     notice: ComponentHealth | None = None
-    """What else people must hear of."""
+    """An additional entry to report to users."""
     clock_warnings: Sequence[str] = ()
-    """In words."""
+    """Messages about clocks that differ."""
 
 
 def has_store(spec: Mapping[str, Any]) -> bool:
-    """Whether there is to be a store: not without agents, and not where an older version has delivered the
-    region. spec: of the NovaCronRegion."""
+    """Return whether a NovaCronRegion with this spec should have a replica store.
+
+    It has none if the agents are disabled or if an older version deployed the region.
+    """
     return "store" in spec and spec["dwcp"].get("enabled", True)
 
 
@@ -77,15 +81,17 @@ _DISPLAY_NAMES: Final = {
 }
 
 _OVERRIDING_REASONS: Final = frozenset({"QuorumLost", "NotObserved", "VolumeLost", "ApiTakenBack"})
-"""Reasons that stay when a pod is stuck, too."""
+"""Reasons that take precedence over the reason of a stuck pod."""
 
 
 def build_status(region: Manifest, observed: RegionObservations, now: float) -> dict[str, Any]:
-    """The whole `status` of a NovaCronRegion. The same as before if nothing has changed."""
+    """Return the complete `status` of a NovaCronRegion. It equals the previous status if nothing has
+    changed.
+    """
     spec, previous = region["spec"], region.get("status") or {}
     desired_entry = {"wanted": observed.desired.to_status()} if observed.desired else {}
     if observed.watch_errors:
-        # Of the rest the last observation stays.
+        # Keep the last observation in all other fields.
         errors = [
             ComponentHealth(
                 Health.DEGRADED, "NotObserved", f"the operator cannot observe the region: {error}"
@@ -149,20 +155,24 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
 
 
 def last_progress_time(status: Mapping[str, Any]) -> float:
-    """When a region that is not ready last got further, in seconds since 1970; 0 if it has not."""
+    """Return the Unix timestamp at which a region that is not ready last made progress, or 0 if it has made
+    none.
+    """
     at = (status.get("progress") or {}).get("at")
     return 0.0 if at is None else parse_time(at)
 
 
 def _progress(remaining: int, previous: Mapping[str, Any], now: float) -> dict[str, Any]:
-    """What the status keeps of it. left: pods that are to be replaced, and voters that are to come or go."""
+    """Return `status.progress`. `remaining` counts the pods to replace and the voters to add or remove."""
     last_known: Mapping[str, Any] = previous.get("progress") or {}
     at = format_time(now) if remaining < last_known.get("left", remaining) else last_known.get("at")
     return {"left": remaining} if at is None else {"left": remaining, "at": clamp_to_now(at, now)}
 
 
 def _count_outdated_pods(observed: RegionObservations) -> int:
-    """How many pods are yet to be replaced. Those that a new node or an autoscaler adds don't change it."""
+    """Count the pods that still have to be replaced. Pods added by a new node or an autoscaler do not
+    count.
+    """
     count: int = 0
     for workload in (observed.stateful_set, observed.store, observed.deployment, observed.rollout):
         status = workload_status.status_of(workload)
@@ -173,15 +183,14 @@ def _count_outdated_pods(observed: RegionObservations) -> int:
 
 
 def _effective_voters(desired: DesiredVoters | None, nodes: int) -> int:
-    """How many there are to be. What was decided on another number of the fleet is out of date."""
+    """Return the desired number of voters, ignoring a decision that was based on an older fleet file."""
     return desired.voters if desired is not None and desired.nodes == nodes else nodes
 
 
 def _with_workload_details(
     health: ComponentHealth, app: str, observed: RegionObservations
 ) -> ComponentHealth:
-    """The same with the workload's name, and with what keeps its pods from running. One that is ready needs
-    none of them."""
+    """Prefix the message with the workload's name and, unless it is ready, add why its pods are stuck."""
     reason, message = health.reason, f"{_DISPLAY_NAMES[app]}: {health.message}"
     stuck = summarize_stuck_pods(observed.stuck_pods, app)
     if stuck is not None and health.state is not Health.READY and reason != "VolumeLost":
@@ -207,7 +216,7 @@ def _consensus_health(
             observed, bootstrapped=bool((previous.get("consensus") or {}).get("members"))
         )
     voters, learners = leader.voters, len(leader.members) - len(leader.voters)
-    # A learner that doesn't answer yet is on its way.
+    # A learner that does not respond yet is still starting, so check only the voters.
     unreachable = [member.name for member in voters if not member.reachable]
     problem = (
         f"{', '.join(unreachable)} cannot be reached" if unreachable else "not all pods are updated and ready"
@@ -236,7 +245,9 @@ def _consensus_health(
 
 
 def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:
-    """How a member gets a new disk. Only for a group that has its quorum without it."""
+    """Return instructions for replacing a member's volume. They are safe only if the other members have a
+    quorum.
+    """
     pvc = names.consensus_claim(member)
     return (
         f"The volume {observed.lost_volumes[pvc]} of {member} was lost, but the other members have the data. To "
@@ -246,7 +257,10 @@ def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:
 
 
 def _is_running_but_unreachable(observed: RegionObservations, previous: Mapping[str, Any]) -> bool:
-    """Whether a group works that the operator can't ask: a member is ready only while it takes writes."""
+    """Return whether etcd works although the operator cannot reach it.
+
+    A member's pod is ready only while the member accepts writes.
+    """
     bootstrapped = (previous.get("consensus") or {}).get("members")
     return bool(
         bootstrapped
@@ -319,7 +333,7 @@ def _version_health(desired: str, observed: RegionObservations) -> Iterator[Comp
 
 
 def _consensus_status(observed: RegionObservations, previous: Mapping[str, Any]) -> dict[str, Any]:
-    """Without a leader the members stay as they were last known."""
+    """Return `status.consensus`. Without a leader, it keeps the last known member count."""
     leader = leader_report(observed.reports)
     selector = f"{labels.APP}={names.CONSENSUS}"
     last_known: Mapping[str, Any] = previous.get("consensus") or {}

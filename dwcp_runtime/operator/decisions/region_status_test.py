@@ -54,7 +54,7 @@ HEALTHY = RegionObservations(
 
 
 def conditions(observed, before=None, now=NOW):
-    """Status and reason of the three conditions."""
+    """Return the status and reason of each condition, by type."""
     status = build_status({**REGION, "status": before or {}}, observed, now)
     return {each["type"]: (each["status"], each["reason"]) for each in status["conditions"]}
 
@@ -134,7 +134,7 @@ def api_over_quota():
         ),
         ({"reports": ()}, "ConsensusStarts", False),
         ({"reports": (report(unreachable=(2,)),)}, "MembersAway", True),
-        # A pod that fails is no roll-out, and a member that is away for its own restart is no failure.
+        # A failing pod is not a rollout, and a member that is down for its own restart is not a failure.
         ({"reports": (report(unreachable=(2,)),), "stateful_set": POD_FAILING}, "MembersAway", True),
         (
             {"reports": (report(unreachable=(2,)),), "stateful_set": POD_RESTARTING},

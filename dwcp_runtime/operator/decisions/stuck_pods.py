@@ -1,7 +1,7 @@
-"""What keeps pods from running, in the words of the kubelet and the scheduler.
+"""Explain why pods are not running, using the reasons that the kubelet and the scheduler report.
 
-A message changes only when its cause does. The kubelet's own texts differ from one attempt to the next, and
-each other text would be one more write.
+A message must change only when its cause does, because each change costs a status write. The kubelet's own
+messages differ from one attempt to the next, so they are normalized.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.decisions.conditions import find_condition, is_condition_true, parse_time
 
 CREATING_GRACE_SECONDS: Final = 30.0
-"""After so long without its volumes and its network, a pod's events are asked for the reason."""
+"""If a pod waits this long for its volumes and network, look for the reason in its events."""
 
 BACKOFF_RESET_SECONDS: Final = 600.0
-"""After so long a run the kubelet starts a container again without a pause."""
+"""The kubelet resets a container's restart backoff after it has run for this long."""
 
 _IMAGE_PULL_REASONS: Final = frozenset(
     {
@@ -49,25 +49,27 @@ _IMAGE_CAUSES: Final = (
 )
 
 _VOLATILE_TEXT: Final = re.compile(r"\b[0-9a-f]{32,}\b|\bafter \d+\S*|:\d+->")
-"""Ids of containers, durations and ports."""
+"""Matches container IDs, durations and ports, which differ between attempts."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StuckPod:
+    """A pod that cannot run, and the cause."""
+
     app: str
     pod: str
     reason: str
-    """The kubelet's or the scheduler's word."""
+    """The CamelCase reason from the kubelet or the scheduler."""
     message: str
-    """For people, and what to do."""
+    """An explanation for users, including what to do."""
     needs_events: bool = False
-    """Whether only its events know the reason."""
+    """Whether the cause can be found only in the pod's events."""
     uid: str = ""
-    """Of the pod. The next one of a StatefulSet has its name."""
+    """The pod's UID. A StatefulSet reuses pod names."""
 
 
 def trim_pod(pod: Manifest) -> Manifest:
-    """What of a pod is looked at here. There may be thousands, and most are ready."""
+    """Return only the fields that this module reads. There may be thousands of pods, and most are ready."""
     metadata, status = pod["metadata"], pod.get("status") or {}
     trimmed: Manifest = {
         "metadata": {
@@ -82,7 +84,7 @@ def trim_pod(pod: Manifest) -> Manifest:
 
 
 def find_stuck_pods(pods: Iterable[Manifest], now: float) -> tuple[StuckPod, ...]:
-    """Those that don't run and won't by waiting for some seconds, by name."""
+    """Return the pods that are not running and will not start within a few seconds, sorted by name."""
     diagnoses = (
         _diagnose_pod(pod, now) for pod in sorted(pods, key=lambda pod: str(pod["metadata"]["name"]))
     )
@@ -90,8 +92,8 @@ def find_stuck_pods(pods: Iterable[Manifest], now: float) -> tuple[StuckPod, ...
 
 
 def explain_from_events(pod: StuckPod, events: Iterable[Manifest]) -> StuckPod:
-    """The same with the reason that the pod's warnings give: a Secret or a volume that is missing."""
-    # The one that names a cause says more than the one that tells of a timeout.
+    """Return the pod with the cause from its Warning events, such as a missing Secret or volume."""
+    # Prefer a warning that names a cause over one that only reports a timeout.
     warnings = sorted(
         ("timed out" in text, str(each.get("reason", "")), text)
         for each in events
@@ -106,11 +108,11 @@ def explain_from_events(pod: StuckPod, events: Iterable[Manifest]) -> StuckPod:
 
 
 def summarize_stuck_pods(stuck_pods: Iterable[StuckPod], app: str) -> tuple[str, str] | None:
-    """The reason and the message for all pods of a workload; None if none is stuck."""
+    """Return one reason and message for all stuck pods of a workload, or None if there are none."""
     matching = [each for each in stuck_pods if each.app == app]
     if not matching:
         return None
-    # One that waits for a node may have to; the others name a mistake.
+    # Waiting for a node may be normal, so prefer reasons that indicate a mistake.
     first = min(matching, key=lambda each: (each.needs_events, each.reason == "Unschedulable"))
     others = f" (and {len(matching) - 1} more)" if len(matching) > 1 else ""
     return first.reason, first.message + others
@@ -154,11 +156,11 @@ def _diagnose_pod(pod: Manifest, now: float) -> StuckPod | None:
 
 
 def _diagnose_container(pod: str, container: Mapping[str, Any]) -> tuple[str, str] | None:
-    """The reason, and what is to be said, of a container that can't run."""
+    """Return the reason and message for a container that cannot run, or None."""
     waiting, name = _waiting_state(container), container["name"]
     reason, message = waiting.get("reason", ""), str(waiting.get("message", ""))
     if reason in _IMAGE_PULL_REASONS:
-        # The kubelet changes between the two with every attempt.
+        # The kubelet alternates between these two reasons on every attempt.
         reason = "ImagePullBackOff" if reason == "ErrImagePull" else reason
         cause = next(
             (f", {description}" for pattern, description in _IMAGE_CAUSES if pattern.search(message)), ""
@@ -183,7 +185,10 @@ def _diagnose_container(pod: str, container: Mapping[str, Any]) -> tuple[str, st
 
 
 def _is_crash_looping(container: Mapping[str, Any], reason: str) -> bool:
-    """Also in the moments in which it runs again: else the status would change with every attempt."""
+    """Return whether the container keeps crashing, even if it is running at the moment.
+
+    Otherwise, the status would change with every restart.
+    """
     if reason == "CrashLoopBackOff":
         return True
     last = _last_termination(container)
@@ -210,7 +215,7 @@ def _last_termination(container: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _scheduler_reasons(message: str) -> str:
-    """The scheduler's reasons, without how many nodes each is true of."""
+    """Return the scheduler's reasons without their node counts."""
     _, _, reasons = message.partition("nodes are available: ")
     reasons = (reasons or message).partition(" preemption: ")[0].partition(" no new claims")[0]
     without_counts = (re.sub(r"^\d+ ", "", reason.strip(" .")) for reason in reasons.split(", "))

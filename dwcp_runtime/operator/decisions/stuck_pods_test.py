@@ -37,7 +37,7 @@ def container(reason="", message="", **extra):
 
 
 def terminated(reason, code, seconds=3):
-    """The last run of a container."""
+    """Return the state of a container's last run."""
     run = {"startedAt": format_time(NOW - 100), "finishedAt": format_time(NOW - 100 + seconds)}
     return {"terminated": {"reason": reason, "exitCode": code, **run}}
 

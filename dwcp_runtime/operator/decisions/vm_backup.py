@@ -1,7 +1,8 @@
-"""KubeVirt's own backups, for machines of which it notes what they write.
+"""Use KubeVirt's backup API for VMs that have changed block tracking (CBT).
 
-Such a backup serves all disks as of one instant, and lists what was written since the one before. A tracker
-keeps the mark of that one. Read in 1.8 and 1.9: `staging/src/kubevirt.io/api/backup` and `pkg/storage/cbt`.
+A VirtualMachineBackup exports all disks at one point in time and lists the blocks that changed since the
+previous backup. A VirtualMachineBackupTracker stores that previous checkpoint. This module is based on
+`staging/src/kubevirt.io/api/backup` and `pkg/storage/cbt` in KubeVirt 1.8 and 1.9.
 """
 
 from __future__ import annotations
@@ -26,11 +27,12 @@ API_GROUP: Final = "backup.kubevirt.io"
 API_VERSION: Final = f"{API_GROUP}/v1alpha1"
 
 _BACKUP_TTL: Final = "24h0m0s"
-"""For how long KubeVirt serves the disks, if nobody removes the backup before."""
+"""How long KubeVirt exports the disks unless the backup is deleted first."""
 
 _SCRATCH_SIZE_PERCENT: Final = 120
-"""Of the disks: all may be overwritten while they are read, and where there is no room to put aside what they
-had, the guest's writes fail."""
+"""The size of the scratch PVC, relative to the disks. The guest may overwrite every block during a backup,
+and its writes fail if there is no space to save the old data.
+"""
 
 ATTACH_TIMEOUT_SECONDS: Final = 120.0
 """Time for KubeVirt to add the scratch PVC to the VM's spec, which is its first step and needs no storage."""
@@ -45,13 +47,15 @@ REFUSED_MESSAGE: Final = (
 
 TOKEN_DIR: Final = "/etc/kubevirt-export"
 SCRATCH_DIR: Final = "/scratch"
-"""Where the pod finds the token, and the claim on which KubeVirt puts aside what the machine overwrites."""
+"""The pod's mount paths for the export token and for the scratch PVC, where KubeVirt saves blocks that the VM
+overwrites.
+"""
 
 
 def has_cbt(instance: Manifest, disks: Iterable[str]) -> bool:
-    """Whether KubeVirt notes what the machine writes to all of these."""
+    """Return whether KubeVirt tracks changed blocks on all of the given disks."""
     status = instance["status"]
-    # One that was added to the running machine is noted from its next start on.
+    # A hotplugged disk is tracked only after the VM's next start.
     hotplugged = {each["name"] for each in status.get("volumeStatus") or () if "hotplugVolume" in each}
     return (status.get("changedBlockTracking") or {}).get("state") == "Enabled" and hotplugged.isdisjoint(
         disks
@@ -59,7 +63,9 @@ def has_cbt(instance: Manifest, disks: Iterable[str]) -> bool:
 
 
 def has_persistent_state(instance: Manifest) -> bool:
-    """Whether its UEFI or its TPM keeps something. KubeVirt's notes lie on the same claim."""
+    """Return whether the VM has persistent UEFI or TPM state. KubeVirt stores its CBT data on the same
+    PVC.
+    """
     domain = instance["spec"]["domain"]
     efi = ((domain.get("firmware") or {}).get("bootloader") or {}).get("efi") or {}
     tpm = (domain.get("devices") or {}).get("tpm") or {}
@@ -67,7 +73,7 @@ def has_persistent_state(instance: Manifest) -> bool:
 
 
 def shared_manifests(protected_vm: Manifest, vm: Manifest, pvcs: Sequence[Manifest]) -> list[Manifest]:
-    """What all backups of a machine with its disks on these claims share."""
+    """Build the tracker and the scratch PVC that all backups of a VM share. `pvcs` back the VM's disks."""
     name, metadata = _shared_name(protected_vm), vm["metadata"]
     source = {"apiGroup": "kubevirt.io", "kind": "VirtualMachine", "name": metadata["name"]}
     size = sum(parse(each["status"]["capacity"]["storage"]).nano for each in pvcs) // 10**9
@@ -86,7 +92,7 @@ def shared_manifests(protected_vm: Manifest, vm: Manifest, pvcs: Sequence[Manife
 
 
 def is_shared_object(manifest: Manifest, protected_vm: Manifest) -> bool:
-    """Whether it is one of these."""
+    """Return whether the object is one of the VM's `shared_manifests`."""
     return manifest["metadata"]["name"] == _shared_name(protected_vm) and is_owned_by(manifest, protected_vm)
 
 
@@ -95,7 +101,12 @@ def _shared_name(protected_vm: Manifest) -> str:
 
 
 def backup_manifest(protected_vm: Manifest, taken_at: datetime, *, full: bool) -> Manifest:
-    """`whole`: whether a disk has no mark yet. libvirt would look for one on each, and begin no backup."""
+    """Build a VirtualMachineBackup in pull mode.
+
+    Args:
+        full: Force a full backup. This is required if a disk has no checkpoint yet, because libvirt looks for
+            one on every disk and would not start the backup.
+    """
     shared_name = _shared_name(protected_vm)
     spec = {
         "source": {"apiGroup": API_GROUP, "kind": "VirtualMachineBackupTracker", "name": shared_name},
@@ -109,7 +120,7 @@ def backup_manifest(protected_vm: Manifest, taken_at: datetime, *, full: bool) -
 
 
 def token_secret(backup: Manifest, token: str) -> Manifest:
-    """The Secret with what has to be said to read the disks. It goes with the backup."""
+    """Build the Secret with the token for reading the exported disks. It is deleted with the backup."""
     body = {"type": "Opaque", "stringData": {"token": token}}
     return owned_manifest("v1", "Secret", backup["metadata"]["name"], backup, **body)
 
@@ -117,7 +128,11 @@ def token_secret(backup: Manifest, token: str) -> Manifest:
 def resolve_export(
     point: SnapshotJob, protected_vm: Manifest, backups: Iterable[Manifest], trackers: Iterable[Manifest]
 ) -> SnapshotJob | str:
-    """The copy with where its disks are read, or what it waits for. ValueError: they will never be served."""
+    """Return the recovery point with the export URLs of its disks, or a message if the backup is not ready.
+
+    Raises:
+        ValueError: The backup will never export the disks.
+    """
     name = object_name(protected_vm, point.instant)
     matching = (
         each for each in backups if is_owned_by(each, protected_vm) and each["metadata"]["name"] == name
@@ -135,7 +150,7 @@ def resolve_export(
     volumes = {each["volumeName"]: each for each in status.get("includedVolumes") or ()}
     ca = status.get("endpointCert")
     if link := (status.get("links") or {}).get("internal"):
-        # From 1.10 on.
+        # KubeVirt 1.10 and later.
         ca = link["cert"]
         for each in link.get("volumes") or ():
             volumes[each["volumeName"]] = {**volumes.get(each["volumeName"], {}), **each}
@@ -145,11 +160,11 @@ def resolve_export(
     if missing := [each for each in point.noted if each not in volumes]:
         raise ValueError(f"the KubeVirt backup does not include {', '.join(missing)}")
     backup_types = {volumes[each].get("type", status.get("type")) for each in point.noted}
-    # While a backup is read, this is the mark of the one before.
+    # While a backup is being read, the tracker still holds the checkpoint of the previous one.
     previous_checkpoint = next(
         (_latest_checkpoint(each) for each in trackers if is_shared_object(each, protected_vm)), None
     )
-    # KubeVirt 1.8 doesn't say it.
+    # KubeVirt 1.8 does not set this condition.
     quiesced = conditions.get("Quiesced")
     not_quiesced_reason = (
         point.not_frozen_why
@@ -192,7 +207,10 @@ def _latest_checkpoint(tracker: Manifest) -> str | None:
 
 
 def with_export_access(pod: Manifest, protected_vm: Manifest, point: SnapshotJob, node: str) -> Manifest:
-    """The pod with what it needs to read such disks. It runs on the machine's node: both use one claim."""
+    """Return the pod with the token and scratch volumes that it needs to read exported disks.
+
+    The pod is pinned to the VM's node, because both use the scratch PVC.
+    """
     spec = pod["spec"]
     (container,) = spec["containers"]
     mounts = [

@@ -1,4 +1,4 @@
-"""The objects that copies of KubeVirt's machines need: how each is called, and whose it is."""
+"""Define the names, labels and owner references of the objects that are created to replicate KubeVirt VMs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.kube.kind import Kind, object_reference
 
 REPLICATION_SELECTOR: Final = {"labelSelector": f"{labels.APP}={names.VMS}"}
-"""What selects, in a list, all that is made for copies."""
+"""The list query that selects all objects created for VM replication."""
 
 
 def disk_path(disk: str) -> str:
@@ -22,12 +22,14 @@ def is_block_volume(pvc: Manifest) -> bool:
 
 
 def timestamp_label(taken_at: datetime) -> str:
-    """Of a copy, in names and labels."""
+    """Format the time of a recovery point for use in names and labels."""
     return f"{taken_at:%Y%m%d%H%M%S}{taken_at.microsecond // 1000:03d}"
 
 
 def object_name(protected_vm: Manifest, taken_at: datetime, index: int | None = None) -> str:
-    """Short enough for a label. Whose it is, its owner says."""
+    """Return a name that is short enough for a label. The owner reference, not the name, identifies the
+    VM.
+    """
     name = f"{names.VMS}-{protected_vm['metadata']['uid'][:8]}-{timestamp_label(taken_at)}"
     return name if index is None else f"{name}-{index}"
 
@@ -35,7 +37,7 @@ def object_name(protected_vm: Manifest, taken_at: datetime, index: int | None = 
 def temporary_manifest(
     protected_vm: Manifest, taken_at: datetime, index: int | None, api_version: str, kind: str, **body: Any
 ) -> Manifest:
-    """Something that a copy needs for a while."""
+    """Build an object that is needed only while one recovery point is being replicated."""
     manifest = owned_manifest(
         api_version, kind, object_name(protected_vm, taken_at, index), protected_vm, **body
     )
@@ -44,7 +46,7 @@ def temporary_manifest(
 
 
 def owned_manifest(api_version: str, kind: str, name: str, owner: Manifest, **body: Any) -> Manifest:
-    """One that goes with its owner, whoever removes that."""
+    """Build an object that Kubernetes garbage-collects when its owner is deleted."""
     object_labels = {labels.APP: names.VMS, labels.MANAGED_BY_KEY: names.OPERATOR, labels.NO_BACKUP: "true"}
     manifest = Kind(api_version, kind, owner["metadata"]["namespace"]).manifest(name, object_labels, **body)
     manifest["metadata"]["ownerReferences"] = [object_reference(owner)]

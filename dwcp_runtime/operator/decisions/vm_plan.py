@@ -1,13 +1,15 @@
-"""Copies of KubeVirt's machines: which are due, what a copy needs next, and what is to go.
+"""Plan the replication of KubeVirt VMs: which VMs are due, what each sync needs next, and what to delete.
 
-A copy goes through three states. Each is seen in the cluster alone, so whoever looks there can go on:
+A sync replicates one recovery point in three stages. Each stage is visible in the cluster, so any replica of
+the operator can continue it:
 
-1. Snapshots of all disks are cut as of one instant (`TakeSnapshot`). Then the ProtectedVM's status names the copy.
-   KubeVirt's own backup takes their place where it notes what the machine writes: see `vm_backup`.
-2. A claim is made from each snapshot, and then the pod that sends them.
-3. The pod has ended. The status says what came of it, and names the copy no longer.
+1. All disks are snapshotted at one point in time (`TakeSnapshot`), and the recovery point is recorded in the
+   status of the ProtectedVM. If the VM has changed block tracking, a KubeVirt backup replaces the snapshots
+   (see `vm_backup`).
+2. A PVC is created from each snapshot, followed by the pod that sends the disks.
+3. The pod finishes. The status reports the result and no longer refers to the recovery point.
 
-What was made for a copy that no status names is a leftover.
+Objects of a recovery point that no status refers to are leftovers and are deleted.
 """
 
 from __future__ import annotations
@@ -38,38 +40,38 @@ from dwcp_runtime.vms.recovery_points import snapshot_job
 from dwcp_runtime.vms.recovery_points.snapshot_job import STATE_VOLUME, SnapshotJob
 
 MAX_CONCURRENT_SYNCS: Final = 4
-"""Copies of one namespace. Those wait the least whose last copy is the oldest."""
+"""The limit per namespace. The VMs with the oldest recovery points go first."""
 
 PREPARE_TIMEOUT_SECONDS: Final = 6 * 3600.0
-"""How long storage may take until a pod can read the snapshots. Some upload them first."""
+"""Time allowed until a pod can read the snapshots. Some storage drivers upload them first."""
 
 RETRY_INTERVAL_SECONDS: Final = 900.0
-"""From a copy that came to nothing to the next one, where those are further apart."""
+"""The delay after a failed sync, if the replication interval is longer than this."""
 
 SNAPSHOT_API_GROUP: Final = "snapshot.storage.k8s.io"
 
 _CLOUD_INIT_VOLUMES: Final = ("cloudInitNoCloud", "cloudInitConfigDrive")
-"""Volumes that may hold passwords. The machine has read them."""
+"""Volumes that may contain passwords. The VM has already read them."""
 
 _STATE_PVC_LABEL: Final = "persistent-state-for"
-"""KubeVirt's label of the claim for `STATE_VOLUME`. Older ones are called so."""
+"""KubeVirt's label on the PVC that holds `STATE_VOLUME`. Older PVCs have it as a name prefix instead."""
 
 _REMOVABLE_MEDIA: Final = frozenset({"cdrom", "floppy"})
 
 _UNSUPPORTED_VOLUMES: Final = {"hostDisk": "is stored on its node"}
-"""Volumes with a machine's data that can't be copied, and why."""
+"""Volume types that hold VM data but cannot be snapshotted, each with the reason."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ObservedState:
-    """All that matters in one namespace."""
+    """The objects in one namespace that the plan depends on."""
 
     namespace: str
     now: float
-    """In seconds since 1970."""
+    """The current time as a Unix timestamp."""
     entries: Sequence[ProtectedVms]
     templates: Mapping[str, Manifest]
-    """The PodTemplates, by the region that gets the copies."""
+    """The PodTemplates, keyed by target region."""
     vms: Sequence[Manifest]
     instances: Sequence[Manifest]
     protected: Sequence[Manifest]
@@ -77,26 +79,28 @@ class ObservedState:
     pvcs: Sequence[Manifest]
     pods: Sequence[Manifest]
     backups: Sequence[Manifest] | None = None
-    """KubeVirt's own; None: it makes none here."""
+    """The VirtualMachineBackups, or None if KubeVirt's backup API is not used in this namespace."""
     trackers: Sequence[Manifest] = ()
-    """Seen after the backups."""
+    """The VirtualMachineBackupTrackers. They are listed after the backups."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Disk:
+    """One of a VM's volumes and the PVC that backs it."""
+
     name: str
-    """As the machine calls the volume."""
+    """The name of the volume in the VM's spec."""
     pvc: Manifest
 
     @property
     def path(self) -> str:
-        """Where the pod finds it."""
+        """Return the disk's path in the replication pod."""
         uses_mount_path = self.is_state or is_block_volume(self.pvc)
         return disk_path(self.name) if uses_mount_path else f"{disk_path(self.name)}/disk.img"
 
     @property
     def is_state(self) -> bool:
-        """Whether it is none that the machine sees, but what its UEFI and its TPM keep."""
+        """Return whether this is the VM's UEFI and TPM state instead of a disk that the guest sees."""
         return self.name == STATE_VOLUME
 
 
@@ -112,7 +116,7 @@ class DeleteObject:
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateStatus:
-    """Change the status of a ProtectedVM. None takes a field away."""
+    """Patch the status of a ProtectedVM. A value of None removes the field."""
 
     protected_vm: Manifest
     status: Mapping[str, str | None]
@@ -120,26 +124,27 @@ class UpdateStatus:
 
 @dataclass(frozen=True, kw_only=True)
 class TakeSnapshot:
-    """Have all disks of a machine that runs kept as of one instant."""
+    """Capture all disks of a running VM at one point in time."""
 
     protected_vm: Manifest
     vm: Manifest
     instance: Manifest
     disks: Sequence[Disk]
-    """Those to cut snapshots of."""
+    """The disks that need a VolumeSnapshot."""
     interval_seconds: int
     snapshot_class: str | None = None
     """Name of the VolumeSnapshotClass, or None for the CSI driver's default class."""
     cbt_disks: tuple[str, ...] = ()
-    """Those that KubeVirt serves in a backup of its own."""
+    """The disks that a KubeVirt backup exports instead."""
     needs_full_backup: bool = False
-    """Whether KubeVirt has no mark of one of those."""
+    """Whether one of `cbt_disks` is missing from KubeVirt's latest checkpoint."""
 
 
 VmAction: TypeAlias = CreateObject | DeleteObject | UpdateStatus | TakeSnapshot
 
 
 def plan(observed: ObservedState) -> list[VmAction]:
+    """Return all actions that are due in one namespace."""
     actions: list[VmAction] = []
     vms = {each["metadata"]["name"]: each for each in observed.vms}
     selected = {name: entry for name, each in vms.items() if (entry := _matching_entry(observed, each))}
@@ -149,7 +154,7 @@ def plan(observed: ObservedState) -> list[VmAction]:
         if name in selected and each["spec"] == _protected_vm_spec(vms[name], selected[name]):
             protected[name] = each
         else:
-            # What was made for it goes with it.
+            # Kubernetes garbage-collects the objects that the ProtectedVM owns.
             actions.append(DeleteObject(manifest=each))
     due = []
     for name, entry in selected.items():
@@ -186,7 +191,7 @@ def plan(observed: ObservedState) -> list[VmAction]:
 def _is_due(protected_vm: Manifest, entry: ProtectedVms, now: float) -> bool:
     tried = _status_time(protected_vm, "tried")
     failed = _status_time(protected_vm, "newestCopy") < tried
-    # A clock that was ahead puts it off no longer than that.
+    # Use the absolute value, so that a time written by a fast clock cannot postpone the sync indefinitely.
     return abs(now - tried) >= (min(entry.seconds, RETRY_INTERVAL_SECONDS) if failed else entry.seconds)
 
 
@@ -211,7 +216,11 @@ def _protected_vm_manifest(vm: Manifest, entry: ProtectedVms, template: Manifest
 def _start_sync(
     observed: ObservedState, protected_vm: Manifest, vm: Manifest, entry: ProtectedVms
 ) -> list[VmAction]:
-    """HinderedError."""
+    """Return the actions that start a sync, or that prepare for it.
+
+    Raises:
+        ReconcileBlockedError: The VM cannot be replicated now.
+    """
     instance = _running_instance(observed, vm)
     if instance is None:
         raise ReconcileBlockedError("the VM is not running")
@@ -229,7 +238,8 @@ def _start_sync(
     )
     if use_backup:
         if instance["status"]["changedBlockTracking"].get("backupStatus"):
-            # KubeVirt 1.9 takes the end of one for that of all that wait, and then fails the first.
+            # When one backup finishes, KubeVirt 1.9 treats all waiting backups as finished and then fails the
+            # first.
             raise ReconcileBlockedError("another KubeVirt backup of the VM is in progress")
         existing = {
             each["kind"]: each
@@ -239,7 +249,7 @@ def _start_sync(
         shared = vm_backup.shared_manifests(protected_vm, vm, [each.pvc for each in guest_disks])
         if missing := [each for each in shared if each["kind"] not in existing]:
             return [CreateObject(body=each) for each in missing]
-        # Disks grow, and others are added.
+        # Disks can grow or be added, so the scratch PVC may have to be recreated.
         if too_small := [
             each for each in shared if _requested_storage(existing[each["kind"]]) < _requested_storage(each)
         ]:
@@ -266,7 +276,7 @@ def _start_sync(
 
 
 def _requested_storage(manifest: Manifest) -> int:
-    """How much storage; 0 for what is no claim."""
+    """Return the storage request of a PVC, or 0 for any other kind of object."""
     return parse(
         manifest["spec"].get("resources", {"requests": {"storage": "0"}})["requests"]["storage"]
     ).nano
@@ -280,7 +290,11 @@ def _running_instance(observed: ObservedState, vm: Manifest) -> Manifest | None:
 
 
 def disks_to_replicate(instance: Manifest, pvcs: Iterable[Manifest]) -> tuple[Disk, ...]:
-    """Those that a copy has to have. HinderedError."""
+    """Return the disks that a recovery point must contain.
+
+    Raises:
+        ReconcileBlockedError: A disk cannot be snapshotted, or no disk is backed by a PVC.
+    """
     pvcs_by_name = {each["metadata"]["name"]: each for each in pvcs}
     devices = instance["spec"]["domain"].get("devices", {})
     disks = devices.get("disks") or ()
@@ -323,7 +337,7 @@ def _pvc_name(volume: Manifest) -> str | None:
 
 
 def _vm_definition(vm: Manifest, instance: Manifest) -> str:
-    """The machine as it runs, without what may hold passwords."""
+    """Return the running VM's definition as JSON, without cloud-init data, which may contain passwords."""
     spec = instance["spec"]
     volumes: list[Manifest] = [
         {key: {} if key in _CLOUD_INIT_VOLUMES else value for key, value in each.items()}
@@ -360,7 +374,7 @@ def snapshot_manifests(request: TakeSnapshot, taken_at: datetime) -> list[Manife
 def build_recovery_point(
     request: TakeSnapshot, region: str, taken_at: datetime, not_quiesced_reason: str | None
 ) -> SnapshotJob:
-    """What the snapshots are, once they are cut."""
+    """Return the description of the recovery point that the snapshots form."""
     metadata = request.vm["metadata"]
     return SnapshotJob(
         vm=metadata["name"],
@@ -377,7 +391,7 @@ def build_recovery_point(
 
 
 def is_snapshot_taken(snapshot: Manifest) -> bool:
-    """Whether nothing that is written from now on gets into it."""
+    """Return whether the snapshot has been taken, so that later writes are not included in it."""
     return bool((snapshot.get("status") or {}).get("creationTime"))
 
 
@@ -387,13 +401,13 @@ def snapshot_error(snapshot: Manifest) -> str | None:
 
 
 def point_in_progress(protected_vm: Manifest) -> SnapshotJob | None:
-    """The one that is on its way."""
+    """Return the recovery point that is being replicated according to the status, or None."""
     text = (protected_vm.get("status") or {}).get("copy")
     return snapshot_job.read(text) if text else None
 
 
 def update_status(protected_vm: Manifest, **status: str | None) -> list[VmAction]:
-    """Nothing where the status says so already."""
+    """Return an action that updates the status, or no action if the status already has these values."""
     current = protected_vm.get("status") or {}
     changed = {key: value for key, value in status.items() if current.get(key) != value}
     return [UpdateStatus(protected_vm=protected_vm, status=changed)] if changed else []
@@ -414,7 +428,7 @@ def _delete_leftovers(
 def _continue_sync(
     observed: ObservedState, protected_vm: Manifest, point: SnapshotJob, template: Manifest
 ) -> list[VmAction]:
-    """What a copy needs whose snapshots are cut."""
+    """Return the next actions for a recovery point whose snapshots have been taken."""
     actions, waiting_for = _next_actions(observed, protected_vm, point, template)
     if waiting_for is not None and abs(observed.now - point.instant.timestamp()) > PREPARE_TIMEOUT_SECONDS:
         return update_status(
@@ -428,7 +442,9 @@ def _continue_sync(
 def _next_actions(
     observed: ObservedState, protected_vm: Manifest, point: SnapshotJob, template: Manifest
 ) -> tuple[list[VmAction], str | None]:
-    """What can be done, and what storage or the scheduler still keep it from."""
+    """Return the actions that are possible now, and a message if the sync is waiting for storage or the
+    scheduler.
+    """
 
     def owned_by_name(manifests: Iterable[Manifest]) -> dict[str, Manifest]:
         return {each["metadata"]["name"]: each for each in manifests if is_owned_by(each, protected_vm)}
@@ -495,9 +511,12 @@ def _next_actions(
 
 
 def _scope_checkpoints(point: SnapshotJob, instance: Manifest) -> SnapshotJob:
-    """KubeVirt keeps its marks from one run of a machine to the next, and knows nothing of what was written
-    between them, nor in one without notes. So a mark is only good within its run, and only while each
-    disk stays on its PVC: a volume update can put another PVC behind a disk's name without a restart."""
+    """Tie the backup's checkpoints to the current run of the VM and to the PVC of each disk.
+
+    KubeVirt keeps checkpoints across restarts, but misses writes between runs and during a run without
+    changed block tracking. A checkpoint is therefore valid only within its run, and only while each disk
+    stays on its PVC: a volume update can put another PVC behind a disk's name without a restart.
+    """
     assert point.served
     pvcs = {each["name"]: _pvc_name(each) for each in instance["spec"].get("volumes") or ()}
     run = " ".join(
@@ -507,7 +526,7 @@ def _scope_checkpoints(point: SnapshotJob, instance: Manifest) -> SnapshotJob:
     since = point.served.since and f"{point.served.since} {run}"
     return replace(
         point,
-        # KubeVirt 1.8 says only here that the guest didn't freeze.
+        # KubeVirt 1.8 reports only in this field that the guest was not quiesced.
         not_frozen_why=point.not_frozen_why or (cbt_status.get("backupStatus") or {}).get("backupMsg"),
         served=replace(point.served, mark=f"{point.served.mark} {run}", since=since),
     )
@@ -569,7 +588,9 @@ def _pvc_manifest(
 def _pod_manifest(
     protected_vm: Manifest, point: SnapshotJob, template: Manifest, pvcs: Sequence[Manifest]
 ) -> Manifest:
-    """The template's, with the disks and what is to be known of them."""
+    """Build the replication pod from the template, with the disks attached and the recovery point in an
+    annotation.
+    """
     metadata, spec = template["template"]["metadata"], template["template"]["spec"]
     (container,) = spec["containers"]
     disks = list(zip(point.volumes, pvcs, strict=True))
@@ -611,6 +632,6 @@ def _is_terminating(manifest: Manifest) -> bool:
 
 
 def _status_time(protected_vm: Manifest, field: str) -> float:
-    """0 where there is none."""
+    """Return a time from the status as a Unix timestamp, or 0 if the field is not set."""
     text = (protected_vm.get("status") or {}).get(field)
     return parse_time(text) if text else 0.0

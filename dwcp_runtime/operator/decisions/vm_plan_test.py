@@ -1,4 +1,4 @@
-"""Copies of machines in a namespace that is played: storage and the pod do as they are told, or not."""
+"""Test the replication plan against a fake namespace in which the tests control storage and pods."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ KINDS = {
 
 
 class FakeNamespace:
-    """What is in it. `now` is the time there."""
+    """The objects of one namespace, with a clock (`now`) that the tests advance."""
 
     def __init__(self) -> None:
         self.now = START.timestamp()
@@ -51,7 +51,7 @@ class FakeNamespace:
         )
 
     def add_vm(self, name: str, *volumes: dict[str, Any], gold: bool = True) -> None:
-        """A machine that runs, with disks on claims unless `volumes` say otherwise."""
+        """Add a running VM. By default, it has one disk that is backed by a PVC."""
         volumes = volumes or ({"name": "root", "dataVolume": {"name": f"{name}-root"}},)
         vm = {"metadata": {"name": name, "labels": {"tier": "gold" if gold else "none"}}}
         self._with_uid(vm)
@@ -109,28 +109,28 @@ class FakeNamespace:
         protected_vm["status"] = {key: value for key, value in merged.items() if value is not None}
 
     def reconcile(self) -> list[VmAction]:
-        """Do all that is due."""
+        """Execute and return all actions that are due."""
         actions = self.plan()
         for each in actions:
             self.execute(each)
         return actions
 
     def finish_snapshots_and_pods(self) -> None:
-        """Storage has done its part, and the pod its own."""
+        """Mark all snapshots as ready and all pods as succeeded."""
         for each in self.objects["snapshots"]:
             each["status"] = {"readyToUse": True, "restoreSize": "2Gi"}
         for each in self.objects["pods"]:
             each["status"] = {"phase": "Succeeded"}
 
     def enable_cbt(self) -> None:
-        """As KubeVirt does where it lists changes."""
+        """Report changed block tracking on the first VM, as KubeVirt does."""
         self.objects["instances"][0]["status"] |= {
             "changedBlockTracking": {"state": "Enabled"},
             "nodeName": "node-1",
         }
 
     def export_backup(self, *volumes: str, **status: Any) -> None:
-        """KubeVirt's backup is there."""
+        """Mark the newest KubeVirt backup as ready to be read."""
         included = [{"volumeName": each, "dataEndpoint": "d", "mapEndpoint": "m"} for each in volumes]
         defaults = {"endpointCert": "PEM", "checkpointName": "second", "includedVolumes": included}
         self.objects["backups"][-1]["status"] = {"type": "Incremental", **defaults, **status}
@@ -141,7 +141,7 @@ class FakeNamespace:
         return manifest.get("status", {})
 
     def temporary_objects(self) -> list[Manifest]:
-        """What was made for copies."""
+        """Return the objects that were created for individual recovery points."""
         manifests = [each for key in ("snapshots", "pvcs", "pods", "backups") for each in self.objects[key]]
         return [each for each in manifests if labels.VM_COPY in each["metadata"].get("labels", {})]
 
@@ -229,7 +229,7 @@ def test_leftover_is_deleted_but_an_identical_object_of_another_owner_is_kept(
     (ours,) = shop.temporary_objects()
     theirs = {**ours, "metadata": {**ours["metadata"], "ownerReferences": [{"uid": "another"}]}}
     shop.objects["snapshots"].append(theirs)
-    # As after an operator that was killed before it could say so.
+    # Simulate an operator that was killed before it could write the status.
     del shop.objects["protected"][0]["status"]["copy"]
     assert [each.manifest for each in shop.plan() if isinstance(each, DeleteObject)] == [ours]
 
@@ -324,7 +324,7 @@ def test_vm_with_cbt_uses_a_kubevirt_backup_instead_of_snapshots(
     (pod,) = shop.objects["pods"]
     export = json.loads(pod["metadata"]["annotations"][labels.VM_COPY])["served"]
     assert export["disks"] == {"root": ["d", "m"]}
-    # What was written between two runs of a machine, nobody has noted.
+    # Writes between two runs of a VM are not tracked, so the checkpoints include the run.
     assert (export["since"], export["mark"]) == (
         "first db-run-1 root=db-root",
         "second db-run-1 root=db-root",
@@ -337,7 +337,7 @@ def test_vm_with_cbt_uses_a_kubevirt_backup_instead_of_snapshots(
     shop.reconcile()
     assert shop.status()["newestCopy"] == format_time(START.timestamp())
     assert kinds(shop.reconcile()) == ["DeleteObject"] * 2
-    # What the next copy needs again stays.
+    # The tracker and the scratch PVC are kept for the next sync.
     assert (shop.temporary_objects(), len(shop.objects["trackers"]), len(shop.objects["pvcs"])) == ([], 1, 2)
     shop.now += 3600
     assert kinds(shop.reconcile()) == ["TakeSnapshot"]

@@ -1,6 +1,6 @@
-"""Which volumes of consensus members and of the store grow.
+"""Decide which PVCs of the etcd members and the replica store to expand.
 
-A StatefulSet never changes the claims that it has made.
+The operator has to do this because a StatefulSet never updates the PVCs that it has created.
 """
 
 from __future__ import annotations
@@ -18,18 +18,23 @@ from dwcp_runtime.operator.decisions.region_status import has_store
 @dataclass(frozen=True, kw_only=True)
 class VolumePlan:
     expansions: Mapping[str, str] = field(default_factory=dict)
-    """The size that a claim is to get, by its name."""
+    """The new size of each PVC to expand, by name."""
     blocking_classes: tuple[str, ...] = ()
-    """The storage classes of volumes that should grow and can't; "" for none."""
+    """The storage classes that prevent a required expansion. An empty string stands for a PVC without a
+    class.
+    """
     problem: str | None = None
     pending: str | None = None
-    """Which volumes don't have yet what was asked for."""
+    """A message that lists the volumes that have not reached the desired size yet."""
 
 
 def desired_sizes(spec: Mapping[str, Any], *, stateful_set: Manifest | None) -> dict[str, str]:
-    """The size that the fleet asks for, by the name of a claim. Claims of former members aren't in it.
+    """Return the size that the fleet file specifies for each PVC, by name. PVCs of former members are
+    omitted.
 
-    spec: of the NovaCronRegion. members: the StatefulSet of consensus; None if it isn't there.
+    Args:
+        spec: The spec of the NovaCronRegion.
+        stateful_set: The consensus StatefulSet, or None if it does not exist.
     """
     pods = 0 if stateful_set is None else stateful_set["spec"].get("replicas", 1)
     size = spec["consensus"]["volume"]["size"]
@@ -40,8 +45,9 @@ def desired_sizes(spec: Mapping[str, Any], *, stateful_set: Manifest | None) -> 
 
 
 def lost_volumes(pvcs: Collection[Manifest]) -> dict[str, str]:
-    """The volumes that no longer exist, by the claims that were bound to them. Kubernetes calls such a claim
-    `Lost`."""
+    """Return the names of the volumes that no longer exist, keyed by their PVCs, which are in the phase
+    `Lost`.
+    """
     return {
         each["metadata"]["name"]: each["spec"].get("volumeName", "")
         for each in pvcs
@@ -52,8 +58,12 @@ def lost_volumes(pvcs: Collection[Manifest]) -> dict[str, str]:
 def plan_expansion(
     *, desired: Mapping[str, str], pvcs: Collection[Manifest], expandable: Mapping[str, bool]
 ) -> VolumePlan:
-    """wanted: the size by the name of a claim; others stay as they are. growing: by the name of a class,
-    whether its volumes can grow."""
+    """Return the PVCs to expand, and the problem if a storage class prevents an expansion.
+
+    Args:
+        desired: The desired size of each PVC, by name. Other PVCs are left unchanged.
+        expandable: Whether each storage class allows volume expansion, by name.
+    """
     expansions, blocking_classes, too_small, pending = {}, set(), [], []
     for pvc in sorted(pvcs, key=lambda each: str(each["metadata"]["name"])):
         name, spec = pvc["metadata"]["name"], pvc["spec"]

@@ -1,4 +1,4 @@
-"""How the workloads of a region are beside its consensus, each by its own Kubernetes object."""
+"""Evaluate the health of a region's API, agents and replica store from their Kubernetes workloads."""
 
 from __future__ import annotations
 
@@ -16,15 +16,22 @@ from dwcp_runtime.operator.decisions.conditions import (
 
 
 def _is_only_scaling(workload: Manifest, previous: Mapping[str, Any], *, observed: bool) -> bool:
-    """Whether the API of a region that was ready gets another number of pods, as its autoscaler asks for now
-    and then: none is old, and as many as before are ready. observed: whether its status speaks of its newest
-    spec."""
+    """Return whether the API of a previously ready region is only being scaled, as its autoscaler does
+    routinely.
+
+    That is the case if no pod is outdated and as many pods are ready as before.
+
+    Args:
+        previous: The region's previous status.
+        observed: Whether the workload's status reflects its latest spec.
+    """
     status, desired = status_of(workload), desired_replicas(workload)
     pods = status.get("replicas", 0)
     min_ready = min(desired, (previous.get("api") or {}).get("ready", desired))
     return bool(
         is_condition_true(previous, "Ready")
-        # Before its controller has looked, only another number tells this from a new version.
+        # Until the controller has observed the spec, only a different replica count distinguishes scaling
+        # from a new version.
         and (observed or pods != desired)
         and status.get("updatedReplicas", 0) == pods
         and status.get("availableReplicas", 0) >= min_ready > 0
@@ -32,7 +39,7 @@ def _is_only_scaling(workload: Manifest, previous: Mapping[str, Any], *, observe
 
 
 def _stopped_api_health(kind: str, min_replicas: int) -> ComponentHealth:
-    """An autoscaler leaves a workload alone that has 0 replicas."""
+    """Return the health of an API with 0 replicas. An autoscaler does not scale such a workload up."""
     scale_command = f"kubectl scale {kind}/{names.API} -n {names.NAMESPACE} --replicas={min_replicas}"
     message = f"scaled to 0 pods, which disables autoscaling. To start the API, run `{scale_command}`"
     return ComponentHealth(Health.DEGRADED, "ApiStopped", message)
@@ -65,14 +72,14 @@ def deployment_health(
 def rollout_health(
     workload: Manifest | None, previous: Mapping[str, Any], min_replicas: int
 ) -> ComponentHealth:
-    """By the phase that Argo Rollouts gives it."""
+    """Return the health of the API from the phase that Argo Rollouts reports."""
     if workload is None:
         return ComponentHealth(Health.PROGRESSING, "ApiMissing", "the Rollout does not exist yet")
     if desired_replicas(workload) == 0:
         return _stopped_api_health("rollouts.argoproj.io", min_replicas)
     status = status_of(workload)
     count_message = f"{status.get('availableReplicas', 0)} of {desired_replicas(workload)} pods"
-    # Of this kind alone it is a text.
+    # Unlike other kinds, a Rollout has a string in `observedGeneration`.
     observed = status.get("observedGeneration") == str(workload["metadata"]["generation"])
     if status.get("phase") != "Degraded" and _is_only_scaling(workload, previous, observed=observed):
         return ComponentHealth(Health.READY, "ApiReady", count_message)
@@ -102,7 +109,9 @@ def daemon_set_health(workload: Manifest | None) -> ComponentHealth:
 
 
 def store_health(workload: Manifest | None, lost_volumes: Mapping[str, str]) -> ComponentHealth:
-    """lost: volumes that are gone, by the claim that was bound to them."""
+    """Return the health of the replica store. `lost_volumes` maps PVC names to the volumes that they have
+    lost.
+    """
     if workload is None:
         return ComponentHealth(Health.PROGRESSING, "StoreMissing", "the StatefulSet does not exist yet")
     if desired_replicas(workload) == 0:
@@ -130,17 +139,17 @@ def desired_replicas(workload: Manifest) -> int:
 
 
 def _is_observed(workload: Manifest) -> bool:
-    """Whether its status speaks of its newest spec."""
+    """Return whether the workload's status reflects its latest spec."""
     return bool(status_of(workload).get("observedGeneration", 0) >= workload["metadata"]["generation"])
 
 
 def has_one_revision(workload: Manifest) -> bool:
-    """Whether no pod of a StatefulSet is to be replaced."""
+    """Return whether all pods of a StatefulSet have the current revision."""
     status = status_of(workload)
     return _is_observed(workload) and status.get("updateRevision") == status.get("currentRevision")
 
 
 def is_rolled_out(workload: Manifest) -> bool:
-    """Whether all pods of a StatefulSet are new and ready."""
+    """Return whether all pods of a StatefulSet are updated and ready."""
     pods, ready = status_of(workload).get("replicas", 0), status_of(workload).get("readyReplicas", 0)
     return has_one_revision(workload) and pods == ready == desired_replicas(workload)

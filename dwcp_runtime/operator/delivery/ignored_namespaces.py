@@ -1,4 +1,4 @@
-"""Says in the status of objects outside the namespace `novacron` that nobody looks at them."""
+"""Report in the status of custom resources outside the namespace `novacron` that they are ignored."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from dwcp_runtime.operator.kube.workqueue import WorkQueue
 
 
 class IgnoredObjectReporter:
-    """The objects of a kind that are in other namespaces."""
+    """Watches one kind in all other namespaces and marks each object as degraded."""
 
     def __init__(self, kube: KubeClient, kind: Kind) -> None:
         self._queue = WorkQueue(self._report, Counter())

@@ -1,4 +1,7 @@
-"""One NovaCronCluster: what is to become of its regions, and its status."""
+"""Reconcile one NovaCronCluster (a platform): set the desired state of each region and write the status.
+
+This module schedules upgrades, scale-downs and removals across regions. `region_delivery` carries them out.
+"""
 
 from __future__ import annotations
 
@@ -37,49 +40,55 @@ from dwcp_runtime.operator.kube.kind import CLUSTERS
 
 REMOVAL_TIMEOUT_SECONDS: Final = 600.0
 STATUS_BATCH_SECONDS: Final = 0.2
-"""For how long news of regions is gathered until the status tells them."""
+"""How long changes in regions are collected before the status is written."""
 
 REMOVAL_POLL_SECONDS: Final = 2.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class Hub:
-    """What all NovaCronClusters of the own cluster share."""
+    """The state that all NovaCronClusters in the hub cluster share."""
 
     kube: KubeClient
     uid: str
-    """By which regions know it: that of its namespace `kube-system`."""
+    """The UID of the hub's `kube-system` namespace, which identifies the hub in ownership labels."""
     clusters: Informer
     federations: Informer
     secrets: dict[str, Manifest]
-    """The Secret that registers a region's cluster, by region; with several, the first by name."""
+    """The Secret that registers each region's cluster, by region. If there are several, the first by name is
+    used.
+    """
     limits: ConcurrencyLimits
     enqueue: Callable[[str, str, float], None]
-    """Has a region, or with an empty name the NovaCronCluster itself, looked at in so many seconds."""
+    """Schedules a reconciliation, given the NovaCronCluster, the region and a delay in seconds. An empty
+    region name means the NovaCronCluster itself.
+    """
 
 
 class PlatformReconciler:
+    """Reconciles the NovaCronCluster with one name, and holds a `RegionDelivery` for each of its regions."""
+
     def __init__(self, hub: Hub, name: str) -> None:
         self.regions: dict[str, RegionDelivery] = {}
         self._hub = hub
         self._name = name
         self._regions_cache: tuple[Hashable, tuple[Region, ...]] | None = None
-        """What the object asks for, and of which generation that is."""
+        """The object's UID and generation, and the regions parsed from that generation."""
         self._removed: set[str] = set()
-        """Regions that have gone. The status may still have them."""
+        """Regions that have been removed. The status may still list them."""
         self._unlisted_since: dict[str, float] = {}
-        """Regions that run and that the spec leaves out, since when, by the clock of the event loop."""
+        """The event loop time at which each running region disappeared from the spec."""
         self._cancelled_slot: Mapping[str, str] | None = None
         self._finalizing = False
         self._uid = ""
-        """Of the object. Another one of its name knows nothing of what this one had."""
+        """The object's UID. A new object with the same name does not inherit any state."""
 
     async def close(self) -> None:
         for name in list(self.regions):
             await self._forget(name)
 
     async def deliver(self, name: str) -> float | None:
-        """Take the steps that are due for a region."""
+        """Deploy, remove or release one region, and return the seconds until its next run."""
         region = self.regions.get(name)
         if region is None:
             return None
@@ -114,7 +123,6 @@ class PlatformReconciler:
                 self._schedule_status_update()
 
     def _schedule_status_update(self) -> None:
-        """Have the status tell what is new of a region."""
         self._hub.enqueue(self._name, "", STATUS_BATCH_SECONDS)
 
     async def _forget(self, name: str) -> None:
@@ -122,7 +130,7 @@ class PlatformReconciler:
             await region.close()
 
     async def run(self) -> float | None:
-        """Look at the object, and at the federations of its regions."""
+        """Reconcile the NovaCronCluster, then update the status of its federations."""
         federations = federations_for_cluster(self._name, self._hub.federations.objects.values())
         requeue_after = await self._reconcile_cluster(federations)
         cluster = self._hub.clusters.objects.get(self._name)
@@ -139,7 +147,7 @@ class PlatformReconciler:
         return requeue_after
 
     async def _reconcile_cluster(self, federations: Sequence[Federation]) -> float | None:
-        """Say what is to become of its regions, and write its status."""
+        """Set the desired state of each region and write the status of the NovaCronCluster."""
         cluster = self._hub.clusters.objects.get(self._name)
         if cluster is None or cluster["metadata"]["uid"] != self._uid:
             await self.close()
@@ -155,8 +163,8 @@ class PlatformReconciler:
             return await self._finalize(cluster, DesiredRegion(region=None, release=True))
         self._finalizing = False
         if not self._hub.federations.synced.is_set():
-            # Nobody knows yet with whom its regions exchange data. Platforms that end need not wait for that:
-            # the definition of federations may have gone first.
+            # The regions' peers are not known yet. Finalization, above, must not wait for them, because the
+            # DWCPFederation CRD may have been deleted first.
             return None
         now = self._hub.kube.now()
         try:
@@ -202,7 +210,7 @@ class PlatformReconciler:
             for each in regions
         ]
         if any(updated):
-            # What was asked for goes out first, and is told of after.
+            # Apply the changes first and write the status afterwards.
             return STATUS_BATCH_SECONDS
         observed = [_current_observation(self.regions[each.name]) for each in regions]
         has_unobserved = any(map(_is_unobserved, observed))
@@ -222,18 +230,22 @@ class PlatformReconciler:
         ]
         requeue_after = REMOVAL_POLL_SECONDS if removable or scaling_down or never_deployed else None
         if has_unobserved and previous_status.get("observedGeneration") == cluster["metadata"]["generation"]:
-            # What the process before this one said still holds.
+            # The status that the previous process wrote is still valid.
             return requeue_after
         status = platform_status.build_status(cluster, observed, now, paused=paused, removal=slot)
         await self._write_status(cluster, status)
         return requeue_after or seconds_until_degraded(status, now)
 
     def _desired_regions(self, cluster: Manifest) -> tuple[Region, ...]:
-        """ValueError as of `regions_from_cluster`."""
+        """Return the regions in the spec, cached per generation.
+
+        Raises:
+            ValueError: The object's name is not a valid environment name.
+        """
         cache_key = cluster["metadata"]["uid"], cluster["metadata"]["generation"]
         if self._regions_cache is None or self._regions_cache[0] != cache_key:
             previous = {each.name: each for each in self._regions_cache[1]} if self._regions_cache else {}
-            # Those that are as before stay the same objects: hundreds of them are compared often.
+            # Reuse the objects of unchanged regions, because hundreds of them are compared frequently.
             regions = (
                 previous[each.name] if previous.get(each.name) == each else each
                 for each in regions_from_cluster(cluster)
@@ -242,20 +254,23 @@ class PlatformReconciler:
         return self._regions_cache[1]
 
     def _known_regions(self, cluster: Manifest) -> list[str]:
-        """Regions that the status or this process knows."""
+        """Return the regions that are listed in the status or tracked by this process."""
         in_status = (each["name"] for each in (cluster.get("status") or {}).get("regions") or ())
         return list(dict.fromkeys([*in_status, *self.regions]))
 
     def _was_deployed(self, cluster: Manifest, region: str) -> bool:
-        """Whether there has ever been anything of a region."""
+        """Return whether the region has ever been deployed."""
         delivery = self.regions.get(region)
         return "version" in _status_entry(cluster, region) or (
             delivery is not None and delivery.observed.region is not None
         )
 
     async def _drop_undeployed(self, cluster: Manifest, regions: Sequence[str]) -> None:
-        """Forget regions that never ran, such as one whose name was misspelled. Something may have been sent
-        where a Secret leads to a cluster."""
+        """Drop regions that never ran, such as one with a misspelled name.
+
+        If a Secret registers the region's cluster, some objects may have been applied, so they are removed
+        first.
+        """
         for region in regions:
             if region in self._hub.secrets:
                 self._set_desired(cluster, region, DesiredRegion(region=None))
@@ -266,8 +281,11 @@ class PlatformReconciler:
     def _previous_slot(
         self, slot: Mapping[str, str] | None, removable: Sequence[str]
     ) -> Mapping[str, str] | None:
-        """Which region had its turn last, as the status has it. One that the spec named again before it went
-        has had none. free: those that the spec leaves out."""
+        """Return the removal slot from the status, or None if its region returned to the spec before it was
+        removed.
+
+        This also updates `_unlisted_since` from `removable`, the regions that are missing from the spec.
+        """
         now = asyncio.get_running_loop().time()
         previously_unlisted, self._unlisted_since = (
             self._unlisted_since,
@@ -280,7 +298,9 @@ class PlatformReconciler:
         return None if slot == self._cancelled_slot else slot
 
     def _removal_blocker(self, region: str, federations: Sequence[Federation]) -> str | None:
-        """Why a region stays that the spec doesn't name. One that is going already can't stay."""
+        """Return why a region that is missing from the spec must stay. A removal that has started is never
+        blocked.
+        """
         delivery = self.regions.get(region)
         return (
             None
@@ -291,7 +311,7 @@ class PlatformReconciler:
     async def _remove_when_due(
         self, cluster: Manifest, region: str, slot: dict[str, str] | None, now: float
     ) -> ObservedRegion | None:
-        """Have a region removed when it is its turn; None if it is given up."""
+        """Remove a region once it holds the removal slot. Return its state, or None if it was abandoned."""
         if slot is None or not _holds_slot(cluster, region, slot) or _is_paused(cluster):
             reason = removal_throttle.queued_reason(region, slot) or "the region is being removed"
             version = _status_entry(cluster, region).get("version")
@@ -324,7 +344,7 @@ class PlatformReconciler:
         return delivery is not None and delivery.observed.deferred_scale_down is not None
 
     def _set_desired(self, cluster: Manifest, name: str, desired: DesiredRegion) -> bool:
-        """Have a region looked at if there is anything new about it; whether there is."""
+        """Set a region's desired state. If that is a change, enqueue the region and return True."""
         self._removed.discard(name)
         if (secret := self._hub.secrets.get(name)) is not None:
             version = secret["metadata"]["uid"] + secret["metadata"]["resourceVersion"]
@@ -346,7 +366,9 @@ class PlatformReconciler:
         return True
 
     def _region_version(self, cluster: Manifest, region: str) -> RegionVersion:
-        """What is known of the region's version; where its cluster is away, what the status says."""
+        """Return the region's version. If the region has not been observed, take the version from the
+        status.
+        """
         delivery = self.regions.get(region)
         if delivery is not None and delivery.observed.region is not None:
             return platform_status.region_version(delivery.observed)
@@ -354,7 +376,10 @@ class PlatformReconciler:
         return RegionVersion(name=region, spec_version=version, status_version=version, ready=False)
 
     async def _finalize(self, cluster: Manifest, desired: DesiredRegion) -> float | None:
-        """The object is to go, or to be somebody else's: first all of its regions, then the finalizer."""
+        """Remove or release all regions, then remove the finalizer.
+
+        This runs when the NovaCronCluster is deleted or no longer has `management: Operator`.
+        """
         if names.DELIVERY_FINALIZER not in (cluster["metadata"].get("finalizers") or ()):
             return None
         now = self._hub.kube.now()
@@ -382,10 +407,10 @@ class PlatformReconciler:
         return None
 
     async def _finalize_with_data(self, cluster: Manifest, now: float) -> float | None:
-        """The object is to go with all that its regions have stored, which nothing brings back."""
+        """Remove the regions and their data one slot at a time, because deleted data cannot be recovered."""
         previous_status, regions = cluster.get("status") or {}, self._known_regions(cluster)
         if previous_status.get("observedGeneration") != cluster["metadata"]["generation"]:
-            # Nobody has looked since it is to go.
+            # This is the first reconciliation since the deletion, so the status may not list every region.
             regions += [each["name"] for each in cluster["spec"]["regions"] if each["name"] not in regions]
         remaining = [each for each in regions if each not in self._removed]
         slot = removal_throttle.next_removal_slot(previous_status.get("removal"), remaining, now)
@@ -403,7 +428,7 @@ class PlatformReconciler:
         return None
 
     async def _set_finalizers(self, cluster: Manifest, finalizers: list[str]) -> Manifest:
-        """Keep the object from going before its regions have, or let it go."""
+        """Add or remove our finalizer, which keeps the object until its regions are gone."""
         metadata = cluster["metadata"]
         identity = {"name": metadata["name"], "namespace": metadata["namespace"], "uid": metadata["uid"]}
         type_meta = {"apiVersion": cluster["apiVersion"], "kind": cluster["kind"]}
@@ -434,7 +459,7 @@ def _owner(hub: Hub, cluster: Manifest, region: str) -> Owner:
 
 
 def _current_observation(region: RegionDelivery) -> ObservedRegion:
-    """What was seen before anything new was desired says nothing about that."""
+    """Return the region's observed state, marked as settling if its desired state has changed since."""
     return (
         region.observed
         if region.last_delivered == region.desired
@@ -451,7 +476,11 @@ def _is_paused(cluster: Manifest) -> bool:
 
 
 def _holds_slot(cluster: Manifest, region: str, slot: dict[str, str] | None) -> bool:
-    """What the status doesn't say yet, the next process wouldn't know."""
+    """Return whether the region holds the removal slot.
+
+    The slot counts only once the status records it, because the next process would not know about it
+    otherwise.
+    """
     is_recorded = (cluster.get("status") or {}).get("removal") == slot
     return is_recorded and slot is not None and slot["region"] == region
 

@@ -1,4 +1,4 @@
-"""Brings one region of a NovaCronCluster about in its cluster, and takes it away again."""
+"""Deploy, upgrade, release or remove one region of a NovaCronCluster in the region's own cluster."""
 
 from __future__ import annotations
 
@@ -48,39 +48,45 @@ from dwcp_runtime.operator.kube.client import KubeError
 from dwcp_runtime.operator.kube.kind import PODS, STATEFUL_SETS
 
 SETTLE_SECONDS: Final = 2.0
-"""How long after something was sent the region's own operator may still speak of what was before."""
+"""For this long after an apply, the status from the region's own operator may still describe the old
+state.
+"""
 
 UNREACHABLE_AFTER_SECONDS: Final = 20.0
-"""How long a cluster may not answer until its region counts as degraded."""
+"""A region is degraded once its cluster has not responded for this long."""
 
 ROLLOUT_POLL_SECONDS: Final = 2.0
 
 
 UNREADY_POLL_SECONDS: Final = 5.0
-"""How often to read a region that isn't ready and that isn't followed."""
+"""How often to read a region that is not ready and has no watch."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DesiredRegion:
-    """What is to become of a region."""
+    """The desired state of one region."""
 
     region: Region | None
-    """None: it is to go."""
+    """The region's settings, or None to remove or release the region."""
     version: str = ""
-    """That it is to have now."""
+    """The version that the region should have now."""
     secret_version: str = ""
-    """The version of the Secret that registers its cluster."""
+    """The UID and resourceVersion of the Secret that registers the region's cluster."""
     paused: bool = False
     may_scale_down: bool = False
-    """Whether it is its turn to lose voters or agents that the settings no longer ask for."""
+    """Whether the region holds the removal slot, so that voters or agents may be removed."""
     with_data: bool = False
     release: bool = False
-    """Whether it is somebody else's from now on, and stays as it is."""
+    """Whether to give up ownership and leave the region running unchanged."""
 
 
 class RegionDelivery:
-    """One region. `changed` is called whenever its own status has changed. before: its entry in the status of
-    an earlier process."""
+    """Reconciles one region with its `DesiredRegion`.
+
+    Args:
+        on_change: Called whenever the NovaCronRegion changes.
+        previous_status: The region's entry in the NovaCronCluster status, as an earlier process wrote it.
+    """
 
     def __init__(
         self,
@@ -94,7 +100,7 @@ class RegionDelivery:
         self.observed = ObservedRegion(name=owner.region, version=previous_status.get("version"))
         self.desired = desired
         self.last_delivered: DesiredRegion | None = None
-        """What was brought about last."""
+        """The desired state that was last delivered."""
         self.cluster: RemoteCluster | None = None
         self._owner = owner
         self._name = owner.region
@@ -102,21 +108,29 @@ class RegionDelivery:
         self._on_change = on_change
         self._last_seen: str | None = previous_status.get("lastSeen")
         self._delivered = "version" in previous_status or "lastSeen" in previous_status
-        """Whether the NovaCronCluster has had the region before. It says nothing of one that it never had."""
+        """Whether the NovaCronCluster has deployed the region before. If not, its status has neither
+        field.
+        """
         self._unreachable_since: float | None = None
-        """Since when the cluster hasn't answered, by the clock of the event loop."""
+        """The event loop time at which the cluster stopped responding."""
         self._next_replacement_at = asyncio.get_running_loop().time() + SETTLE_SECONDS
-        """When the next member may be replaced at the earliest. What the cluster says of its pods may be from
-        before the last one was."""
+        """The earliest time at which the next etcd pod may be replaced. Until then, the reported state of the
+        pods may predate the last replacement.
+        """
         self._last_requested: tuple[Region, str] | None = None
-        """What was to be delivered last, with its version."""
+        """The settings and version of the last delivery attempt."""
         self._applied_key: Hashable = None
         self._skipped_kind_messages: tuple[str, ...] = ()
-        """What the cluster's Kubernetes has no place for, in words."""
+        """Messages about kinds that the cluster does not serve."""
 
     async def deliver(self, desired: DesiredRegion, secret: Manifest | None) -> float:
-        """Send what differs; in how many seconds to look again. Raises KubeError. What it found is in `seen`,
-        also then."""
+        """Apply what differs from the desired state, and return the seconds until the next run.
+
+        The result is stored in `observed`, even if this raises.
+
+        Raises:
+            KubeError: A request to the region's cluster failed.
+        """
         cluster = await self._connect(secret)
         if cluster is None:
             return RESYNC_INTERVAL_SECONDS
@@ -131,8 +145,15 @@ class RegionDelivery:
             return RESYNC_INTERVAL_SECONDS
 
     async def remove(self, secret: Manifest | None, with_data: bool) -> bool:
-        """Take away what was applied, once; whether all of it is gone. Raises KubeError. with_data: also what
-        the region's workloads keep, which a region of the same name would go on with."""
+        """Make one pass at deleting the region's objects, and return whether all of them are gone.
+
+        Args:
+            with_data: Also delete the data of the region's workloads, which a new region with the same name
+                would otherwise reuse.
+
+        Raises:
+            KubeError: A request to the region's cluster failed.
+        """
         cluster = await self._connect(secret)
         if cluster is None:
             return False
@@ -144,7 +165,7 @@ class RegionDelivery:
             if not remaining and with_data:
                 if not await _delete_all(cluster, data):
                     return False
-                # Nothing of ours is left: others may have the cluster.
+                # Nothing of ours remains, so free the cluster for other owners.
                 await cluster.release()
         self.observed = replace(
             self.observed,
@@ -155,8 +176,12 @@ class RegionDelivery:
         return not remaining
 
     async def release(self, secret: Manifest | None) -> bool:
-        """Leave everything as it is to whoever delivers the region from now on; whether that is done. Raises
-        KubeError."""
+        """Give up ownership of all objects without changing them otherwise, and return whether that is
+        complete.
+
+        Raises:
+            KubeError: A request to the region's cluster failed.
+        """
         cluster = await self._connect(secret)
         if cluster is None:
             return False
@@ -166,14 +191,14 @@ class RegionDelivery:
         return not cluster.live
 
     async def _load_owned_objects(self, cluster: RemoteCluster) -> None:
-        """See all that is ours. What may be somebody else's stays as it is."""
+        """List all objects that we own. Objects that may have another owner are left unchanged."""
         await cluster.refresh(force=True)
         if cluster.same_name_objects:
             with suppress(ReconcileBlockedError):
                 await cluster.claim((), delivered=self._delivered)
 
     async def _connect(self, secret: Manifest | None) -> RemoteCluster | None:
-        """The region's cluster; None where no Secret leads there."""
+        """Return the client for the region's cluster, or None if there is no usable Secret for it."""
         access: ClusterAccess | None = None
         if secret is None:
             self.observed = replace(
@@ -193,12 +218,12 @@ class RegionDelivery:
     async def _deliver(self, cluster: RemoteCluster, desired: DesiredRegion) -> float:
         region, version, paused = desired.region, desired.version, desired.paused
         assert region is not None
-        # A change that is asked for doesn't wait for a look that is due, but for the first one.
+        # Apply a new request without waiting for a refresh, unless there has never been one.
         if (region, version) == self._last_requested or not cluster.apis.groups:
             await cluster.refresh()
         self._last_requested = region, version
         if region.security.certificates == "cert-manager" and CERT_MANAGER not in cluster.apis.groups:
-            # Certificates of another authority instead would part the region from the others.
+            # Falling back to the operator's own CA would cut the region off from the others.
             message = "spec.security requires cert-manager; install it in the region's cluster"
             self._set_problem(Health.DEGRADED, "CertManagerMissing", message)
             return RESYNC_INTERVAL_SECONDS
@@ -244,11 +269,13 @@ class RegionDelivery:
         if not cluster.is_watching and not platform_status.region_version(self.observed).ready:
             return UNREADY_POLL_SECONDS
         await cluster.close_if_idle()
-        # Not all regions at the same time.
+        # Add jitter so that the regions do not all resync at the same time.
         return random.uniform(0.6, 1) * RESYNC_INTERVAL_SECONDS
 
     def _is_presumably_ours(self, region: Manifest) -> bool:
-        """Whether one that we may not mark now, since the platform is paused, can be no other than ours."""
+        """Return whether the NovaCronRegion can only be ours. It cannot be adopted while the platform is
+        paused.
+        """
         ownership = ownership_of(region["metadata"], self._owner)
         return ownership in (Ownership.OURS, Ownership.ORPHANED) or (
             ownership is Ownership.LEGACY and self._delivered
@@ -257,7 +284,9 @@ class RegionDelivery:
     async def _rollout_states(
         self, cluster: RemoteCluster, running: Mapping[str, str], version: str
     ) -> dict[str, bool]:
-        """Of the workloads that have a version that others wait for, whether all of their pods are new."""
+        """During an upgrade, return for each workload that has the new version whether all its pods are
+        updated.
+        """
         if all(each == version for each in running.values()):
             return {}
         upgraded = [identity for identity in cluster.live if running.get(identity.name) == version]
@@ -321,7 +350,7 @@ class RegionDelivery:
         status = ((cluster.region or {}).get("status") or {}).get("consensus") or {}
         if (pod := upgrade_order.next_pod_to_replace(list(pods.values()), stateful_set, status)) is not None:
             self._next_replacement_at = now + stateful_set["spec"].get("minReadySeconds", 0) + SETTLE_SECONDS
-            # Its successor has the same name, and is not meant.
+            # Delete by UID, because the pod's replacement has the same name.
             await cluster.kube.delete(PODS.object_path(pod), pods[pod]["metadata"])
 
     def _record_observation(
@@ -349,7 +378,7 @@ class RegionDelivery:
 
     @contextmanager
     def _tracking_errors(self) -> Iterator[None]:
-        """Keeps in `seen` what it means if the cluster refuses, or doesn't answer."""
+        """Record in `observed` any `KubeError` that the block raises, or note that the cluster responded."""
         try:
             yield
         except KubeError as error:
@@ -359,7 +388,7 @@ class RegionDelivery:
 
     def _record_error(self, error: KubeError) -> None:
         if error.status == 404:
-            # A definition or a namespace takes a moment until it can be used.
+            # A new CRD or namespace takes a moment to become usable.
             self._set_problem(
                 Health.PROGRESSING, "Delivering", f"some objects are still being applied: {error}"
             )
@@ -391,7 +420,7 @@ class RegionDelivery:
         self.observed = replace(self.observed, problem=ComponentHealth(state, reason, message))
 
     def pop_reverted_edits(self) -> list[str]:
-        """Hand edits that were taken back since this was asked last."""
+        """Return messages about the manual edits that were reverted since the last call."""
         if self.cluster is None:
             return []
         edits, self.cluster.reverted_edits = self.cluster.reverted_edits, []
@@ -407,16 +436,21 @@ _WORKLOAD_KINDS: Final = frozenset({"StatefulSet", "DaemonSet", "Deployment"})
 
 
 def _with_on_delete_strategy(manifest: Manifest) -> Manifest:
-    """The members' StatefulSet so that its controller leaves running pods alone: it would not wait with the
-    leader until the end."""
+    """Set the consensus StatefulSet's update strategy to OnDelete, and return other objects unchanged.
+
+    The operator replaces the pods itself, because the StatefulSet controller would not leave the leader until
+    last.
+    """
     if manifest["kind"] != "StatefulSet" or manifest["metadata"]["name"] != names.CONSENSUS:
         return manifest
     return {**manifest, "spec": {**manifest["spec"], "updateStrategy": {"type": "OnDelete"}}}
 
 
 async def _adopt_region_data(cluster: RemoteCluster) -> dict[ObjectId, Metadata]:
-    """What the region keeps: volumes, and what a group of consensus and the certificates are known by. It
-    gets our marks while all else is there by which it is known as ours."""
+    """Label and return the region's data: PVCs, keys, and the records that identify its etcd cluster.
+
+    The labels must be added while the objects that prove our ownership still exist.
+    """
     data = {}
     for identity, metadata in (await cluster.list_region_data()).items():
         if ownership_of(metadata, cluster.owner) in (Ownership.UNOWNED, Ownership.ORPHANED, Ownership.LEGACY):
@@ -429,5 +463,7 @@ async def _adopt_region_data(cluster: RemoteCluster) -> dict[ObjectId, Metadata]
 
 
 async def _delete_all(cluster: RemoteCluster, data: Mapping[ObjectId, Metadata]) -> bool:
-    """Whether all of them go. One that has changed meanwhile must be looked at again."""
+    """Delete the objects and return whether all deletions were accepted. A changed object must be read
+    again.
+    """
     return all([await cluster.kube.delete(object_path(each), data[each]) for each in data])

@@ -1,4 +1,4 @@
-"""One region in its cluster: looks at what is there, and sends what differs."""
+"""Read and write one region's objects in the region's Kubernetes cluster, with drift and ownership checks."""
 
 from __future__ import annotations
 
@@ -31,17 +31,17 @@ from dwcp_runtime.operator.kube.informer import Informer
 from dwcp_runtime.operator.kube.kind import PVCS, REGIONS, Kind
 
 RESYNC_INTERVAL_SECONDS: Final = 30.0
-"""How often everything is compared with what was sent: so long may a hand edit last."""
+"""How often all objects are compared with what was applied. A manual edit can last this long."""
 
 KEEPALIVE_SECONDS: Final = 4.0
-"""How long a connection stays open for the next request. With TLS, each takes some 60 KiB."""
+"""How long an idle connection stays open. Each TLS connection takes about 60 KiB."""
 
 
 REASON_OWNED_BY_OTHERS: Final = "OwnedByOthers"
-"""Why nothing is sent where an object of the region's is somebody else's. The message says which."""
+"""The condition reason if one of the region's objects has another owner. The message names the object."""
 
 REASON_CLUSTER_TAKEN: Final = "ClusterTaken"
-"""The same where the cluster is another region's. The message is that one, in words."""
+"""The condition reason if another region occupies the cluster. The error's message describes that region."""
 
 _REGIONS, _PVCS = (replace(each, namespace=None) for each in (REGIONS, PVCS))
 
@@ -49,21 +49,27 @@ MetadataById = dict[ObjectId, Metadata]
 
 
 class ConcurrencyLimits:
-    """Of one process, so that hundreds of regions don't need hundreds of times the memory. Whoever enters has
-    had an answer from his cluster just now, so one that is cut off holds up nobody else."""
+    """Process-wide limits that keep memory use from growing with the number of regions.
+
+    A slot is acquired only right after the cluster has responded, so an unreachable cluster does not block
+    others.
+    """
 
     def __init__(self) -> None:
         self.reads = asyncio.Semaphore(64)
-        """For reading what is there."""
+        """Limits the regions whose objects are being listed."""
         self.applies = asyncio.Semaphore(8)
-        """For making a region's objects and sending them."""
+        """Limits the regions whose objects are being rendered and applied."""
         self.watches = asyncio.Semaphore(50)
-        """For having a connection of its own all the time."""
+        """Limits the regions that keep a connection open for a watch."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RemoteServer:
-    """By what a Secret says of it. Another Secret is another server. Otherwise as `ApiServer`."""
+    """An API server as described by a cluster Secret, with the same interface as `ApiServer`.
+
+    A changed Secret results in a new instance.
+    """
 
     access: ClusterAccess
 
@@ -75,16 +81,22 @@ class RemoteServer:
         return self.access.token
 
     def state(self) -> Hashable:
-        """It never changes."""
+        """Return a constant, because the TLS settings of an instance never change."""
         return None
 
     def context(self) -> ssl.SSLContext:
-        """Raises ssl.SSLError for certificates that are none. Authorities of old clusters don't name their
-        key, which Python would refuse."""
+        """Return the TLS context for the server.
+
+        Strict X.509 verification is disabled, because the CAs of old clusters lack the key identifier that it
+        requires.
+
+        Raises:
+            ssl.SSLError: A certificate is invalid.
+        """
         context = ssl.create_default_context(cadata=self.access.ca_certificate)
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if self.access.certificate and self.access.key:
-            # OpenSSL takes a private key from a file only.
+            # OpenSSL loads private keys only from files.
             with TemporaryDirectory() as directory:
                 pair = Path(directory) / "pair.pem"
                 pair.touch(mode=0o600)
@@ -94,7 +106,7 @@ class RemoteServer:
 
 
 class RemoteCluster:
-    """The cluster of one region. Close it."""
+    """The client and the cached state for one region's cluster. Call `close` when done."""
 
     def __init__(
         self, access: ClusterAccess, limits: ConcurrencyLimits, *, owner: Owner, on_change: Callable[[], None]
@@ -105,20 +117,22 @@ class RemoteCluster:
             RemoteServer(access=access), field_manager=names.DELIVERY, keepalive_seconds=KEEPALIVE_SECONDS
         )
         self.apis = ServedApis()
-        """As of the last look."""
+        """The result of API discovery at the last refresh."""
         self.owner = owner
         self.live: dict[ObjectId, LiveObject] = {}
-        """Objects with our marks: as of the last look, and what was sent since."""
+        """The objects with our ownership labels, as of the last refresh and any applies since."""
         self.same_name_objects: dict[ObjectId, Metadata] = {}
-        """Those with the name of our NovaCronCluster and other marks."""
+        """Objects that are labeled with our NovaCronCluster's name but whose other ownership labels
+        differ.
+        """
         self.shared: frozenset[ObjectId] = frozenset()
-        """Namespaces of others that the region uses as they are."""
+        """Namespaces that we do not own and that the region uses unchanged."""
         self.ceded_fields: dict[tuple[ObjectId, str], str] = {}
-        """Fields that others own, and who."""
+        """The manager of each field that we leave to another manager, keyed by object and path."""
         self.reverted_edits: list[str] = []
-        """Hand edits that were taken back and not yet told of, in words."""
+        """Messages about reverted manual edits that have not been reported yet."""
         self.applied_at = float("-inf")
-        """When something that was sent last made a difference, by the clock of the event loop."""
+        """The event loop time at which an apply last changed an object."""
         self._refreshed_at = float("-inf")
         self._applied: dict[ObjectId, AppliedObject] = {}
         self._region_informer = Informer(
@@ -132,33 +146,34 @@ class RemoteCluster:
 
     @property
     def region(self) -> Manifest | None:
-        """The NovaCronRegion as it is now; None if it isn't known yet."""
+        """Return the cached NovaCronRegion, or None if it is not known yet."""
         return next(iter(self._region_informer.objects.values()), None)
 
     @property
     def is_owned(self) -> bool:
-        """Whether the cluster is ours."""
+        """Return whether we own the region's namespace, and therefore the cluster."""
         return REGION_NAMESPACE in self.live
 
     async def read_region(self) -> None:
-        """Know the NovaCronRegion as it is now. Raises KubeError."""
+        """Read the NovaCronRegion, unless a watch already keeps it up to date."""
         if self._watch_task is not None and self.region is not None:
             return
         try:
             await self._region_informer.read()
         except KubeError as error:
-            # Its kind may not be there yet.
+            # The CRD may not be installed yet.
             if error.status != 404:
                 raise
 
     @property
     def is_watching(self) -> bool:
-        """Whether changes of the NovaCronRegion are told at once, or only seen when it is read."""
+        """Return whether a watch reports changes to the NovaCronRegion. Otherwise, it has to be polled."""
         return self._watch_task is not None
 
     async def refresh(self, *, force: bool = False) -> None:
-        """See what there is with our marks, if the last look is long ago, or in any case `again`. Raises
-        KubeError."""
+        """Run API discovery and list the objects that we own, unless that was done recently and `force` is
+        false.
+        """
         now = asyncio.get_running_loop().time()
         if not force and now - self._refreshed_at < RESYNC_INTERVAL_SECONDS / 2:
             return
@@ -173,7 +188,7 @@ class RemoteCluster:
         others: dict[ObjectId, Metadata] = {}
         async with self._limits.reads:
             reads = [partial(self.list_metadata, each, selector) for each in served_kinds]
-            # Only the first one is waited for.
+            # Only the first refresh delays a deployment, so later ones send one request at a time.
             results = await run_concurrently(reads, 1 if self.live else MAX_CONCURRENT_REQUESTS)
         for each, items in zip(served_kinds, results, strict=True):
             owned = [
@@ -188,13 +203,15 @@ class RemoteCluster:
                 else {}
             )
         self.live, self.same_name_objects, self._refreshed_at = live, others, now
-        # Whoever keeps a field may have let go of it.
+        # Apply these objects again, in case the other manager has released its field.
         for identity in {identity for identity, _ in self.ceded_fields}:
             self._applied.pop(identity, None)
 
     @property
     def has_drifted(self) -> bool:
-        """Whether something isn't as it was sent: changed, gone, or there though nobody wants it."""
+        """Return whether an object was changed or deleted since it was applied, or exists without being
+        desired.
+        """
         if any(identity not in self._applied for identity, _ in self.ceded_fields):
             return True
         extra = any(
@@ -207,28 +224,36 @@ class RemoteCluster:
         )
 
     async def apply(self, desired: Sequence[Manifest]) -> None:
-        """Apply those that differ. The first error is raised after all were tried."""
+        """Apply the objects that differ. The first error is raised after all of them were tried."""
         await run_concurrently(
             partial(self._apply_one, each)
             for each in changes.objects_to_apply(desired, self._applied, self.live)
         )
 
     async def delete(self, identities: Iterable[ObjectId]) -> None:
-        """Delete objects with our marks. What they own goes after them."""
+        """Delete objects that we own. Kubernetes garbage-collects their dependents afterwards."""
         await run_concurrently(partial(self._delete_one, each) for each in identities)
 
     async def adopt(self, identity: ObjectId, metadata: Metadata, *, handed_over: bool) -> None:
-        """Put our marks on an object as it was seen. KubeError with status 409 if it has changed since."""
+        """Add our ownership labels to an object.
+
+        Raises:
+            KubeError: With status 409 if the object has changed since `metadata` was read.
+        """
         patch = changes.adoption_patch(metadata, self.owner.ownership_labels, handed_over=handed_over)
         written = await self.kube.merge(object_path(identity), patch, version=metadata["resourceVersion"])
         self.same_name_objects.pop(identity, None)
         self.live[identity] = changes.live_object(written["metadata"])
 
     async def claim(self, desired: Iterable[Manifest], *, delivered: bool) -> None:
-        """Have all that is there of the region be ours, or change nothing. Raises HinderedError, and
-        KubeError with status 409 if somebody else was quicker: then all is looked at again.
+        """Take ownership of all of the region's existing objects, or change nothing.
 
-        delivered: whether the region was delivered by our NovaCronCluster before, as far as that knows.
+        Args:
+            delivered: Whether our NovaCronCluster is known to have deployed the region before.
+
+        Raises:
+            ReconcileBlockedError: An object or the cluster has another owner.
+            KubeError: With status 409 if another client wrote first. The retry then checks everything again.
         """
         existing = await self._find_existing(desired)
         data: MetadataById = {}
@@ -258,7 +283,7 @@ class RemoteCluster:
             await adopt_one(REGION_NAMESPACE)
 
     async def list_region_data(self) -> MetadataById:
-        """What the region's own programs have made and keep."""
+        """Return the PVCs, keys and records that the region's workloads have created."""
         pvcs = await self.list_metadata(_PVCS, {"labelSelector": region_data.PVC_SELECTOR})
         existing = metadata_by_id(_PVCS, pvcs)
 
@@ -276,7 +301,9 @@ class RemoteCluster:
         }
 
     async def _find_existing(self, desired: Iterable[Manifest]) -> MetadataById:
-        """What has the names of wanted objects, and isn't known as ours, beside our name's other bearers."""
+        """Return `same_name_objects`, plus existing objects that have a desired name but are not known to be
+        ours.
+        """
         existing: MetadataById = dict(self.same_name_objects)
         unknown = [
             each for each in map(changes.object_id, desired) if each not in self.live and each not in existing
@@ -288,7 +315,7 @@ class RemoteCluster:
 
         if REGION_NAMESPACE not in existing:
             await fetch(REGION_NAMESPACE)
-        # In a namespace that isn't there is nothing.
+        # Check the namespaces first, because one that does not exist cannot contain objects.
         namespaces = [each for each in unknown if each.kind == "Namespace" and each != REGION_NAMESPACE]
         await run_concurrently(partial(fetch, each) for each in namespaces)
         existing_namespaces = {
@@ -302,7 +329,7 @@ class RemoteCluster:
         return existing
 
     async def _find_handed_over(self, namespace: Metadata | None) -> MetadataById:
-        """All that has the marks of a namespace that was handed over to us."""
+        """If the namespace was handed over to us, return all objects that have its ownership labels."""
         owner_labels = ownership.ownership_labels_of(namespace or {})
         if labels.OWNER not in owner_labels or not ownership.is_handed_over(namespace or {}, self.owner):
             return {}
@@ -313,17 +340,19 @@ class RemoteCluster:
         return existing
 
     async def release(self) -> None:
-        """Take our marks and our name off all objects, and leave what they say as it is."""
+        """Remove our ownership labels and field manager from all objects, and leave their content
+        unchanged.
+        """
         await run_concurrently(partial(self._release_one, each) for each in list(self.live))
 
     async def watch_region(self) -> None:
-        """Have an eye on the NovaCronRegion from now on, if there is room. Its kind must be known."""
+        """Start watching the NovaCronRegion if a watch slot is free. Its CRD must be installed."""
         if self._watch_task is None and not self._limits.watches.locked():
             await self._limits.watches.acquire()
             self._watch_task = asyncio.create_task(self._region_informer.run())
 
     async def close_if_idle(self) -> None:
-        """Hold no connection until there is something to do, unless one tells of changes."""
+        """Close the connections until they are needed again, unless a watch is running."""
         if self._watch_task is None:
             await self.kube.close()
 
@@ -336,7 +365,9 @@ class RemoteCluster:
         await self.kube.close()
 
     async def list_metadata(self, kind: Kind, selector: Mapping[str, str]) -> list[Manifest]:
-        """The metadata of all objects of a kind that `selector` finds; none if the cluster lacks the kind."""
+        """List the metadata of the objects that match `selector`. The result is empty if the kind is not
+        served.
+        """
         items: list[Manifest] = []
         try:
             async for page in self.kube.pages(kind.path, selector, metadata_only=True):
@@ -359,7 +390,7 @@ class RemoteCluster:
         except KubeError as error:
             if live_object is None or not error.has_field_conflicts:
                 if error.is_conflict:
-                    # Another object has the name now. The next look shows whose it is.
+                    # Another object has this name now. Force a refresh to find its owner.
                     self._refreshed_at = float("-inf")
                 raise
             applied = await self._resolve_conflict(identity, path, desired, live_object, error)
@@ -376,7 +407,9 @@ class RemoteCluster:
     async def _resolve_conflict(
         self, identity: ObjectId, path: str, desired: Manifest, live_object: LiveObject, error: KubeError
     ) -> Manifest:
-        """Somebody else has fields of it. What was ours is taken back; what he applies stays his."""
+        """Apply again after a field conflict: revert manual edits, and omit fields that another manager
+        applies.
+        """
         conflicts = classify_conflicts(error.causes)
         reduced = changes.without_fields(desired, [field for field, _ in conflicts.ceded])
         if reduced is None:
@@ -406,7 +439,7 @@ class RemoteCluster:
 
 
 def metadata_by_id(kind: Kind, manifests: Iterable[Manifest]) -> dict[ObjectId, Metadata]:
-    """The metadata of objects of one kind. Those of a list don't say what they are."""
+    """Index the metadata of listed objects by ID. `kind` is needed because list items do not include it."""
     metadata = [each["metadata"] for each in manifests]
     return {
         identity_of(kind.api_version, kind.kind, each.get("namespace", ""), each["name"]): each
@@ -415,7 +448,7 @@ def metadata_by_id(kind: Kind, manifests: Iterable[Manifest]) -> dict[ObjectId, 
 
 
 def object_path(identity: ObjectId) -> str:
-    """Of an object that `objects` gives for some region, or that a region has made."""
+    """Return the API path of an object that is applied to a region or that is part of its data."""
     group_and_kind = identity.group, identity.kind
     candidates = (*objects.managed_kinds(), *region_data.KINDS)
     kind = next(each for each in candidates if (api_group(each.api_version), each.kind) == group_and_kind)

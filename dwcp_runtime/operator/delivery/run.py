@@ -1,4 +1,4 @@
-"""The process that applies the regions of NovaCronClusters, from where they were applied by hand."""
+"""The process that runs in the hub cluster and deploys the regions of every NovaCronCluster applied there."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ RETRY_INTERVAL_SECONDS: Final = 2.0
 
 
 class DeliveryController:
-    """The work for all NovaCronClusters of the own cluster, while this replica leads."""
+    """Runs the informers and the work queue for all NovaCronClusters while this replica is the leader."""
 
     def __init__(self, kube: KubeClient, runs: Counter[tuple[str, str]], *, uid: str) -> None:
         self._queue = WorkQueue(
@@ -56,7 +56,7 @@ class DeliveryController:
         self._ignored_reporters = [IgnoredObjectReporter(kube, each) for each in (CLUSTERS, FEDERATIONS)]
 
     async def run(self) -> None:
-        # What is there now is there for good: the collector need not look through it again.
+        # The objects that exist now are permanent, so exclude them from future garbage collections.
         gc.collect()
         gc.freeze()
         informers = (self._hub.clusters, *self._secrets, self._hub.federations)
@@ -83,7 +83,7 @@ class DeliveryController:
         self._enqueue_platforms()
 
     def _enqueue_platforms(self) -> None:
-        """Whatever a change may concern is looked at."""
+        """Enqueue every platform that a change could affect."""
         running = (name for name, platform in self._platforms.items() if platform.regions)
         federated = map(cluster_name, self._hub.federations.objects.values())
         for name in {*self._hub.clusters.objects, *running, *federated}:
@@ -96,8 +96,10 @@ class DeliveryController:
 
 
 async def _trim_memory() -> None:
-    """Return to the system what was needed for a moment, as for a region that is made anew. glibc keeps it
-    otherwise; where there is another C library, nothing happens."""
+    """Periodically return freed memory to the operating system, such as after a region was redeployed.
+
+    glibc would keep that memory otherwise. With a C library that has no `malloc_trim`, this does nothing.
+    """
     while True:
         await asyncio.sleep(MALLOC_TRIM_INTERVAL_SECONDS)
         if (trim := getattr(ctypes.CDLL(None), "malloc_trim", None)) is not None:
@@ -105,6 +107,8 @@ async def _trim_memory() -> None:
 
 
 class DeliveryManager(Manager):
+    """One replica of the delivery process."""
+
     def __init__(self, options: ManagerOptions) -> None:
         kube = KubeClient(options.server, field_manager=names.DELIVERY)
         super().__init__(kube, options, scope="all", lease=names.DELIVERY)
@@ -113,7 +117,7 @@ class DeliveryManager(Manager):
         await DeliveryController(self._kube, self.runs, uid=await self._hub_uid()).run()
 
     async def _hub_uid(self) -> str:
-        """The UID of the own cluster, as soon as the API server tells it."""
+        """Return the UID of the hub's `kube-system` namespace, retrying until the API server provides it."""
         failures = FailureLog()
         while True:
             try:

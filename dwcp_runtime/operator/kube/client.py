@@ -1,7 +1,7 @@
-"""One cluster's API server: reads, watches and writes, each in bounded time.
+"""An async client for one Kubernetes API server, with timeouts on all reads, watches and writes.
 
-The client is aiohttp's. The clients that know Kubernetes each miss something that a watch needs, so each
-would need the same loop around it.
+It is built directly on aiohttp. Each existing Kubernetes client library lacks something that a reliable watch
+needs, so it would require the same loop around it.
 """
 
 from __future__ import annotations
@@ -24,19 +24,23 @@ if TYPE_CHECKING:
     from dwcp_runtime.process.api_server import ApiServer
 
 FIELD_MANAGER: Final = names.OPERATOR
-"""Under which name the API server keeps what the operator has written."""
+"""The field manager under which the API server records the operator's writes."""
 
 REQUEST_TIMEOUT_SECONDS: Final = 10.0
 WATCH_SILENCE_TIMEOUT_SECONDS: Final = 75.0
-"""How long a watch may say nothing. The API server sends a bookmark every minute."""
+"""A watch that receives nothing for this long is restarted. The API server sends a bookmark every minute."""
 
 KEEPALIVE_SECONDS: Final = 15.0
 MAX_CONCURRENT_REQUESTS: Final = 2
-"""Requests to one cluster that run side by side. Each needs a connection, which is most of the work."""
+"""The default limit per cluster. Each concurrent request needs its own connection, which is most of its
+cost.
+"""
 
 MAX_RETRY_AFTER_SECONDS: Final = 60.0
 READ_BUFFER_BYTES: Final = 1 << 21
-"""Of a watch's line, which holds a whole object. aiohttp takes twice as much."""
+"""Limits the length of a line in a watch, which holds a whole object. aiohttp accepts lines of twice this
+size.
+"""
 
 _JSON: Final = "application/json"
 _MERGE_PATCH: Final = "application/merge-patch+json"
@@ -48,13 +52,15 @@ _METADATA: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1
 _CLOCK_NAME: Final = "the Kubernetes API server"
 
 _UNUSED_RESOURCE_VERSION: Final = "1"
-"""That of no object: the storage counts on from there before it holds the first."""
+"""No object has this resourceVersion, because the storage's counter is past it before the first object is
+stored.
+"""
 
 T = TypeVar("T")
 
 
 class KubeError(Exception):
-    """The API server refused, or didn't answer."""
+    """The API server rejected a request or did not respond."""
 
     def __init__(
         self,
@@ -66,20 +72,27 @@ class KubeError(Exception):
     ) -> None:
         super().__init__(message)
         self.status = status
-        """HTTP's; None without an answer."""
+        """The HTTP status code, or None if there was no response."""
         self.reason = reason
-        """The API server's own word, such as `AlreadyExists`. Status 409 has several."""
+        """The API server's reason, such as `AlreadyExists`. It distinguishes the different causes of status
+        409.
+        """
         self.causes = causes
-        """For each field that is refused: `field`, `reason` and `message`."""
+        """The `field`, `reason` and `message` of each rejected field."""
 
     @property
     def is_transient(self) -> bool:
-        """Whether the API server is only away or busy, so that the same request may be answered later."""
+        """Return whether the API server is unavailable or overloaded, so that the same request may succeed
+        later.
+        """
         return self.status is None or self.status == HTTPStatus.TOO_MANY_REQUESTS or self.status >= 500
 
     @property
     def is_conflict(self) -> bool:
-        """Whether somebody else was quicker. Who looks at what there is now needs no word of it."""
+        """Return whether another client changed or replaced the object first.
+
+        A caller that reads the object again does not need to report such an error.
+        """
         replaced = self.status == HTTPStatus.UNPROCESSABLE_ENTITY and any(
             each.get("field") == "metadata.uid" for each in self.causes
         )
@@ -87,13 +100,16 @@ class KubeError(Exception):
 
     @property
     def has_field_conflicts(self) -> bool:
-        """Whether others have written fields of the object otherwise. `causes` names them."""
+        """Return whether other field managers have set different values. `causes` lists the fields."""
         return any(each.get("reason") == "FieldManagerConflict" for each in self.causes)
 
 
 async def retry_transient(call: Callable[[], Awaitable[T]], *, interval: float) -> T:
-    """What a call gives, which is repeated while the API server is away or busy. The caller limits the
-    time. A call without an answer may have taken effect: a `create` that is repeated then gets status 409."""
+    """Return the result of `call`, retrying every `interval` seconds after a transient error.
+
+    The caller must set a timeout. A request without a response may still have taken effect, in which case a
+    repeated `create` fails with status 409.
+    """
     while True:
         try:
             return await call()
@@ -106,8 +122,11 @@ async def retry_transient(call: Callable[[], Awaitable[T]], *, interval: float) 
 async def run_concurrently(
     calls: Iterable[Callable[[], Awaitable[T]]], limit: int = MAX_CONCURRENT_REQUESTS
 ) -> list[T]:
-    """All are done, also when one of them fails, unless the cluster doesn't answer. The first error is raised
-    then."""
+    """Run at most `limit` calls at a time and return their results in order.
+
+    If a call fails, the others still run, and the first error is raised at the end. If the cluster does not
+    respond, the calls that have not started are skipped.
+    """
     slots = asyncio.Semaphore(limit)
     connection_errors: list[KubeError] = []
 
@@ -130,7 +149,10 @@ async def run_concurrently(
 
 
 class KubeClient:
-    """The API server, as one program of the cluster sees it. Belongs to one event loop. Close it."""
+    """A client for one API server. Use it from a single event loop, and call `close` when done.
+
+    Requests raise `KubeError` if the API server rejects them or does not respond.
+    """
 
     def __init__(
         self,
@@ -143,7 +165,7 @@ class KubeClient:
         self.server = server
         self.field_manager = field_manager
         self.writes: dict[str, int] = {}
-        """How many writes the API server took, by the plural of the kind."""
+        """The number of successful writes, by the plural name of the kind."""
         self.clocks = Clocks("the operator")
         self._silence_seconds = silence_seconds
         self._keepalive_seconds = keepalive_seconds
@@ -152,11 +174,11 @@ class KubeClient:
         self._not_before = float("-inf")
 
     def now(self) -> float:
-        """What time the API server has, which dates objects, in seconds since 1970."""
+        """Return the time of the API server's clock, which timestamps objects, as a Unix timestamp."""
         return self.clocks.time_of(_CLOCK_NAME)
 
     async def discover(self) -> Manifest:
-        """The groups that there are, with their kinds where the API server can tell them at once."""
+        """Return the API groups, including their kinds if the API server supports aggregated discovery."""
         return await self._send("GET", "/apis", accept=_DISCOVERY)
 
     async def get(self, path: str, query: Mapping[str, str] | None = None) -> Manifest:
@@ -165,7 +187,7 @@ class KubeClient:
     async def pages(
         self, path: str, query: Mapping[str, str], *, metadata_only: bool = False
     ) -> AsyncIterator[Manifest]:
-        """A list, at most 500 objects at a time. heads: the metadata alone of each."""
+        """List a collection in pages of at most 500 objects."""
         params = {**query, "limit": "500"}
         while True:
             page = await self._send(
@@ -177,7 +199,7 @@ class KubeClient:
             params["continue"] = continue_token
 
     async def find(self, path: str, *, metadata_only: bool = False) -> Manifest | None:
-        """One object, or the metadata alone of it; None if there is none."""
+        """Return one object, or None if it does not exist."""
         try:
             return await self._send("GET", path, accept=_METADATA if metadata_only else _JSON)
         except KubeError as error:
@@ -186,11 +208,11 @@ class KubeClient:
             raise
 
     async def create(self, path: str, body: Manifest) -> Manifest:
-        """Make an object in the list `path`. Status 409 if there is one of this name."""
+        """Create an object in the collection `path`. This fails with status 409 if the name is taken."""
         return await self._send("POST", path, body=body, query={"fieldManager": self.field_manager})
 
     async def replace(self, path: str, body: Manifest) -> Manifest:
-        """Put an object in the place of the version that it names. Status 409 if there is a newer one."""
+        """Replace an object. This fails with status 409 if the resourceVersion in `body` is out of date."""
         return await self._send("PUT", path, body=body, query={"fieldManager": self.field_manager})
 
     async def call(self, path: str, body: Manifest) -> None:
@@ -201,8 +223,10 @@ class KubeClient:
         await self._send("PUT", path, body=body, accept=f"{_JSON}, */*")
 
     async def merge(self, path: str, body: Manifest, *, version: str) -> Manifest:
-        """Change some fields of the object's version `version`. Status 409 if there is a newer one: then it
-        was decided on something that is no longer so."""
+        """Send a JSON merge patch that is conditional on the resourceVersion `version`.
+
+        This fails with status 409 if the object has changed, because the patch was then based on stale state.
+        """
         metadata = {**body.get("metadata", {}), "resourceVersion": version}
         query = {"fieldManager": self.field_manager}
         return await self._send(
@@ -210,20 +234,29 @@ class KubeClient:
         )
 
     async def apply(self, path: str, body: Manifest, *, force: bool = True) -> Manifest:
-        """Server-side apply: the fields in `body` are the operator's from now on, all others aren't. force:
-        also those that somebody else has written otherwise. Without it, status 409 names them in `causes`."""
+        """Use server-side apply, after which our field manager owns exactly the fields in `body`.
+
+        Args:
+            force: Take over fields that other managers have set to different values. Otherwise, the request
+                fails with status 409 and lists them in `causes`.
+        """
         query = {"fieldManager": self.field_manager, "force": str(force).lower()}
         return await self._send("PATCH", path, body=body, query=query, content_type=_APPLY_PATCH)
 
     async def apply_to(self, path: str, body: Manifest, uid: str | None, *, force: bool = False) -> Manifest:
-        """The same for the object that has this UID; None: for one that isn't there yet. Status 409 or 422 if
-        there is another one of the name, which stays as it is."""
+        """Apply `body` only to the object with this UID or, if `uid` is None, only as a new object.
+
+        If a different object has the name, it is left unchanged and the request fails with status 409 or 422.
+        """
         precondition = {"resourceVersion": _UNUSED_RESOURCE_VERSION} if uid is None else {"uid": uid}
         return await self.apply(path, {**body, "metadata": {**body["metadata"], **precondition}}, force=force)
 
     async def delete(self, path: str, metadata: Mapping[str, Any]) -> bool:
-        """Delete the object with the `uid` in `known`, and with its `resourceVersion` only as it was then.
-        False if there is another one now: then that must be looked at first."""
+        """Delete an object if it still has the `uid` and, if given, the `resourceVersion` in `metadata`.
+
+        Return True if the object was deleted or did not exist. Return False if it has changed or was
+        replaced, in which case the caller must read it again.
+        """
         body = {
             "apiVersion": "v1",
             "kind": "DeleteOptions",
@@ -241,12 +274,18 @@ class KubeClient:
         return True
 
     async def delete_by_label(self, path: str, label: str, value: str) -> None:
-        """Delete all objects of a list that have a label which nobody else gives."""
+        """Delete all objects in a collection that have the label. Use only labels that no other client
+        sets.
+        """
         await self._send("DELETE", path, query={"labelSelector": f"{label}={value}"})
 
     async def watch(self, path: str, query: Mapping[str, str], version: str) -> AsyncIterator[Manifest]:
-        """The events after `version`, until the API server ends the watch. KubeError with status 410 if it no
-        longer knows what came after `version`, and without a status if it has said nothing for too long."""
+        """Yield the events after the resourceVersion `version` until the API server closes the watch.
+
+        Raises:
+            KubeError: With status 410 if `version` is too old, or without a status if the watch was silent
+                for too long.
+        """
         await self._wait_for_retry_after()
         params = {**query, "watch": "true", "allowWatchBookmarks": "true", "resourceVersion": version}
         timeout = aiohttp.ClientTimeout(
@@ -293,7 +332,7 @@ class KubeClient:
                 content = await response.read()
                 if response.status >= 300:
                     raise self._error_from_response(method, path, response, content)
-                # KubeVirt answers a freeze with nothing.
+                # KubeVirt's response to a freeze has an empty body.
                 document = json.loads(content or b"{}")
         except (aiohttp.ClientError, OSError, ValueError, TimeoutError) as error:
             raise _connection_error(f"{method} {path} got no response", error) from error
@@ -335,7 +374,7 @@ class KubeClient:
         return self._cached_tls[1]
 
     async def _wait_for_retry_after(self) -> None:
-        """What the API server has asked for holds for everything that is sent to it."""
+        """Wait until the last `Retry-After` has passed. It applies to all requests to this API server."""
         while (remaining := self._not_before - asyncio.get_running_loop().time()) > 0:
             await asyncio.sleep(remaining)
 
@@ -362,7 +401,7 @@ class KubeClient:
 
 
 def plural_of(path: str) -> str:
-    """The plural of the kind that a path speaks of."""
+    """Return the plural name of the kind that an API path refers to."""
     _, root, *parts = path.split("/")
     segments = parts[1:] if root == "api" else parts[2:]
     return segments[2] if segments[0] == "namespaces" and len(segments) > 2 else segments[0]

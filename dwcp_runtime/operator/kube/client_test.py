@@ -8,7 +8,7 @@ from tests.fakes import old_api_server
 
 
 async def find_namespace(directory, ca_file=None):
-    """What the API server of an old cluster says. authority: another file for `ca.crt`."""
+    """Query the API server of an old cluster. `ca_file` replaces the trusted `ca.crt`."""
     async with old_api_server.served(directory) as server:
         if ca_file is not None:
             shutil.copy(ca_file, server.ca_file)

@@ -1,4 +1,4 @@
-"""A copy of all objects of one kind, kept up to date by a watch, whatever the API server does to it."""
+"""A local cache of the objects of one kind, kept up to date by list and watch despite API server failures."""
 
 from __future__ import annotations
 
@@ -17,18 +17,22 @@ MIN_BACKOFF_SECONDS: Final = 0.2
 MAX_BACKOFF_SECONDS: Final = 15.0
 
 STALE_AFTER_SECONDS: Final = 30.0
-"""How long a watch may be broken until what it brought counts as out of date."""
+"""The cache counts as stale once its watch has been broken for this long."""
 
 GONE: Final = 410
-"""The status by which the API server says that it no longer knows what changed since a version."""
+"""The HTTP status for a resourceVersion that is too old to watch from."""
 
 _log = logs.logger("operator")
 
 
 class Informer:
-    """The objects of a kind, by name; those of all namespaces by NAMESPACE/NAME. `selector` narrows them, in
-    the words of the API: `labelSelector`, `fieldSelector`. `changed` is called after each change. `keep`:
-    what of an object is looked at."""
+    """Caches the objects of one kind by name, or by `NAMESPACE/NAME` if it covers all namespaces.
+
+    Args:
+        on_change: Called after each change.
+        selector: Query parameters that restrict the objects: `labelSelector` or `fieldSelector`.
+        transform: Reduces an object to the fields that are cached.
+    """
 
     def __init__(
         self,
@@ -41,9 +45,9 @@ class Informer:
     ) -> None:
         self.kind = kind
         self.synced = asyncio.Event()
-        """Set as soon as the objects are known."""
+        """Set after the first list."""
         self.problem: str | None = None
-        """Why the copy may be old; None while it is kept up to date."""
+        """The error that may have left the cache out of date, or None while the watch works."""
         self._problem_since = 0.0
         self._failure_logged = False
         self._backoff = MIN_BACKOFF_SECONDS
@@ -56,22 +60,25 @@ class Informer:
 
     @property
     def objects(self) -> Mapping[str, Manifest]:
-        """What is known now. Don't change the objects."""
+        """Return the cached objects. Callers must not modify them."""
         return self._objects
 
     def is_stale(self, now: float) -> bool:
-        """Whether the copy has been without news for so long that nothing should be said by it. `now`: by the
-        clock of the event loop."""
+        """Return whether the watch has been broken for too long to trust the cache. `now` is the event loop
+        time.
+        """
         return self.problem is not None and now - self._problem_since >= STALE_AFTER_SECONDS
 
     def record_write(self, written: Manifest) -> None:
-        """Take in the answer to an own write. Without it, the next decision would be made on what was there
-        before."""
+        """Cache the response to our own write, so that the next decision does not use the old object."""
         self._put(written)
 
     async def write(self, body: Manifest) -> None:
-        """Make the object, or change what `body` has of the version that is known. Raises KubeError, with
-        status 409 if there is a newer one."""
+        """Create the object, or merge `body` into the cached version.
+
+        Raises:
+            KubeError: The request failed. The status is 409 if the cached version is out of date.
+        """
         name = self._key(body)
         if (cached := self._objects.get(name)) is None:
             self.record_write(await self.kube.create(self.kind.path, body))
@@ -80,25 +87,27 @@ class Informer:
             self.record_write(await self.kube.merge(self.kind.object_path(name), body, version=version))
 
     async def read(self) -> None:
-        """Know the objects as they are now, without following them. Raises KubeError."""
+        """List the objects once, without starting a watch."""
         await self._list()
 
     async def run(self) -> None:
+        """List and watch until cancelled. After an error, back off and list again."""
         while True:
             try:
                 version = await self._list()
                 while True:
                     version = await self._watch(version)
-                    # An API server in trouble may end watches as soon as they have begun.
+                    # An unhealthy API server may close every watch immediately.
                     await self._back_off()
             except KubeError as error:
                 if error.status == GONE:
-                    # Nothing is wrong: changes were missed, and all objects are read anew.
+                    # This is not a failure. Some events were missed, so list all objects again.
                     logs.event(_log, "watch-restarted", kind=self.kind.plural)
                 elif self.problem is None:
                     self._problem_since = asyncio.get_running_loop().time()
                 elif not self._failure_logged:
-                    # A watch may break by itself every minute, and the next one is as good.
+                    # Log only the second failure in a row. A healthy watch may break as often as every
+                    # minute.
                     logs.event(_log, "watch-failed", level=logging.WARNING, error=str(error))
                     self._failure_logged = True
                 if error.status != GONE:
@@ -106,15 +115,17 @@ class Informer:
             await self._back_off()
 
     async def _back_off(self) -> None:
-        """Longer each time until there is news, and not all informers at the same time: an API server that
-        has just come back has enough to do."""
+        """Sleep with exponential backoff until the next event resets it.
+
+        The jitter keeps informers from all reconnecting at once to an API server that has just restarted.
+        """
         await asyncio.sleep(self._backoff * random.uniform(0.5, 1.5))
         self._backoff = min(self._backoff * 2, MAX_BACKOFF_SECONDS)
 
     async def _list(self) -> str:
         objects: dict[str, Manifest] = {}
         async for page in self.kube.pages(self.kind.path, self._selector):
-            # The items of a list say nothing of their kind, the objects of a watch do.
+            # List items lack `apiVersion` and `kind`, unlike the objects in watch events.
             type_meta = {"apiVersion": page["apiVersion"], "kind": str(page["kind"]).removesuffix("List")}
             objects |= {
                 self._key(each): self._transform({**type_meta, **each}) for each in page.get("items") or []
@@ -128,7 +139,9 @@ class Informer:
         return str(page["metadata"]["resourceVersion"])
 
     async def _watch(self, version: str) -> str:
-        """Take in events until the API server ends the watch; the version to go on from."""
+        """Process events until the API server closes the watch, and return the resourceVersion to resume
+        from.
+        """
         async for event in self.kube.watch(self.kind.path, self._selector, version):
             self._mark_recovered()
             self._backoff = MIN_BACKOFF_SECONDS
@@ -157,7 +170,7 @@ class Informer:
         if cached is not None and _version(cached) >= _version(manifest):
             return False
         self._objects[name] = stored = self._transform(manifest)
-        # A change of what nobody looks at is none.
+        # A change to fields that are not cached does not count.
         return cached is None or _without_version(cached) != _without_version(stored)
 
     def _mark_recovered(self) -> None:
@@ -169,7 +182,7 @@ class Informer:
 
 
 def without_managed_fields(manifest: Manifest) -> Manifest:
-    """The object without the list of who has written which field, which may be the most of it."""
+    """Return the object without `managedFields`, which can make up most of its size."""
     metadata = {key: each for key, each in manifest["metadata"].items() if key != "managedFields"}
     return {**manifest, "metadata": metadata}
 
@@ -179,7 +192,9 @@ def _without_version(manifest: Manifest) -> Manifest:
 
 
 def _version(manifest: Manifest) -> int:
-    """Versions of one kind grow, and Kubernetes says since 1.35 that they may be compared as numbers."""
+    """Return the resourceVersion as a number. Since 1.35, Kubernetes guarantees that it increases within a
+    kind.
+    """
     return int(manifest["metadata"]["resourceVersion"])
 
 

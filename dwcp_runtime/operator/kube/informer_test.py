@@ -17,7 +17,7 @@ def pod(name, **labels):
 
 @asynccontextmanager
 async def running_informer(tmp_path, **timeouts):
-    """A server that has one pod, and an informer of its pods that has found it."""
+    """Yield a fake API server with one pod, a synced pod informer, and the informer's client."""
     server = FakeKubernetes()
     await server.put(PODS.path, pod("a"))
     async with server.served(tmp_path) as api_server:
@@ -120,7 +120,7 @@ async def test_only_a_persistent_watch_failure_is_logged_and_only_once(tmp_path,
         return [record.getMessage() for record in caplog.records if "watch" in record.getMessage()]
 
     async with running_informer(tmp_path, silence_seconds=0.2) as (server, informer, _kubernetes):
-        # An API server that has nothing to tell may say nothing at all.
+        # An API server that has no events may send nothing at all.
         await until(lambda: informer.list_count >= 4)
         assert watch_logs() == []
         server.forbidden.add(PODS.path)

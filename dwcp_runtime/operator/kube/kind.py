@@ -1,4 +1,4 @@
-"""The kinds of objects that the operator reads or writes, and their paths at the API server."""
+"""The Kubernetes kinds that the operator reads or writes, and their API paths."""
 
 from __future__ import annotations
 
@@ -12,15 +12,18 @@ from charts_py.contract.manifest import Manifest
 
 @dataclass(frozen=True, order=True)
 class Kind:
+    """A kind of Kubernetes object in one namespace or in the whole cluster."""
+
     api_version: str
-    """With its version, as in `apiVersion`."""
     kind: str
     namespace: str | None = names.NAMESPACE
-    """None: it has none, or all are meant."""
+    """None for a cluster-scoped kind, or to address all namespaces."""
 
     @property
     def plural(self) -> str:
-        """As the API spells the list of a kind. All that we read and apply follow these rules."""
+        """Return the resource name in API paths. These rules cover every kind that the operator reads or
+        applies.
+        """
         singular = self.kind.lower()
         if singular.endswith("s"):
             return f"{singular}es"
@@ -30,16 +33,17 @@ class Kind:
 
     @property
     def path(self) -> str:
+        """Return the API path of the collection."""
         root = f"/apis/{self.api_version}" if "/" in self.api_version else f"/api/{self.api_version}"
         scope = f"/namespaces/{self.namespace}" if self.namespace is not None else ""
         return f"{root}{scope}/{self.plural}"
 
     def object_path(self, name: str, subresource: str = "") -> str:
-        """The path of one of them, or of a subresource such as `status`."""
+        """Return the API path of one object, or of a subresource such as `status`."""
         return f"{self.path}/{name}" + (f"/{subresource}" if subresource else "")
 
     def manifest(self, name: str, labels: Mapping[str, str] | None = None, **fields: Any) -> Manifest:
-        """One of them with these labels and fields."""
+        """Build an object of this kind with the given labels and top-level fields."""
         metadata = {"name": name, "namespace": self.namespace, "labels": dict(labels or {})}
         return {"apiVersion": self.api_version, "kind": self.kind, "metadata": metadata, **fields}
 
@@ -49,7 +53,7 @@ def kind_of(manifest: Manifest) -> Kind:
 
 
 def object_reference(manifest: Manifest) -> dict[str, str]:
-    """By which an object names another one, such as its owner."""
+    """Return a reference to the object, as used in `ownerReferences` and in Events."""
     metadata = manifest["metadata"]
     type_meta = {key: manifest.get(key, "") for key in ("apiVersion", "kind")}
     return {**type_meta, "name": metadata["name"], "uid": metadata.get("uid", "")}

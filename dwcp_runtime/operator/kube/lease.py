@@ -1,7 +1,7 @@
-"""One of the replicas leads: the one that holds the Lease and renews it.
+"""Leader election through a Kubernetes Lease: the replica that holds and renews the Lease is the leader.
 
-The others count the time since they last saw it change, by their own clock, so clocks need not agree. Whoever
-can't renew it stops well before they may take it.
+The other replicas measure on their own clocks how long the Lease has been unchanged, so the clocks do not
+have to agree. A leader that cannot renew the Lease stops well before another replica may take it.
 """
 
 from __future__ import annotations
@@ -21,23 +21,23 @@ from dwcp_runtime.operator.kube.workqueue import FailureLog
 from dwcp_runtime.process import logs
 
 RENEW_INTERVAL_SECONDS: Final = 2.0
-"""How often the leader renews, and how often the others look."""
+"""How often the leader renews the Lease, and how often the other replicas check it."""
 
 RETRY_INTERVAL_SECONDS: Final = 0.5
 RENEW_DEADLINE_SECONDS: Final = 8.0
-"""After so long without a renewal the leader stops."""
+"""The leader stops if it cannot renew the Lease for this long."""
 
 LEASE_DURATION_SECONDS: Final = 16
-"""After so long without a change others may take the Lease."""
+"""Another replica may take the Lease once it has been unchanged for this long."""
 
 _log = logs.logger("operator")
 
 
 class LeaderElector:
-    """Runs work only while `me` holds the Lease.
+    """Runs work only while this replica holds the Lease.
 
-    `me` is the name of the pod: its container runs one process at a time, so a process that finds its own
-    name there goes on at once.
+    `identity` is the pod's name. Its container runs one process at a time, so a restarted process that finds
+    its own name in the Lease resumes immediately.
     """
 
     def __init__(self, kube: KubeClient, *, identity: str, lease: str = names.OPERATOR) -> None:
@@ -47,14 +47,14 @@ class LeaderElector:
         self._identity = identity
         self._path = LEASES.object_path(lease)
         self._version = ""
-        """Of the Lease, as it was last seen."""
+        """The last observed resourceVersion of the Lease."""
         self._changed_at = 0.0
-        """When another version was seen, by the clock of the event loop."""
+        """The event loop time at which the resourceVersion last changed."""
         self._renewed_at = float("-inf")
         self._failures = FailureLog()
 
     async def run(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Lead whenever it is possible, until cancelled; then give the Lease back."""
+        """Run `work` whenever this replica is the leader. When cancelled, release the Lease."""
         while True:
             while not await self._acquire_or_renew():
                 await asyncio.sleep(RENEW_INTERVAL_SECONDS)
@@ -75,7 +75,7 @@ class LeaderElector:
             logs.event(_log, "no-longer-leading", level=logging.WARNING, pod=self._identity)
 
     async def _keep_renewing(self, work_task: asyncio.Future[None]) -> None:
-        """Renew until that has failed for too long, or the work has ended."""
+        """Renew the Lease until the renew deadline passes, another replica takes it, or the work finishes."""
         loop = asyncio.get_running_loop()
         while True:
             overdue = loop.time() - self._renewed_at >= RENEW_INTERVAL_SECONDS
@@ -93,9 +93,11 @@ class LeaderElector:
                 return
 
     async def _acquire_or_renew(self) -> bool:
-        """Write the own name and the time into the Lease; whether that was possible and done. While leading,
-        a refusal changes nothing yet: even a conflict may be an own write whose answer got lost, and the next
-        look shows who holds it."""
+        """Write this replica's name and the time into the Lease, and return whether this replica may lead.
+
+        A failed request does not end leadership by itself. Even a conflict may come from our own write whose
+        response was lost, and the next attempt shows who holds the Lease.
+        """
         loop = asyncio.get_running_loop()
         started = loop.time()
         try:
@@ -143,7 +145,7 @@ class LeaderElector:
         return manifest
 
     async def _release(self) -> None:
-        """So that the next leader need not wait."""
+        """Clear the holder so that the next leader does not have to wait for the Lease to expire."""
         with contextlib.suppress(KubeError, TimeoutError):
             async with asyncio.timeout(RENEW_INTERVAL_SECONDS):
                 lease = await self._kube.find(self._path)

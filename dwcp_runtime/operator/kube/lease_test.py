@@ -8,7 +8,7 @@ from tests.fakes.virtual_time_loop import run
 
 
 class FakeLeaseStore:
-    """One Lease, as the API server keeps it."""
+    """Stores one Lease and checks resourceVersions as the API server does."""
 
     def __init__(self):
         self.lease = None
@@ -26,7 +26,7 @@ class FakeLeaseStore:
 
 
 class FakeClient:
-    """One replica's way to the store."""
+    """One replica's connection to the store, with injectable faults."""
 
     def __init__(self, store):
         self.store = store
@@ -44,7 +44,7 @@ class FakeClient:
         written = self.store.put(body)
         if self.loses_response:
             self.loses_response = False
-            # Whoever sends the write again learns that its version is too old.
+            # The resent write fails because its resourceVersion is out of date.
             return self.store.put(body)
         return written
 
@@ -60,7 +60,7 @@ class FakeClient:
 
 
 class Replicas:
-    """Some replicas, and who led from when to when."""
+    """Competing replicas. `terms` records the name, start time and end time of each leader."""
 
     def __init__(self, *names):
         store = FakeLeaseStore()
@@ -86,7 +86,7 @@ class Replicas:
 
 
 def leadership_terms(names, scenario):
-    """Who led from when to when, where `story` happens to replicas of these names that have a leader."""
+    """Start the replicas, run `scenario` once they have a leader, and return the leadership terms."""
 
     async def main():
         replicas = Replicas(*names)
@@ -135,7 +135,7 @@ def test_leader_survives_a_short_outage_and_a_conflict_with_its_own_write():
 def test_restarted_process_resumes_its_pods_lease_immediately():
     async def scenario(replicas, first):
         client = replicas.clients[first]
-        # Nothing is given back by a process that was killed.
+        # A killed process does not release the Lease.
         client.partitioned = True
         await replicas.stop(first)
         client.partitioned = False

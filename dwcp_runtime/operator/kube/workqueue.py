@@ -1,4 +1,6 @@
-"""What is to be done, by name: each name is worked on by one run at a time, and again after a failure."""
+"""A work queue of names. Each name is processed by one task at a time and retried with backoff after a
+failure.
+"""
 
 from __future__ import annotations
 
@@ -16,23 +18,32 @@ MIN_BACKOFF_SECONDS: Final = 0.25
 MAX_BACKOFF_SECONDS: Final = 15.0
 
 MAX_LOGGED_ERRORS: Final = 20
-"""How many different errors of one failure are logged. Each attempt may fail in another way."""
+"""The number of distinct errors that are logged until an operation recovers. Each attempt may fail
+differently.
+"""
 
 Work = Callable[[str], Awaitable[float | None]]
-"""Does what is due for a name. Returns after how many seconds to look again without being asked, or None."""
+"""Processes one name. Returns the seconds after which to process it again, or None to wait until it is
+added.
+"""
 
 _log = logs.logger("operator")
 
 
 class FailureLog:
-    """Logs what goes wrong once, however often it is tried again, and once that it is over: by what was
-    tried."""
+    """Logs each error of an operation once, however often it is retried, and logs once when the operation
+    recovers.
+    """
 
     def __init__(self) -> None:
         self._logged: dict[str, set[str]] = {}
 
     def add(self, operation: str, error: BaseException, *, fault: bool = False) -> None:
-        """Log the error, unless it was logged since the first one. fault: the error is the program's own."""
+        """Log the error, unless it was already logged since the operation began to fail.
+
+        Args:
+            fault: Whether the error is a bug in this program.
+        """
         logged, text = self._logged.setdefault(operation, set()), f"{type(error).__name__}: {error}"
         if text in logged or len(logged) >= MAX_LOGGED_ERRORS:
             return
@@ -43,13 +54,17 @@ class FailureLog:
             logs.event(_log, "failed", level=logging.WARNING, work=operation, error=str(error))
 
     def resolve(self, operation: str) -> None:
+        """Log that the operation has recovered, if it was failing."""
         if self._logged.pop(operation, None) is not None:
             logs.event(_log, "recovered", work=operation)
 
 
 class WorkQueue:
-    """Runs `work` for names that were added. After an error the name is tried again, each time after a longer
-    pause, whoever asks for it meanwhile. `runs` counts by outcome and kind of name."""
+    """Calls `work` for each name that is added.
+
+    A name that fails is retried with exponential backoff, and adding it again does not shorten the wait.
+    `runs` counts the calls by `kind(name)` and outcome.
+    """
 
     def __init__(
         self, work: Work, runs: Counter[tuple[str, str]], *, kind: Callable[[str], str] = lambda name: name
@@ -65,15 +80,17 @@ class WorkQueue:
         self._changed = asyncio.Event()
 
     def add(self, name: str, *, after: float = 0.0) -> None:
-        """Have the name worked on in `after` seconds, or earlier if that is due already. While it is worked
-        on, the next run comes after the one that runs."""
+        """Schedule the name in `after` seconds, unless it is already due earlier.
+
+        If the name is being processed, the next run starts after the current one.
+        """
         due = asyncio.get_running_loop().time() + after
         if due < self._due.get(name, float("inf")):
             self._due[name] = due
             self._changed.set()
 
     async def run(self) -> None:
-        """Work until cancelled; what runs then is cancelled, too."""
+        """Process names until cancelled. Cancellation also cancels the running tasks."""
         loop = asyncio.get_running_loop()
         async with asyncio.TaskGroup() as group:
             while True:

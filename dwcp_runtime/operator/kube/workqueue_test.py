@@ -9,7 +9,9 @@ from tests.fakes.virtual_time_loop import run
 
 
 def run_queue(work, add, seconds):
-    """The times at which a queue called `work`, in `seconds` of its life."""
+    """Run a queue for `seconds` of virtual time. Return the name and time of each call, and the run
+    counts.
+    """
     calls, runs = [], Counter()
 
     async def record_call(name):

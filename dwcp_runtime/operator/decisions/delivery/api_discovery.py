@@ -1,4 +1,4 @@
-"""What a cluster can do, as its API server tells it by discovery."""
+"""Parse Kubernetes API discovery to learn which API groups and kinds a cluster serves."""
 
 from __future__ import annotations
 
@@ -13,30 +13,36 @@ from dwcp_runtime.operator.kube.kind import Kind
 
 @dataclass(frozen=True, kw_only=True)
 class ServedApis:
+    """The result of API discovery in one cluster."""
+
     groups: frozenset[str] = frozenset()
-    """API groups that the cluster knows; none before the first look."""
+    """The API groups that the cluster serves. Empty before the first discovery."""
     missing_kinds: frozenset[Kind] = frozenset()
-    """Kinds that it has no place for, though it knows their group."""
+    """Required kinds that the cluster does not serve even though it serves their group."""
 
 
 def parse_discovery(response: Manifest, required: Iterable[Kind]) -> ServedApis:
-    """told: an APIGroupDiscoveryList, or the APIGroupList of an API server that knows no other."""
+    """Return the served API groups and the required kinds that they lack.
+
+    Args:
+        response: An APIGroupDiscoveryList, or an APIGroupList if the API server lacks aggregated discovery.
+    """
     if "items" not in response:
         return ServedApis(groups=frozenset(each["name"] for each in response.get("groups") or ()))
     kinds_by_group: dict[str, set[Kind]] = {}
     stale_groups = set()
     for group in response["items"]:
-        # There may be hundreds of clusters.
+        # Intern the name, because there may be hundreds of clusters.
         name = sys.intern(group["metadata"]["name"])
         kinds = kinds_by_group.setdefault(name, set())
         for version in group.get("versions") or ():
             if version.get("freshness") == "Stale":
-                # Another server has them, and doesn't answer.
+                # The group belongs to an aggregated API server that is not responding.
                 stale_groups.add(name)
             for each in version.get("resources") or ():
                 kind = (each.get("responseKind") or {}).get("kind", "")
                 kinds.add(Kind(f"{name}/{version['version']}", kind, None))
-    # Ours are defined by what is sent.
+    # NovaCron's own kinds are defined by the CRDs that we are about to apply.
     reliable_groups = kinds_by_group.keys() - stale_groups - {names.API_GROUP}
     missing = (
         each
@@ -47,7 +53,7 @@ def parse_discovery(response: Manifest, required: Iterable[Kind]) -> ServedApis:
 
 
 def skipped_kind_messages(kinds: Collection[Kind]) -> tuple[str, ...]:
-    """What people are told of objects of these kinds."""
+    """Return one status message per API version, saying that objects of these kinds are skipped."""
     by_group: dict[str, list[str]] = {}
     for kind in sorted(kinds):
         by_group.setdefault(kind.api_version, []).append(kind.kind)
@@ -58,6 +64,6 @@ def skipped_kind_messages(kinds: Collection[Kind]) -> tuple[str, ...]:
 
 
 def api_group(api_version: str) -> str:
-    """The group of an `apiVersion`; empty for the core's."""
+    """Return the group of an `apiVersion`, or an empty string for the core group."""
     group, slash, _ = api_version.rpartition("/")
     return group if slash else ""

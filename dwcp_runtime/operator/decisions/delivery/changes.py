@@ -1,4 +1,8 @@
-"""What is to be sent to a cluster: objects that differ from what was sent last, and those that must go."""
+"""Compute the changes for a region's cluster: objects to apply, objects to prune, and field conflicts.
+
+Drift is detected from the `managedFields` that server-side apply maintains, so only the metadata of live
+objects has to be read.
+"""
 
 from __future__ import annotations
 
@@ -14,34 +18,36 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest, ObjectId, identity_of
 
 NEVER_PRUNED_KINDS: Final = frozenset({"Namespace", "CustomResourceDefinition"})
-"""Kinds that are never deleted: all that is in them would go, too, as volume claims."""
+"""Kinds that are never deleted, because everything that they contain, such as PVCs, would be deleted too."""
 
 OWNERSHIP_LABELS: Final = (labels.DELIVERED_BY, labels.OWNER, labels.HUB, labels.DELIVERED_REGION)
-"""Labels that say whose an object is."""
+"""The labels that identify an object's owner."""
 
 _CONFLICT_MESSAGE: Final = re.compile(r'^conflict with "(?P<manager>[^"]*)"(?P<more>.*)$', re.DOTALL)
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class AppliedObject:
-    """An object as the API server has taken it from us."""
+    """Digests of an object at the time when the API server accepted our apply."""
 
     content_digest: str
     fields_digest: str
-    """Digest of the fields that are ours since then. Whoever changes one of them takes it away from us."""
+    """Digest of the fields that we have managed since then. Another client that changes such a field takes it
+    over, which changes the digest.
+    """
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class LiveObject:
-    """An object that has our mark, as it is now."""
+    """The current metadata of an object that has our ownership labels."""
 
     fields_digest: str
     version: str | None = None
-    """The platform version on its label."""
+    """The platform version from the object's label."""
     resource_version: str = ""
-    """Of the object as a whole: another one after each change by anybody."""
+    """Changes with every write by any client."""
     uid: str = ""
-    """Of the object. One that comes under its name has another."""
+    """Distinguishes the object from a later one with the same name."""
 
 
 def objects_to_apply(
@@ -49,7 +55,11 @@ def objects_to_apply(
     applied: Mapping[ObjectId, AppliedObject],
     live: Mapping[ObjectId, LiveObject],
 ) -> list[Manifest]:
-    """Those that are to be applied: new, changed by us, or changed by somebody else. live: with our mark."""
+    """Return the desired objects that are missing, have new content, or were changed by another client.
+
+    Args:
+        live: The objects in the cluster that have our ownership labels.
+    """
     to_apply = []
     for manifest in desired:
         identity = ObjectId.of(manifest)
@@ -65,7 +75,7 @@ def objects_to_apply(
 
 
 def objects_to_prune(desired: Iterable[Manifest], live: Iterable[ObjectId]) -> list[ObjectId]:
-    """Those with our mark that nobody wants any more."""
+    """Return the objects that we own and that are no longer desired, except for `NEVER_PRUNED_KINDS`."""
     desired_ids = {ObjectId.of(each) for each in desired}
     return sorted(
         identity
@@ -75,7 +85,7 @@ def objects_to_prune(desired: Iterable[Manifest], live: Iterable[ObjectId]) -> l
 
 
 def object_id(manifest: Manifest) -> ObjectId:
-    """Its identity, the same object for all regions."""
+    """Return the manifest's ID. All regions share one instance of each ID."""
     metadata = manifest["metadata"]
     return identity_of(
         manifest["apiVersion"], manifest["kind"], metadata.get("namespace", ""), metadata["name"]
@@ -87,7 +97,9 @@ def content_digest(desired: Manifest) -> str:
 
 
 def managed_fields_digest(metadata: Mapping[str, Any]) -> str:
-    """The digest of the fields that the API server counts as the delivery's; empty without any."""
+    """Return a digest of the fields that our field manager has applied, or an empty string if there are
+    none.
+    """
     our_fields = [
         each.get("fieldsV1")
         for each in metadata.get("managedFields") or ()
@@ -111,9 +123,10 @@ def live_objects(
     kind: str,
     previous: Mapping[ObjectId, LiveObject] | None = None,
 ) -> dict[ObjectId, LiveObject]:
-    """The objects of one kind by their metadata. Those that are on their way out count as gone.
+    """Summarize the objects of one kind by their metadata. Terminating objects count as deleted.
 
-    before: as they were known until now. What has not changed since isn't worked out again.
+    Args:
+        previous: The last result. Its entries are reused for objects that have not changed.
     """
     live: dict[ObjectId, LiveObject] = {}
     for manifest in manifests:
@@ -128,8 +141,11 @@ def live_objects(
 
 
 def release_patch(metadata: Mapping[str, Any]) -> Manifest:
-    """The patch that takes an object out of our hands: without our marks, without the owner that we gave it,
-    and with no field that counts as ours. All else stays, so nothing restarts."""
+    """Return the patch that gives up ownership of an object.
+
+    It removes our ownership labels, our owner reference and our managed fields. Nothing else changes, so no
+    pod restarts.
+    """
     owners = [each for each in metadata.get("ownerReferences") or () if each["kind"] != "NovaCronRegion"]
     other_managers = [
         each for each in metadata.get("managedFields") or () if each["manager"] != names.DELIVERY
@@ -138,7 +154,7 @@ def release_patch(metadata: Mapping[str, Any]) -> Manifest:
         "metadata": {
             "labels": dict.fromkeys(OWNERSHIP_LABELS),
             "ownerReferences": owners or None,
-            # An empty list would change nothing; one empty entry means that nobody has any field.
+            # The API server ignores an empty list. A single empty entry clears all field managers.
             "managedFields": other_managers or [{}],
         }
     }
@@ -147,8 +163,12 @@ def release_patch(metadata: Mapping[str, Any]) -> Manifest:
 def adoption_patch(
     metadata: Mapping[str, Any], ownership_labels: Mapping[str, str], *, handed_over: bool
 ) -> Manifest:
-    """The patch that makes an object ours. given: whether people have handed it over. Who has applied it
-    until then keeps no field."""
+    """Return the patch that takes ownership of an object.
+
+    Args:
+        handed_over: Whether a user transferred the object to us. If so, the managers that applied it before
+            lose their fields.
+    """
     patch: Manifest = {"labels": dict(ownership_labels)}
     if handed_over:
         fields = [
@@ -161,13 +181,15 @@ def adoption_patch(
 
 
 def _digest(value: Any) -> str:
-    # Interned, since most objects are the same in hundreds of regions.
+    # Intern the digest, because most objects are identical across hundreds of regions.
     return sys.intern(hashlib.blake2b(json.dumps(value, sort_keys=True).encode(), digest_size=12).hexdigest())
 
 
 def without_fields(manifest: Manifest, paths: Collection[str]) -> Manifest | None:
-    """The object without the fields that the API server names by `paths`, as in `.spec.ports[port=80].name`;
-    None if one of them isn't found."""
+    """Return the manifest without the given fields, or None if one of them is not found.
+
+    Paths use the API server's notation, such as `.spec.ports[port=80].name`.
+    """
     for path in paths:
         reduced = _without_path(manifest, path)
         if reduced is None:
@@ -177,9 +199,9 @@ def without_fields(manifest: Manifest, paths: Collection[str]) -> Manifest | Non
 
 
 def _without_path(value: Any, path: str) -> Any:
-    """None if the path leads nowhere."""
+    """Return `value` without the field at `path`, or None if there is no such field."""
     if isinstance(value, Mapping):
-        # Keys may have dots, as labels do: the longest that fits is meant.
+        # Keys such as label names may contain dots, so use the longest key that matches.
         for key in sorted(value, key=len, reverse=True):
             rest = path.removeprefix(f".{key}")
             if rest == path or (rest and rest[0] not in ".["):
@@ -208,13 +230,17 @@ def _without_entry(value: list[Any], path: str) -> Any:
 
 
 def _matches_selector(entry: Any, selector: str) -> bool:
-    """selector: `name="api"`, `containerPort=80,protocol="TCP"`, `="a"` for a value itself, or a position."""
+    """Return whether a list entry matches the selector in a field path.
+
+    A selector looks like `name="api"`, `containerPort=80,protocol="TCP"`, or `="a"` for a scalar entry. A
+    position never matches.
+    """
     if selector.startswith("="):
         return bool(json.dumps(entry) == selector[1:])
     if not isinstance(entry, Mapping):
         return False
     expected = dict(part.partition("=")[::2] for part in selector.split(","))
-    # What the list's key leaves out has a default, as the protocol of a port.
+    # A key that the entry omits has a default value, such as the protocol of a port.
     return all(
         key not in entry or json.dumps(entry[key]) == value for key, value in expected.items()
     ) and any(key in entry for key in expected)
@@ -222,19 +248,20 @@ def _matches_selector(entry: Any, selector: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class FieldConflicts:
-    """Fields of one object that somebody else has written otherwise."""
+    """The fields of one object to which other field managers have written different values."""
 
     ceded: tuple[tuple[str, str], ...]
-    """Fields that stay with others: the path and who owns it."""
+    """The path and manager of each field that stays with the other manager."""
     reverted: tuple[tuple[str, str], ...]
-    """Fields that somebody has changed by hand, and who it was. They are taken back."""
+    """The path and manager of each field that was edited manually. These edits are reverted."""
 
 
 def classify_conflicts(causes: Iterable[Mapping[str, str]]) -> FieldConflicts:
-    """causes: of the API server's refusal, one for each field.
+    """Sort the causes of an apply conflict, one per field, into fields to cede and edits to revert.
 
-    Who applies a field says that it is his, and keeps it. Who has only written it, as `kubectl edit` does,
-    has changed what was ours: the API server tells by what version that was written, and when.
+    A manager that applied a field has declared ownership and keeps it. A manager that only updated it, as
+    `kubectl edit` does, has changed a field of ours. The API server's message for an update also names the
+    API version that was used and the time.
     """
     ceded: list[tuple[str, str]] = []
     reverted: list[tuple[str, str]] = []
@@ -243,7 +270,7 @@ def classify_conflicts(causes: Iterable[Mapping[str, str]]) -> FieldConflicts:
         if cause.get("reason") != "FieldManagerConflict" or match is None:
             continue
         if match["manager"] == names.DELIVERY:
-            # A mark that was put on what was there already.
+            # Our own patch, which added the ownership labels to an existing object.
             continue
         target = reverted if " using " in match["more"] else ceded
         target.append((cause.get("field", ""), match["manager"]))

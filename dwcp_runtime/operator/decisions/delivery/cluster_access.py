@@ -1,7 +1,7 @@
-"""How a region's cluster is reached, from the Secret that registers it.
+"""Read the address and credentials of a region's Kubernetes cluster from the Secret that registers it.
 
-Three forms are taken: a kubeconfig, the keys `server`, `token` and `ca.crt`, and the Secret by which Argo CD
-knows a cluster.
+Three formats are accepted: a kubeconfig; the keys `server`, `token` and `ca.crt`; and an Argo CD cluster
+Secret.
 """
 
 from __future__ import annotations
@@ -28,20 +28,22 @@ _EXPECTED_FORMATS: Final = (
 
 @dataclass(frozen=True, kw_only=True)
 class ClusterAccess:
-    """An API server and by what we are known there."""
+    """The URL of an API server and the credentials for it."""
 
     server: str
     token: str | None = field(default=None, repr=False)
     ca_certificate: str | None = None
-    """Who signs the server's certificate, in PEM; None: any authority of the machine."""
+    """The CA of the server's certificate, in PEM format. None means the system trust store."""
     certificate: str | None = None
-    """Our own, in PEM, where there is no token."""
+    """The client certificate, in PEM format, as an alternative to the token."""
     key: str | None = field(default=None, repr=False)
 
 
 def registered_region(secret: Manifest) -> str | None:
-    """The region whose cluster a Secret registers; None if it registers none. Argo CD's names its cluster,
-    which is called as the region."""
+    """Return the name of the region whose cluster the Secret registers, or None.
+
+    In an Argo CD cluster Secret, the name of the cluster is the name of the region.
+    """
     secret_labels = secret["metadata"].get("labels") or {}
     if region := secret_labels.get(labels.REGION):
         return str(region)
@@ -54,7 +56,11 @@ def registered_region(secret: Manifest) -> str | None:
 
 
 def access_from_secret(secret: Manifest) -> ClusterAccess:
-    """Raises HinderedError. Its message never holds a value of the Secret."""
+    """Parse a Secret in any of the three formats.
+
+    Raises:
+        ReconcileBlockedError: The Secret is unusable. The message never contains credentials.
+    """
     data = secret.get("data") or {}
     if KUBECONFIG in data:
         access = _from_kubeconfig(_required_text(secret, KUBECONFIG), secret)

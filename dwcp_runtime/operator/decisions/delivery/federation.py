@@ -1,4 +1,4 @@
-"""Who exchanges data with whom, as the DWCPFederations of a NovaCronCluster say it."""
+"""Work out which regions exchange data, from the DWCPFederations of a NovaCronCluster."""
 
 from __future__ import annotations
 
@@ -15,24 +15,29 @@ from charts_py.contract.settings.dwcp import Peer
 
 @dataclass(frozen=True, kw_only=True)
 class Federation:
+    """A parsed DWCPFederation."""
+
     name: str
     spec: DWCPFederationSpec
     rejection: str | None = None
-    """Why nothing follows from it."""
+    """Why the federation is invalid and has no effect, or None if it is valid."""
 
     def includes(self, region: str) -> bool:
         return any(peer.region == region for peer in self.spec.peers)
 
 
 def cluster_name(federation: Manifest) -> str:
-    """The NovaCronCluster whose regions it is about."""
+    """Return the name of the NovaCronCluster whose regions the federation connects."""
     name: str = federation["spec"].get("cluster") or federation["metadata"]["name"]
     return name
 
 
 def federations_for_cluster(cluster: str, manifests: Iterable[Manifest]) -> tuple[Federation, ...]:
-    """Those of a NovaCronCluster, the oldest first. A region is in one of them: a later one that names it is
-    refused whole, since it may say another endpoint."""
+    """Return the federations of a NovaCronCluster, oldest first.
+
+    A region can belong to only one federation. A newer federation that also lists it is rejected entirely,
+    because it may specify a different endpoint.
+    """
     matching = sorted(
         (manifest for manifest in manifests if cluster_name(manifest) == cluster),
         key=lambda manifest: (manifest["metadata"]["creationTimestamp"], manifest["metadata"]["name"]),
@@ -49,7 +54,7 @@ def federations_for_cluster(cluster: str, manifests: Iterable[Manifest]) -> tupl
 
 
 def linked_pairs(spec: DWCPFederationSpec) -> Iterator[tuple[str, str]]:
-    """Each pair of regions that exchange data, once, in the order of the spec."""
+    """Yield each pair of regions that exchange data once, in the order of the spec."""
     for first, second in combinations(spec.peers, 2):
         if _are_linked(spec, first, second):
             yield first.region, second.region
@@ -67,7 +72,7 @@ def _are_linked(spec: DWCPFederationSpec, first: FederationPeer, second: Federat
 
 
 def with_peers(region: Region, federations: Sequence[Federation]) -> Region:
-    """The region with its peers, and where they reach it."""
+    """Return the region with its peers and its own DWCP endpoint filled in from its federation."""
     spec = next(
         (each.spec for each in federations if each.rejection is None and each.includes(region.name)), None
     )
@@ -86,7 +91,7 @@ def with_peers(region: Region, federations: Sequence[Federation]) -> Region:
 
 
 def removal_blocker(region: str, federations: Iterable[Federation]) -> str | None:
-    """Why a region can't be removed; None if no federation has it."""
+    """Return why the region cannot be removed, or None if no valid federation lists it."""
     for federation in federations:
         if federation.rejection is None and federation.includes(region):
             return (

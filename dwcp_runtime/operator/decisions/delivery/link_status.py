@@ -1,4 +1,4 @@
-"""The status of a DWCPFederation: how each of its links is, by what the regions at both ends say."""
+"""Compute the status of a DWCPFederation from what the regions at both ends of each link report."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from dwcp_runtime.operator.decisions.delivery.federation import Federation, link
 from dwcp_runtime.operator.decisions.delivery.platform_status import ObservedRegion
 
 MAX_LINKS: Final = 1000
-"""How many are listed, those that aren't connected first. A mesh of 128 regions has eight times as many."""
+"""The status lists at most this many links, disconnected ones first. A mesh of 128 regions has eight times as
+many.
+"""
 
 _MEASUREMENTS: Final = ("roundTripMicroseconds", "lossPerMille")
 
@@ -19,7 +21,11 @@ _MEASUREMENTS: Final = ("roundTripMicroseconds", "lossPerMille")
 def build_status(
     federation: Manifest, parsed: Federation, regions: Mapping[str, ObservedRegion] | None, now: float
 ) -> dict[str, Any]:
-    """The whole `status`. regions: those of its NovaCronCluster; None if nothing is applied for that here."""
+    """Return the complete `status` of a DWCPFederation.
+
+    Args:
+        regions: The regions of its NovaCronCluster, or None if this operator does not deploy that cluster.
+    """
     entries: list[dict[str, Any]] = []
     if parsed.rejection is not None:
         components = [ComponentHealth(Health.DEGRADED, "NotPossible", parsed.rejection)]
@@ -56,13 +62,16 @@ def _is_connected(entry: Mapping[str, Any]) -> bool:
 
 
 def _links_by_peer(observed: ObservedRegion) -> dict[str, Mapping[str, Any]]:
-    """What a region's status says of its links, by the other end."""
+    """Return the links in a region's status, keyed by the region at the other end."""
     status = (observed.region or {}).get("status") or {}
     return {each["region"]: each for each in status.get("links") or ()}
 
 
 def _worse_end(ends: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """What the worse end says of a link. Without `connected` nobody knows."""
+    """Combine the reports from both ends of a link, taking the worse values.
+
+    The result has no `connected` key if the state is unknown.
+    """
     down = next((each for each in ends if each.get("connected") is False), None)
     unknown = next((each for each in ends if "connected" not in each), None)
     measurements = {
@@ -74,11 +83,11 @@ def _worse_end(ends: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 def _link_end(
     region: str, peer: str, observed: ObservedRegion | None, entry: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """What one region says of its way to another. entry: of its status."""
+    """Return one region's view of its link to `peer`. `entry` is that link in the region's status."""
     if observed is None:
         return _unknown_end(region, "RegionMissing", "the NovaCronCluster has no such region")
     if observed.problem is not None and observed.problem.state is Health.DEGRADED:
-        # What its status said before is no news.
+        # The region's last status is stale.
         return _unknown_end(region, observed.problem.reason, observed.problem.message)
     if "connected" not in entry:
         return _unknown_end(
@@ -98,7 +107,7 @@ def _unknown_end(region: str, reason: str, message: str) -> dict[str, Any]:
 def _link_health(entries: Sequence[Mapping[str, Any]]) -> list[ComponentHealth]:
     problems = [
         ComponentHealth(
-            # A store that has yet to try does so by itself.
+            # A replica store that has not tried to connect yet will do so without intervention.
             Health.PROGRESSING if each["reason"] == "NotMeasured" else Health.DEGRADED,
             each["reason"],
             f"{each['region']} - {each['peer']}: {each['message']}",

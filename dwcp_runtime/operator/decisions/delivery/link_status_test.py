@@ -12,7 +12,7 @@ FEDERATION = {
 
 
 def observed_region(name, **links):
-    """links: what its store says of each way."""
+    """Return a region whose replica store reports the given state for each peer."""
     entries = [{"region": peer, **link} for peer, link in links.items()]
     return ObservedRegion(name=name, region={"metadata": {"name": name}, "status": {"links": entries}})
 

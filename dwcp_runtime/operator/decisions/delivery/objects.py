@@ -1,6 +1,6 @@
-"""The objects of a region as the operator applies them: those of the tree, with a mark of whose they are.
+"""Render the objects that the operator applies to a region: the generated manifests plus ownership labels.
 
-This is the one place where the runtime uses the generator's resources, so there is no second renderer.
+This is the only place where the runtime imports the generator's resources. That avoids a second renderer.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from dwcp_runtime.operator.kube.kind import Kind, object_reference
 REGION_KIND: Final = "NovaCronRegion"
 
 _PREREQUISITE_KINDS: Final = ("Namespace", "CustomResourceDefinition", "PriorityClass")
-"""Kinds that others need, in their order. No NovaCronRegion can own them."""
+"""Kinds that other objects depend on, in apply order. A NovaCronRegion cannot own them."""
 
 
 def region_manifests(region: Region) -> list[Manifest]:
-    """All that the tree has for the region's own cluster. Another one gets the part of the federation."""
+    """Return the manifests for the region's own cluster. The federation layer belongs to another cluster."""
     layers = region_layers.manifests(region)
     return [
         manifest
@@ -36,14 +36,14 @@ def region_manifests(region: Region) -> list[Manifest]:
 
 
 def owned_manifests(region: Region, owner: Owner) -> list[Manifest]:
-    """All of them in the order in which they are applied."""
+    """Return the region's manifests with the owner's labels, in apply order."""
     manifests = [_with_labels(each, owner.ownership_labels) for each in region_manifests(region)]
     return sorted(manifests, key=_apply_order)
 
 
 @cache
 def managed_kinds() -> tuple[Kind, ...]:
-    """Every kind that `objects` gives for some region: what is looked through for objects that must go."""
+    """Return every kind that `owned_manifests` can produce. These kinds are searched for objects to prune."""
     everything = Region(
         environment="all",
         name="all",
@@ -63,8 +63,11 @@ def kinds_of(manifests: Iterable[Manifest]) -> tuple[Kind, ...]:
 
 
 def with_owner_reference(manifest: Manifest, owner: Manifest) -> Manifest:
-    """The object with the NovaCronRegion `owner` as its owner, where Kubernetes allows it: both are in one
-    namespace then. The others go by their mark."""
+    """Return the manifest with an owner reference to the NovaCronRegion `owner`.
+
+    Kubernetes allows that only within one namespace. Other objects are returned unchanged and are pruned by
+    their ownership labels.
+    """
     metadata = manifest["metadata"]
     if metadata.get("namespace") != names.NAMESPACE or manifest["kind"] == REGION_KIND:
         return manifest

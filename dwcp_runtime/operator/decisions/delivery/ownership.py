@@ -1,8 +1,9 @@
-"""Whose an object in a region's cluster is, and whether a region may be brought about there.
+"""Determine who owns the objects in a region's cluster, and whether the region may be deployed there.
 
-A name says nothing: two hubs may have NovaCronClusters of one name, and a Secret may lead to the wrong
-cluster. So objects carry the UID of the one that wanted them. The namespace `novacron`, which every region
-has and which is never deleted, carries it first: whose that is, his is the cluster.
+Names are not proof of ownership: two hubs may have NovaCronClusters with the same name, and a Secret may
+point to the wrong cluster. Objects are therefore labeled with the UID of the NovaCronCluster that requested
+them. The namespace `novacron`, which every region has and which is never deleted, is labeled first. Its owner
+owns the cluster.
 """
 
 from __future__ import annotations
@@ -25,36 +26,38 @@ _RESERVED_NAMESPACES: Final = frozenset({names.NAMESPACE, names.SYSTEM_NAMESPACE
 
 @dataclass(frozen=True, kw_only=True)
 class Owner:
-    """A region of one NovaCronCluster."""
+    """The identity of one region of one NovaCronCluster."""
 
     hub: str
-    """The UID of `kube-system` where the NovaCronCluster is."""
+    """The UID of the namespace `kube-system` in the cluster that contains the NovaCronCluster."""
     platform: str
     uid: str
-    """Of the NovaCronCluster."""
+    """The UID of the NovaCronCluster."""
     region: str
     created_at: str = ""
-    """When the NovaCronCluster was made."""
+    """The creation time of the NovaCronCluster."""
 
     @property
     def ownership_labels(self) -> dict[str, str]:
-        """The labels of all that belongs to it."""
+        """Return the labels that every object of this owner carries."""
         return dict(zip(OWNERSHIP_LABELS, (self.platform, self.uid, self.hub, self.region), strict=True))
 
     @property
     def handover_token(self) -> str:
-        """By which people hand something over to it."""
+        """Return the annotation value with which a user transfers an object to this owner."""
         return f"{self.uid}/{self.region}"
 
 
 class Ownership(Enum):
+    """The relation of an existing object to an `Owner`."""
+
     OURS = "ours"
     ORPHANED = "left"
-    """Of a NovaCronCluster that had our name on our hub. It is gone, since there is one of a name."""
+    """Owned by a NovaCronCluster with our name on our hub. Names are unique there, so it has been deleted."""
     LEGACY = "released"
-    """It has our name, as the first releases marked objects, and nothing that says which of that name."""
+    """Labeled with our name but no UID, as the first releases did."""
     UNOWNED = "nobody's"
-    """Without a mark."""
+    """Has no ownership labels."""
     FOREIGN = "others'"
 
 
@@ -82,16 +85,16 @@ def ownership_labels_of(metadata: Metadata) -> dict[str, str]:
 
 @dataclass(frozen=True, kw_only=True)
 class OwnershipReport:
-    """What follows from all that is there of a region, before anything is sent."""
+    """The result of checking a region's existing objects before anything is applied."""
 
     to_adopt: tuple[ObjectId, ...] = ()
-    """What gets our marks, in this order."""
+    """The objects that get our ownership labels, in this order."""
     handed_over: frozenset[ObjectId] = frozenset()
-    """What of it people have handed over."""
+    """The subset of `to_adopt` that a user transferred to us."""
     foreign: tuple[ObjectId, ...] = ()
-    """What is somebody else's. With any, nothing is sent."""
+    """Objects that belong to another owner. If there are any, nothing is applied."""
     shared: frozenset[ObjectId] = frozenset()
-    """Namespaces of others that the region uses as they are."""
+    """Namespaces that we do not own and that the region uses unchanged."""
 
 
 def check_ownership(
@@ -101,9 +104,14 @@ def check_ownership(
     delivered: bool,
     region_data: Collection[ObjectId] = (),
 ) -> OwnershipReport:
-    """found: every object that is there and belongs to a region, whoever's it is. delivered: whether the
-    status of the NovaCronCluster says that it has delivered the region before. stored: those of `found` that
-    a region's own programs have made. They have no mark, and are whose the namespace is."""
+    """Sort a region's existing objects into those to adopt, those to share and those that block deployment.
+
+    Args:
+        existing: Every object in the cluster that is part of a region, regardless of its owner.
+        delivered: Whether the status of the NovaCronCluster shows that it has deployed the region before.
+        region_data: The objects in `existing` that the region's workloads created. They have no ownership
+            labels and belong to the owner of the namespace.
+    """
     namespace = existing.get(REGION_NAMESPACE, {})
     owns_namespace = ownership_of(namespace, owner) in (Ownership.OURS, Ownership.ORPHANED)
     adopt_legacy = owns_namespace or (delivered and _could_have_created(existing, owner))
@@ -136,8 +144,8 @@ def check_ownership(
                 (to_adopt if _is_generated(metadata) else foreign).append(identity)
         else:
             foreign.append(identity)
-    # Whoever marks the namespace has the cluster, so it comes first. But what is handed over with it is known
-    # by its old marks until the end.
+    # Labeling the namespace claims the cluster, so it normally comes first. In a handover it comes last,
+    # because its old labels identify the objects that are transferred with it.
     to_adopt.sort(key=lambda each: (each == REGION_NAMESPACE) == namespace_handed_over)
     return OwnershipReport(
         to_adopt=tuple(to_adopt),
@@ -148,7 +156,9 @@ def check_ownership(
 
 
 def _could_have_created(existing: Mapping[ObjectId, Metadata], owner: Owner) -> bool:
-    """Whether the one region that is there can be ours: no other is there, and it is younger than we."""
+    """Return whether every existing NovaCronRegion has our region's name and is no older than our
+    NovaCronCluster.
+    """
     regions = [identity for identity in existing if identity.kind == "NovaCronRegion"]
     return all(
         identity.name == owner.region and existing[identity].get("creationTimestamp", "") >= owner.created_at
@@ -157,18 +167,21 @@ def _could_have_created(existing: Mapping[ObjectId, Metadata], owner: Owner) -> 
 
 
 def is_handed_over(metadata: Metadata, owner: Owner) -> bool:
-    """Whether people have handed the object over to us. The namespace stands for all that has its marks."""
+    """Return whether a user has annotated the object to transfer it to us.
+
+    An annotation on the namespace covers all objects that have the same ownership labels.
+    """
     return bool((metadata.get("annotations") or {}).get(labels.HAND_OVER) == owner.handover_token)
 
 
 def _is_generated(metadata: Metadata) -> bool:
-    """Whether it was made by `novacron operator`, which prepares a cluster for everybody."""
+    """Return whether the object comes from `novacron operator`, which prepares a cluster for any owner."""
     object_labels = metadata.get("labels") or {}
     return bool(object_labels.get(labels.MANAGED_BY_KEY) == labels.MANAGED_BY)
 
 
 def conflict_message(foreign: Sequence[ObjectId], existing: Mapping[ObjectId, Metadata], owner: Owner) -> str:
-    """Whose the region is, and what to do, for people."""
+    """Return a message that names the current owner and the command that transfers ownership."""
     first, *rest = foreign
     target = (
         REGION_NAMESPACE
@@ -200,7 +213,7 @@ def _describe_owner(metadata: Metadata) -> str:
 
 
 def describe_occupant(existing: Mapping[ObjectId, Metadata], owner: Owner) -> str | None:
-    """The other region whose cluster this is, in words; None if no NovaCronCluster has it."""
+    """Describe the other region that occupies this cluster, or return None if there is none."""
     namespace = existing.get(REGION_NAMESPACE, {})
     if ownership_of(namespace, owner) is Ownership.FOREIGN and labels.DELIVERED_REGION in (
         owner_labels := ownership_labels_of(namespace)

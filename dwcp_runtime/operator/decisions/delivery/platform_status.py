@@ -1,4 +1,4 @@
-"""The status of a NovaCronCluster whose regions the operator applies."""
+"""Compute the status of a NovaCronCluster (a platform) whose regions the operator deploys."""
 
 from __future__ import annotations
 
@@ -19,34 +19,38 @@ from dwcp_runtime.operator.decisions.delivery.upgrade_order import RegionVersion
 from dwcp_runtime.operator.decisions.region_status import last_progress_time
 
 WITHOUT_ADD_ONS: Final = "WithoutAddOns"
-"""The reason of a ready platform that does without something."""
+"""The reason of the Ready condition if the platform is ready but some region has notes."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ObservedRegion:
+    """What the hub knows about one region."""
+
     name: str
     region: Manifest | None = None
-    """Its NovaCronRegion, as last seen."""
+    """The NovaCronRegion as it was last read."""
     problem: ComponentHealth | None = None
-    """What keeps the operator from bringing it about. The region itself may run."""
+    """What prevents the operator from deploying the region. The region itself may still be running."""
     settling: bool = False
-    """Whether something was sent just now, of which the region's own status can't speak yet."""
+    """Whether objects were applied so recently that the region's status cannot reflect them yet."""
     upgrade_wait_reason: str | None = None
-    """What its new version waits for."""
+    """Why the region has not received the new version yet."""
     deferred_scale_down: str | None = None
-    """What it keeps until it is its turn to lose it."""
+    """A description of what the region keeps until it gets the removal slot."""
     notes: tuple[str, ...] = ()
-    """What it does without, and fields that others keep."""
+    """Messages about skipped features and about fields that other managers own."""
     skipped_settings: tuple[str, ...] = ()
-    """Settings that its cluster has no add-on for."""
+    """Settings for which the region's cluster lacks the add-on."""
     last_seen: str | None = None
-    """When its cluster answered last, where it doesn't now."""
+    """When the cluster last responded. Set only while it is unreachable."""
     version: str | None = None
-    """That of an earlier status, until the region is seen. A region without one was never delivered."""
+    """The version from an earlier status, used until the region is observed. A region without one was never
+    deployed.
+    """
 
 
 def trim_region(region: Manifest) -> Manifest:
-    """What of a NovaCronRegion is looked at. There may be hundreds."""
+    """Return only the fields of a NovaCronRegion that the hub reads. There may be hundreds of regions."""
     metadata, spec = region["metadata"], region["spec"]
     return {
         **{key: region[key] for key in ("apiVersion", "kind", "status") if key in region},
@@ -60,7 +64,7 @@ _SPEC_KEYS: Final = ("version", "serviceMesh", "dwcp")
 
 
 def not_registered(region: str) -> ComponentHealth:
-    """Nobody has said where the region's cluster is."""
+    """Return the health of a region whose cluster no Secret registers."""
     secret_args = f"{region} -n {names.SYSTEM_NAMESPACE}"
     return ComponentHealth(
         Health.DEGRADED,
@@ -72,7 +76,7 @@ def not_registered(region: str) -> ComponentHealth:
 
 
 def cluster_taken_message(region: str, secret: Manifest, occupant: str) -> str:
-    """What to do where another region has the cluster already."""
+    """Return the message for a Secret that points to the cluster of another region."""
     name = f"{secret['metadata'].get('namespace', names.SYSTEM_NAMESPACE)}/{secret['metadata']['name']}"
     return (
         f"Secret {name} points to the cluster of {occupant}, and a cluster can host only one region. Nothing "
@@ -81,7 +85,7 @@ def cluster_taken_message(region: str, secret: Manifest, occupant: str) -> str:
 
 
 def server_error_message(error: str) -> str:
-    """What to do where an API server answers that something went wrong there."""
+    """Return the message for an internal error of a region's API server."""
     if "webhook" not in error:
         return f"the cluster's API server returned an error: {error}"
     return (
@@ -91,7 +95,7 @@ def server_error_message(error: str) -> str:
 
 
 def region_version(observed: ObservedRegion) -> RegionVersion:
-    """Its version. The region must have been seen."""
+    """Return the region's version and readiness. Its NovaCronRegion must have been observed."""
     region = observed.region or {}
     return RegionVersion(
         name=observed.name,
@@ -111,7 +115,11 @@ def build_status(
     paused: bool = False,
     removal: Mapping[str, str] | None = None,
 ) -> dict[str, Any]:
-    """The whole `status`. removal: of a region that the spec doesn't name any more."""
+    """Return the complete `status` of a NovaCronCluster.
+
+    Args:
+        removal: The removal slot, as `next_removal_slot` returns it.
+    """
     health_by_region = {each.name: each.problem or _region_health(each) for each in regions}
     components = []
     if paused:
@@ -120,7 +128,7 @@ def build_status(
     for name, health in health_by_region.items():
         if health.state is not Health.READY:
             components.append(replace(health, message=f"{name}: {health.message}"))
-    # All of them in one, since there may be a hundred.
+    # List all ready regions in one message, because there may be a hundred.
     if ready := ", ".join(name for name, health in health_by_region.items() if health.state is Health.READY):
         components.append(ComponentHealth(Health.READY, "RegionsReady", f"ready: {ready}"))
     components += _grouped_notes(regions)
@@ -135,7 +143,7 @@ def build_status(
 
 
 def _grouped_notes(regions: Sequence[ObservedRegion]) -> list[ComponentHealth]:
-    """Each once, with the regions that it is about unless it is about all."""
+    """Report each note once, prefixed with the regions that it applies to unless it applies to all."""
     regions_by_note: dict[str, list[str]] = {}
     for each in regions:
         for note in each.notes:
@@ -161,7 +169,7 @@ def _status_entry(observed: ObservedRegion, health: ComponentHealth) -> dict[str
 
 
 def _region_health(observed: ObservedRegion) -> ComponentHealth:
-    """What the region's own operator says of it, as far as that speaks of what is wanted now."""
+    """Return the health that the region's own operator reports, provided that it covers the current spec."""
     if observed.region is None:
         return ComponentHealth(Health.PROGRESSING, "Delivering", "applying the region's objects")
     status = observed.region.get("status") or {}

@@ -1,7 +1,7 @@
-"""What a region's own programs make in its cluster, and keep: volumes, keys, and by what a group knows
-itself.
+"""Identify the data that a region's workloads create: PVCs, keys, and the records that identify its etcd
+cluster.
 
-Nobody applies it, so it has no mark of its own until its region is removed with its data.
+These objects are not applied, so they get ownership labels only when the region is removed with its data.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NAMED_OBJECTS: Final = (
     *((SECRETS, names.tls_secret(app)) for app in (names.CONSENSUS, names.DWCP, names.API)),
     (SECRETS, names.DWCP_TOKEN),
 )
-"""What has one name in every region, beside volume claims."""
+"""The kind and name of each object other than the PVCs. The names are the same in every region."""
 
 KINDS: Final = (PVCS, SECRETS, SYSTEM_CONFIG_MAPS, LEASES)
 
@@ -35,7 +35,9 @@ _PVC_NAME: Final = re.compile(rf"{names.CONSENSUS_DATA}-({names.CONSENSUS}|{name
 
 
 def is_region_data(identity: ObjectId, metadata: Mapping[str, Any]) -> bool:
-    """Whether a region's programs have made it. People may have put something of theirs under its name."""
+    """Return whether the region's workloads created the object. A user may have created one with the same
+    name.
+    """
     match identity.kind:
         case "PersistentVolumeClaim":
             name_match = _PVC_NAME.fullmatch(identity.name)

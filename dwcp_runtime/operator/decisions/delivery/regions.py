@@ -1,5 +1,8 @@
-"""The regions that a NovaCronCluster asks for, with every setting in effect, and what they do without because
-their cluster lacks the add-on, instead of not coming up at all."""
+"""Turn a NovaCronCluster into the effective settings of each of its regions.
+
+If a region's cluster lacks an add-on, the dependent features are disabled so that the rest of the region can
+still start.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,11 @@ _MAX_NAME_LENGTH: Final = 31
 
 
 def regions_from_cluster(cluster: Manifest) -> tuple[Region, ...]:
-    """In the order of the spec. ValueError if the object's name can't be that of an environment."""
+    """Return the regions in the order of the spec.
+
+    Raises:
+        ValueError: The object's name is not a valid environment name.
+    """
     name: str = cluster["metadata"]["name"]
     if not matches(REGION_NAME, name) or len(name) > _MAX_NAME_LENGTH:
         raise ValueError(
@@ -67,18 +74,23 @@ def _api_settings(entry: ClusterRegion) -> Api:
 
 @dataclass(frozen=True, kw_only=True)
 class SkippedSetting:
+    """A setting that is disabled because the region's cluster lacks an add-on."""
+
     setting: str
-    """Its key in a fleet file."""
+    """The setting's key in a fleet file."""
     reason: str
 
 
 def without_missing_add_ons(
     region: Region, groups: Set[str], running_spec: Mapping[str, Any] | None
 ) -> tuple[Region, tuple[SkippedSetting, ...]]:
-    """The region without what its cluster has no add-on for.
+    """Return the region without the features whose add-ons are missing, and the settings that were skipped.
 
-    groups: API groups that the cluster knows. running: `spec` of the NovaCronRegion that is there. A region
-    that is in the mesh stays in it: its members rely on the sidecars.
+    A region that is already in the service mesh stays in it, because its etcd members rely on the sidecars.
+
+    Args:
+        groups: The API groups that the cluster serves.
+        running_spec: The `spec` of the existing NovaCronRegion.
     """
     skipped = []
 

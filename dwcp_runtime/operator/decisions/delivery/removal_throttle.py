@@ -1,6 +1,5 @@
-"""What a region would lose by new settings, and whose turn it is to lose something, or to go.
-
-A mistake in one object must not end a whole platform: that happens to one region in an hour.
+"""Limit scale-downs and removals to one region per hour, so that a mistake in one object cannot destroy a
+platform.
 """
 
 from __future__ import annotations
@@ -17,7 +16,9 @@ from dwcp_runtime.process.clocks import MAX_SKEW_SECONDS
 REMOVAL_INTERVAL_SECONDS: Final = 3600.0
 
 REMOVAL_GRACE_SECONDS: Final = 600.0
-"""How long a region that runs stays after the spec has left it out. Most often its name was misspelled."""
+"""How long a running region is kept after it disappears from the spec. The usual cause is a misspelled
+name.
+"""
 
 
 PENDING_REMOVAL: Final = ComponentHealth(
@@ -29,10 +30,14 @@ PENDING_REMOVAL: Final = ComponentHealth(
 
 
 def without_scale_down(region: Region, running_spec: Mapping[str, Any] | None) -> tuple[Region, str | None]:
-    """The region so that it loses nothing, and what it would lose, in words; None: nothing.
+    """Return the region without any scale-down, and a description of what it keeps as a result (None if
+    nothing).
 
-    running: `spec` of the NovaCronRegion that is there. Fewer voters survive fewer failures, and without
-    agents every transfer ends, and what only they have goes.
+    Two changes count as a scale-down. Fewer voters tolerate fewer failures. Disabling the agents stops every
+    transfer and loses the data that only they have.
+
+    Args:
+        running_spec: The `spec` of the existing NovaCronRegion.
     """
     dwcp = (running_spec or {}).get("dwcp") or {}
     voters: int = (dwcp.get("acp") or {}).get("nodes", 0)
@@ -54,21 +59,23 @@ def without_scale_down(region: Region, running_spec: Mapping[str, Any] | None) -
 def next_removal_slot(
     previous: Mapping[str, Any] | None, candidates: Sequence[str], now: float
 ) -> dict[str, str] | None:
-    """The region whose turn it is, and since when, as the status keeps it.
+    """Return the region that holds the removal slot and since when, in the format of `status.removal`.
 
-    before: what it keeps. asked: regions that are to go, or to lose something.
+    Args:
+        previous: The current value of `status.removal`.
+        candidates: The regions that are waiting to be removed or scaled down.
     """
     if previous is not None:
-        # One that is yet to come was written by a clock that was wrong.
+        # A time in the future was written by a wrong clock.
         elapsed = now - parse_time(previous["at"])
         if previous["region"] in candidates or -MAX_SKEW_SECONDS <= elapsed < REMOVAL_INTERVAL_SECONDS:
             return dict(previous)
-    # By name, since the API server keeps no order of what a status lists.
+    # Choose by name, because the API server does not preserve the order of lists in a status.
     return {"region": min(candidates), "at": format_time(now)} if candidates else None
 
 
 def queued_reason(name: str, slot: Mapping[str, Any] | None) -> str | None:
-    """Why a region stays that is to go; None if it goes."""
+    """Return why a region still waits for its removal, or None if it holds the slot."""
     if slot is None or slot["region"] != name:
         detail = f"{slot['region']} took the last slot at {slot['at']}" if slot else "its removal starts soon"
         return f"the region is queued for removal, and only one region is removed per hour: {detail}"

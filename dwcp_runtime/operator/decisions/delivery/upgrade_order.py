@@ -1,4 +1,4 @@
-"""In which order a new version reaches regions, and inside a region its workloads."""
+"""Decide the order of an upgrade: across regions, across a region's workloads, and across its etcd pods."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from dwcp_runtime.operator.decisions.conditions import is_condition_true
 from dwcp_runtime.operator.decisions.delivery.changes import LiveObject
 
 WORKLOAD_ORDER: Final = ((names.CONSENSUS,), (names.DWCP, names.DWCP_STORE), (names.API,))
-"""Workloads that get a new version together, one group after the other."""
+"""Groups of workloads in upgrade order. The workloads in one group are upgraded together."""
 
 _KINDS: Final = {
     names.CONSENSUS: "StatefulSet",
@@ -24,17 +24,18 @@ _KINDS: Final = {
 
 @dataclass(frozen=True, kw_only=True)
 class UpgradeStep:
-    """How far a region is with its version."""
+    """The current stage of one region's upgrade."""
 
     versions: Mapping[str, str]
-    """What each workload is to have now, by its name. Everything else has the new version."""
+    """The version that each workload should have now, by name. All other objects get the target version."""
     starting: tuple[str, ...] = ()
-    """Workloads that get it with this step."""
+    """The workloads that get the target version in this step."""
     waits_for: tuple[str, ...] = ()
-    """Workloads that have it and are not all new yet; the next ones wait for them."""
+    """The workloads that are still rolling out the target version. Later groups wait for them."""
 
 
 def workload_versions(live: Mapping[ObjectId, LiveObject]) -> dict[str, str]:
+    """Return the version label of each existing workload, by name."""
     return {
         identity.name: live_object.version
         for identity, live_object in live.items()
@@ -43,7 +44,12 @@ def workload_versions(live: Mapping[ObjectId, LiveObject]) -> dict[str, str]:
 
 
 def next_upgrade_step(target: str, current: Mapping[str, str], rolled_out: Mapping[str, bool]) -> UpgradeStep:
-    """The next one on the way to `target`. complete: of workloads that have it, whether all pods are new."""
+    """Return the next step toward the version `target`.
+
+    Args:
+        current: The version of each workload, by name.
+        rolled_out: For each workload that has the target version, whether all its pods are updated.
+    """
     versions = dict(current)
     if all(version == target for version in current.values()):
         return UpgradeStep(versions=versions)
@@ -60,7 +66,11 @@ def next_upgrade_step(target: str, current: Mapping[str, str], rolled_out: Mappi
 def render_step(
     step: UpgradeStep, target: str, render: Callable[[str], Sequence[Manifest]]
 ) -> list[Manifest]:
-    """The region's objects, those of each workload in its version. render: all objects in a version."""
+    """Return the region's objects, with each workload's objects in the version that the step assigns to it.
+
+    Args:
+        render: Returns all objects of the region for a given version.
+    """
     manifests = []
     for version in dict.fromkeys([target, *step.versions.values()]):
         for manifest in render(version):
@@ -71,7 +81,7 @@ def render_step(
 
 
 def is_rolled_out(workload: Manifest | None) -> bool:
-    """Whether all pods of a workload are new and ready."""
+    """Return whether all pods of a workload are updated and ready."""
     if workload is None:
         return False
     status: Mapping[str, Any] = workload.get("status") or {}
@@ -87,20 +97,22 @@ def is_rolled_out(workload: Manifest | None) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class RegionVersion:
+    """The version and readiness of one region."""
+
     name: str
     spec_version: str | None
-    """That of its NovaCronRegion; None if there is none yet."""
+    """The version in the spec of the NovaCronRegion, or None if that does not exist yet."""
     status_version: str | None
-    """That which last ran everywhere in it."""
+    """The last version that ran in all of the region's workloads."""
     ready: bool
 
 
 def target_versions(desired: str, regions: Sequence[RegionVersion]) -> dict[str, str]:
-    """Which version each region is to have now: the new one, or for those that wait, their own.
+    """Return the version that each region should have now: `desired`, or its current version if it must wait.
 
-    One region after the other, in their order. The next one begins when all that have begun are ready. A
-    region that isn't ready gets a new version only if an earlier change of versions has brought it there:
-    then it goes first, forwards or back.
+    Regions are upgraded one at a time, in order. The next region starts when all regions that have started
+    are ready. A region that is not ready gets a new version only if an earlier version change left it in that
+    state. It then goes first, whether the change is an upgrade or a rollback.
     """
     versions = {each.name: each.spec_version or desired for each in regions}
     waiting = [each for each in regions if versions[each.name] != desired]
@@ -119,10 +131,13 @@ def target_versions(desired: str, regions: Sequence[RegionVersion]) -> dict[str,
 def next_pod_to_replace(
     pods: Sequence[Manifest], stateful_set: Manifest, consensus: Mapping[str, Any]
 ) -> str | None:
-    """The member whose pod is to be replaced now, None to wait: one at a time, the leader last, and none
-    while another one is away. A pod that doesn't run can't get worse, so it doesn't wait.
+    """Return the name of the etcd pod to replace now, or None to wait.
 
-    members: their StatefulSet. consensus: as the region's status has it.
+    Pods are replaced one at a time, the leader last, and never while another member is down. An outdated pod
+    that is not ready is replaced immediately, because that cannot make things worse.
+
+    Args:
+        consensus: The `consensus` section of the region's status.
     """
     status, replicas = stateful_set.get("status") or {}, stateful_set["spec"].get("replicas", 1)
     if status.get("observedGeneration") != stateful_set["metadata"]["generation"]:
@@ -136,7 +151,7 @@ def next_pod_to_replace(
     if broken := [name for name in by_ordinal if name in down]:
         return broken[0]
     voters = consensus.get("members", 0)
-    # A pod that has just become ready may yet fail: it counts after `minReadySeconds`.
+    # A pod that has just become ready may still fail, so it counts only after `minReadySeconds`.
     if down or not by_ordinal or status.get("availableReplicas", 0) != replicas:
         return None
     if not voters or consensus.get("healthy", 0) != voters:
