@@ -1,4 +1,4 @@
-"""Certificates for tests that speak TLS."""
+"""Certificate fixtures for tests that use TLS."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ REMOTE_NAME = "there.test.dwcp.novacron.io"
 
 @pytest.fixture(scope="session")
 def ca() -> trustme.CA:
-    """The authority that both agents trust."""
+    """The CA that both agents trust."""
     return trustme.CA()
 
 
 @pytest.fixture
 def tls_dir(tmp_path: Path, ca: trustme.CA) -> Callable[[str], Path]:
-    """Writes the three files of an agent of a name, and gives their folder."""
+    """A function that writes the three TLS files for an agent name and returns their directory."""
     from tests.fakes.transfer_agent import write_certificate
 
     return lambda name: write_certificate(ca, tmp_path / name, name)

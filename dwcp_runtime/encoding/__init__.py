@@ -1,10 +1,15 @@
-"""HDE: hierarchical data encoding.
+"""Hierarchical data encoding (HDE): compression, deduplication and delta encoding of file blocks.
 
-One block at a time: the sender finds the cheapest form that still lets the receiver restore the block, the
-receiver restores it and compares its digest. Nothing here knows of sockets or frames.
+The sender encodes each block in the smallest form that the receiver can restore. The receiver decodes the
+block and verifies its digest. This package does no network I/O and knows nothing about protocol frames.
+
+Start with `encoder.py` and `decoder.py`. `page_operations.py` defines the delta format. A delta refers to 4
+KiB pages of a file that both peers have (`baseline.py`) or of any disk image on the receiver
+(`inventory.py`). `level_selector.py` adapts the zstd level to the link and the CPUs.
 """
 
 import os
 
-# Nothing here multiplies matrices: the threads that numpy starts for it cost every process 50 ms of CPU time.
+# This package multiplies no matrices, and starting numpy's BLAS threads costs every process 50 ms of CPU
+# time.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")

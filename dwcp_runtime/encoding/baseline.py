@@ -1,4 +1,6 @@
-"""A file that both peers have: read by either, and searched by the sender for pages that it can refer to."""
+"""Baselines: files that both peers have, so that the sender can refer to their pages instead of sending
+them.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +28,16 @@ if TYPE_CHECKING:
 
 
 class BaselineFile:
-    """The same file also when another one is renamed over its path. Reads are safe from several threads at
-    once. OSError for what is no regular file."""
+    """An open baseline file. Reads are thread-safe and are not affected if another file is renamed over the
+    path.
+
+    Raises:
+        OSError: The path cannot be opened or is not a regular file.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        # Without O_NONBLOCK opening a pipe would wait for its other end.
+        # Without O_NONBLOCK, opening a FIFO would block until a writer opens it.
         self._descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         status = os.fstat(self._descriptor)
         if not stat.S_ISREG(status.st_mode):
@@ -45,7 +51,7 @@ class BaselineFile:
         return self.version.size
 
     def read_into(self, offset: int, into: memoryview) -> bool:
-        """Fill `into` from `offset`; False when the file does not give all of it."""
+        """Fill `into` from `offset`. Return False if the range cannot be read completely."""
         if offset < 0 or offset + len(into) > self.version.size:
             return False
         try:
@@ -79,9 +85,16 @@ class BaselineFile:
 
 
 class Baseline(BaselineFile):
-    """The sender's baseline. Opening it reads the file once to index it, unless another baseline of `indexes`
-    has this version, or an inventory has its index in one of the folders `kept_in`. What `on_progress` raises
-    ends the reading. OSError, its SourceChangedError when the file is changed while it is read."""
+    """The sender's baseline, with an index that finds pages by fingerprint.
+
+    Opening it reads the whole file once to build the index, unless `indexes` already holds this version of
+    the file or an inventory has stored its index in one of `index_dirs`. To abort indexing, raise an
+    exception from `on_progress`.
+
+    Raises:
+        OSError: The file cannot be read.
+        SourceChangedError: The file was modified during indexing.
+    """
 
     def __init__(
         self,
@@ -104,12 +117,13 @@ class Baseline(BaselineFile):
             super().close()
             raise
         self.last_shift = 0
-        """By how many pages what was found last lies further on in the baseline than in the file: the next
-        search looks there first. A wrong value costs time, nothing else."""
+        """Position of the last match in the baseline minus its position in the file, in pages. The next
+        search tries this shift first. A wrong value only costs time.
+        """
 
     @property
     def digest(self) -> bytes:
-        """The 32 bytes that name this content: its root in blocks of a mebibyte."""
+        """The 32-byte root digest that identifies the content, computed over 1 MiB blocks."""
         return self._index.root
 
     @property
@@ -117,7 +131,9 @@ class Baseline(BaselineFile):
         return len(self._index.hashes)
 
     def find(self, prints: Fingerprints) -> PageNumbers:
-        """For each fingerprint the number of a page that may hold it, or NOWHERE: compare first."""
+        """Return a candidate page number, or NOT_FOUND, for each fingerprint. The caller must compare the
+        bytes.
+        """
         return self._index.find(prints)
 
     def has(self, prints: Fingerprints) -> npt.NDArray[np.bool_]:
@@ -127,7 +143,7 @@ class Baseline(BaselineFile):
     def close(self) -> None:
         if self._descriptor >= 0:
             self._indexes.release(self._key)
-            # Its memory goes with the last baseline that uses it, however long this object lives.
+            # Free the index when its last user closes, even if this object is still referenced.
             self._index = self._index.without_pages()
         super().close()
 

@@ -1,4 +1,4 @@
-"""What a block and a whole file are compared by: BLAKE3, truncated for a block, in full for the root."""
+"""BLAKE3 digests: a truncated digest for each block, and a full-length root digest for a whole file."""
 
 from __future__ import annotations
 
@@ -12,30 +12,39 @@ from blake3 import blake3
 Bytes: TypeAlias = bytes | bytearray | memoryview
 
 DIGEST_BYTES: Final = 16
-"""Bytes of a block's digest: 128 bits, so that no two blocks of a fleet's images meet by chance."""
+"""Length of a block digest. 128 bits rule out accidental collisions among all blocks of a fleet's disk
+images.
+"""
 
 ROOT_BYTES: Final = 32
 
 ROOT_BLOCK_BYTES: Final = 1 << 20
-"""Block size in bytes of the root that names a whole file, whatever block size a transfer uses."""
+"""Block size of the root digest that identifies a whole file. It does not depend on a transfer's block
+size.
+"""
 
 _ROOT_HEADER = struct.Struct(">QI")
 
 
 def digest(data: Bytes) -> bytes:
-    """The first 16 bytes of the BLAKE3 of `data`, a block's decoded content."""
+    """Return the first 16 bytes of the BLAKE3 hash of a block's decoded content."""
     return blake3(data).digest(DIGEST_BYTES)
 
 
 @lru_cache(maxsize=64)
 def zero_digest(length: int) -> bytes:
-    """The digest of `length` bytes of zeros; remembered, since a file has at most two block lengths."""
+    """Return the digest of `length` zero bytes. It is cached, because a file has at most two block
+    lengths.
+    """
     return digest(bytes(length))
 
 
 def root(size: int, block_size: int, digests: Bytes) -> bytes:
-    """What stands for a whole file: BLAKE3 of `size u64 || block_size u32 || digests` (big-endian).
-    ValueError where there are too few or too many digests."""
+    """Return a file's root digest: BLAKE3 of `size u64 || block_size u32 || digests` (big-endian).
+
+    Raises:
+        ValueError: The number of digests does not match the size.
+    """
     return root_of_parts(size, block_size, [digests])
 
 

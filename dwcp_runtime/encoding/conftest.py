@@ -1,4 +1,4 @@
-"""What tests of encoding and of transfers share."""
+"""Fixtures and helpers for the encoding and transfer tests."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from dwcp_runtime.encoding.shared_indexes import indexing_lock
 
 
 def peak_memory(work: Callable[[], object]) -> int:
-    """Bytes of memory that it takes at its worst moment."""
+    """Call `work` and return its peak memory use in bytes."""
     tracemalloc.start()
     try:
         work()
@@ -24,7 +24,9 @@ def peak_memory(work: Callable[[], object]) -> int:
 
 @pytest.fixture
 def block_calls(monkeypatch: pytest.MonkeyPatch) -> Callable[[Any, str], tuple[list[Any], threading.Event]]:
-    """Has a function wait whenever it is called, until the event is set. The list gets what it was given."""
+    """Patch a function so that calls block until an event is set. Return the list of call arguments and the
+    event.
+    """
 
     def block(owner: Any, name: str) -> tuple[list[Any], threading.Event]:
         calls: list[Any] = []
@@ -43,7 +45,7 @@ def block_calls(monkeypatch: pytest.MonkeyPatch) -> Callable[[Any, str], tuple[l
 
 @pytest.fixture
 def indexing() -> Iterator[threading.Event]:
-    """Another thread makes an index, until this is set."""
+    """Hold the indexing lock in another thread until the yielded event is set."""
     acquired, release = threading.Event(), threading.Event()
 
     def hold_lock() -> None:

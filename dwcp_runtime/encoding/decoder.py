@@ -1,4 +1,4 @@
-"""Restoring a block from its body, which is trusted in nothing."""
+"""Decode and verify a block. The body comes from a peer and is untrusted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ if TYPE_CHECKING:
 
 
 class DecodeError(ValueError):
-    """A body that doesn't give the block. Sent again without references, the block can be restored."""
+    """The body does not decode to the expected block. The sender can recover by resending it without
+    references.
+    """
 
     def __init__(self, reason: ResendReason) -> None:
         super().__init__(reason.name)
@@ -25,8 +27,9 @@ class DecodeError(ValueError):
 
 
 ResolveKnown = Callable[[int, memoryview], bool]
-"""Fills a buffer with pages of the block from the given one on, from where they lay when QUERY was answered;
-False when one of them is not to be had any more."""
+"""Fills a buffer with the block's pages, starting at the given page, from the locations recorded when the
+receiver answered QUERY. Returns False if a page is no longer available.
+"""
 
 
 def decode(
@@ -39,8 +42,11 @@ def decode(
     baseline: BaselineFile | None = None,
     resolve_known: ResolveKnown | None = None,
 ) -> None:
-    """Restore a block that begins at `offset` bytes of the file, and verify it. DecodeError. Safe to call
-    from several threads at once."""
+    """Decode the block at byte `offset` of the file into `into`, and verify its digest. Thread-safe.
+
+    Raises:
+        DecodeError: The body is malformed, a reference cannot be resolved, or the digest does not match.
+    """
     body = memoryview(body)
     try:
         if codec == Codec.RAW and len(body) == len(into):

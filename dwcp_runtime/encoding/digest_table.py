@@ -76,7 +76,7 @@ class DigestTable:
 
     @classmethod
     def read(cls, path: Path) -> DigestTable:
-        """Like `of`, for the content of a file. Raises OSError or ValueError."""
+        """Like `from_digests`, for the content of a file. Raises OSError or ValueError."""
         with path.open("rb", buffering=_PART_CHUNKS * _CHUNK_BYTES) as file:
             return cls._from_chunks(iter(partial(file.read, _CHUNK_BYTES), b""))
 

@@ -1,4 +1,4 @@
-"""A block as it travels, the names of the forms it may take, and why a receiver could not use it."""
+"""Types that the encoder and decoder share: the encoded block, its codecs and the reasons for a resend."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ from enum import IntEnum
 
 
 class Codec(IntEnum):
-    """How the body of a block gives its content. The numbers are those of the wire."""
+    """The encoding of a block's body. The values are part of the wire protocol."""
 
     RAW = 0
     ZSTD = 1
     PREFIX = 2
-    """One zstd frame, with the baseline's bytes of the same range as its prefix."""
+    """One zstd frame whose prefix is the same byte range of the baseline."""
     PAGES = 3
-    """Page operations, then literals: see `page_operations`."""
+    """Page operations followed by literals. See `page_operations`."""
     ZERO = 4
-    """All zeros and no body. Never in a block's frame: such blocks travel as runs."""
+    """All zeros, with no body. It never appears in a block frame, because zero blocks are sent as runs."""
 
     @property
     def label(self) -> str:
@@ -24,16 +24,16 @@ class Codec(IntEnum):
 
 
 class ResendReason(IntEnum):
-    """Why a receiver could not restore a block and asks for it again. The numbers are those of the wire."""
+    """The reason why a receiver asks for a block again. The values are part of the wire protocol."""
 
     DIGEST_MISMATCH = 1
-    """What was decoded has another digest."""
+    """The decoded content has a different digest."""
     UNKNOWN_REFERENCE = 2
-    """A page that the block refers to is not there, or is another one."""
+    """A referenced page is missing or has different content."""
     NO_BASELINE = 3
-    """The receiver doesn't have the baseline, or not any more."""
+    """The receiver does not have the baseline, or no longer has it."""
     UNDECODABLE = 4
-    """The body is not what its codec says."""
+    """The body is not valid for its codec."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +42,9 @@ class EncodedBlock:
     raw_length: int
     digest: bytes
     parts: tuple[bytes | memoryview, ...]
-    """They may be views of the buffer that was encoded: it must not change before they are sent."""
+    """The pieces of the body. They may be views of the source buffer, which must not change until they are
+    sent.
+    """
 
     @property
     def body_length(self) -> int:
@@ -50,4 +52,4 @@ class EncodedBlock:
 
 
 class CorruptDataError(ValueError):
-    """Bytes from a peer or a disk are not of their format: a zstd frame, page operations, an index."""
+    """A zstd frame, page operations or an index, read from a peer or from disk, are malformed."""

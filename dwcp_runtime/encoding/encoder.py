@@ -1,4 +1,6 @@
-"""The cheapest form of a block, chosen by trying in an order that stops early."""
+"""Encode a block as zeros, page references, zstd or raw bytes, stopping at the first attempt that is good
+enough.
+"""
 
 from __future__ import annotations
 
@@ -20,22 +22,25 @@ if TYPE_CHECKING:
 Encoding: TypeAlias = tuple[Codec, tuple[bytes | memoryview, ...]]
 
 REFERENCES_ONLY: Final = 0
-"""The level at which zeros and references are looked for, and the rest is sent as it is."""
+"""The pseudo-level that finds zero pages and references but leaves the rest uncompressed."""
 
 _NEW_RUN_PAGES: Final = 2
-"""Literals in runs of this many pages on average are taken for new content, shorter ones for pages changed in
-place."""
+"""Literal runs that average at least this many pages count as new content. Shorter runs count as pages
+modified in place.
+"""
 
 _MARGIN_PAGES: Final = 4
-"""Pages by which the shadow of new content reaches beyond it: what is inserted into a file moves the rest of
-it a little."""
+"""Pages added on each side of the shadow of new content, because an insertion shifts the rest of a file
+slightly.
+"""
 
 _MIN_LEVEL: Final = 3
-"""Lowest zstd level for literals beside references: level 1 would send 5% more of a second version of an
-image, and save 5% of the time."""
+"""Lowest zstd level for the literals of a block with references. For the second version of a disk image,
+level 1 would send 5% more bytes to save 5% of the time.
+"""
 
 _EXTRA_LEVELS: Final = 3
-"""Levels more for new content of a block that is mostly references."""
+"""Added to the level for new content in a block that consists mostly of references."""
 
 _FASTEST_LEVEL: Final = 1
 
@@ -44,26 +49,33 @@ _SAMPLES: Final = 16
 _SAMPLE_BYTES: Final = 1024
 
 _SAMPLE_SHIFT: Final = 0.618
-"""Images have clusters of 64 KiB and other sizes: samples at one distance could all see the beginnings of
-those. So each begins later within its part of the block, by this share of a part more than the last."""
+"""Disk images have clusters of 64 KiB and other sizes, so evenly spaced samples could all hit the start of a
+cluster. Each sample therefore starts later within its segment of the block than the previous one, by this
+fraction of a segment.
+"""
 
 _TRIAL_PAGES: Final = 8
-"""Pages by which a prefix is judged, spread over the literals."""
+"""Number of pages, spread over the literals, that are compressed to test whether a prefix helps."""
 
 _TRIAL_LEVEL: Final = 3
 
 _MIN_TRIAL_BYTES: Final = 64 * PAGE
-"""Bytes of literals below which a prefix is used without a trial: it costs little there, and small changes
-are where it gains most."""
+"""Literals smaller than this use a prefix without a trial. A prefix is cheap at this size, and small changes
+benefit from it most.
+"""
 
 _MAX_COMPRESSED_RATIO: Final = 0.97
-"""A compressed form is sent when it is smaller than this share of its source: less saves no time."""
+"""Compressed data is sent only if it is smaller than this fraction of its source. A smaller gain saves no
+time.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BlockEncoder:
-    """Encodes blocks in the forms that both peers speak. Safe to call from several threads at once. `ceiling`
-    is the highest zstd level, however little of a block is left to compress."""
+    """A thread-safe block encoder that uses only the codecs that both peers support.
+
+    `ceiling` is the highest zstd level it uses, even if little of a block remains to be compressed.
+    """
 
     zstd: bool = True
     prefix: bool = True
@@ -80,12 +92,15 @@ class BlockEncoder:
         known: bytes | memoryview | None = None,
         baseline: Baseline | None = None,
     ) -> EncodedBlock:
-        """The cheapest form of the block `raw` at `offset`, which is a multiple of a page; never longer than
-        raw.
+        """Return the smallest encoding found for a block. It is never longer than `raw` and may hold views of
+        `raw`.
 
-        With `level` None nothing is tried but whether all is zero. `known` is the receiver's answer: bit `i`,
-        lowest of a byte first, says that it has page `i`. Parts of the
-        result may be views of `raw`.
+        Args:
+            raw: The content of the block.
+            offset: The block's byte offset in the file, a multiple of the page size.
+            level: The zstd level. With None, the encoder only checks whether the block is all zeros.
+            known: The receiver's bitmap. Bit `i`, least significant first, is set if it has page `i`.
+            baseline: A file that both peers have.
         """
         zero = is_zero(raw)
         digest = zero_digest(len(raw)) if zero else digest_of(raw)
@@ -115,8 +130,8 @@ class BlockEncoder:
     ) -> Encoding | None:
         if known is None and baseline is None and (level or not (self.prefix or self.references)):
             return _encode_plain(raw, level)
-        # Imported here: the search needs numpy, which takes long to import, and a sender without a baseline
-        # and without answers needs neither.
+        # Imported lazily: the search needs numpy, which is slow to import, and a sender with neither a
+        # baseline nor a bitmap of known pages never searches.
         from dwcp_runtime.encoding.page_search import search
 
         steps = search(raw, first, known=known, baseline=baseline)
@@ -136,12 +151,12 @@ def _encode_pages(
     literals = _collect_literals(raw, steps)
     if not level or not len(literals):
         return Codec.PAGES, (page_operations.pack(steps, first, Literals.RAW, 0, 0), literals)
-    # Searching a block takes as long as compressing what is left of it: below this level little is saved.
+    # Searching a block takes as long as compressing the rest of it, so a lower level would save little time.
     level = max(level, min(ceiling, _MIN_LEVEL))
     runs = [step.count for step in steps if step.operation is Operation.LITERAL]
     is_new_content = sum(runs) >= _NEW_RUN_PAGES * len(runs)
-    # What is left of a block that is mostly references is little: a higher level costs little there. Pages
-    # changed in place gain nothing by it, their old content is at hand.
+    # A block that is mostly references has few literals, so a higher level is cheap. Pages modified in place
+    # gain nothing from it, because their old content is available as the prefix.
     if is_new_content and 2 * len(literals) <= len(raw):
         level = max(level, min(ceiling, level + _EXTRA_LEVELS))
     before, after = (_MARGIN_PAGES, _MARGIN_PAGES) if is_new_content and len(steps) > 1 else (0, 0)
@@ -150,11 +165,13 @@ def _encode_pages(
         body = _try_compress(literals, level)
         literal_encoding = Literals.ZSTD
     else:
-        # Content that looks random may still be old content that moved; the fastest level finds that too.
+        # Content that looks random may still be old content that moved. The fastest level finds such matches
+        # too.
         frame = zstd_frames.compress_with_prefix(
             literals, prefix, _FASTEST_LEVEL if _looks_random(literals) else level
         )
-        # PREFIX names no range: it is the block's own. The shadow of a last block may be another one.
+        # PREFIX has no range field and implies the block's own range. The last block's shadow may differ from
+        # that.
         same_range_length = min(len(raw), baseline.size - first * PAGE) if baseline is not None else 0
         if len(steps) == 1 and steps[0].cursor == first and len(prefix) == same_range_length:
             return Codec.PREFIX, (frame,)
@@ -192,8 +209,11 @@ def _read_shadow(
 
 
 def _prefix_helps(prefix: bytes, literals: memoryview) -> bool:
-    """New files lie where other content was: there a prefix costs two fifths more time and saves nothing. So
-    a few pages are tried, each beside what lay near its place."""
+    """Estimate whether `prefix` improves the compression of `literals`.
+
+    Where new files have replaced unrelated content, a prefix takes 40% more time and saves nothing. The trial
+    compresses a few pages, using the old content near their positions as the prefix.
+    """
     if len(literals) < _MIN_TRIAL_BYTES:
         return True
     pages = len(literals) // PAGE
@@ -219,7 +239,7 @@ def _try_compress(raw: memoryview, level: int) -> bytes | None:
 
 
 def _looks_random(raw: memoryview) -> bool:
-    """Whether a few samples, compressed together at a fast level, gain nothing."""
+    """Return True if a few samples, compressed together at a fast level, do not shrink."""
     if len(raw) <= 4 * _SAMPLES * _SAMPLE_BYTES:
         return False
     step = len(raw) // _SAMPLES

@@ -1,4 +1,4 @@
-"""Files read block by block, without what their file systems store nothing for: that is zero."""
+"""Read files block by block. Holes in sparse files are returned as zeros without being read."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
 
 
 class SourceChangedError(OSError):
-    """A file was changed while it was read."""
+    """A file was modified while it was being read."""
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """Its content holds until the next one is read."""
+    """One block of a file. `content` is valid only until the next block is read."""
 
     offset: int
     content: memoryview
@@ -31,7 +31,7 @@ class Block:
 
 
 def read_into(descriptor: int, offset: int, into: memoryview) -> bool:
-    """Fill `into` from `offset` of an open file; False when the file ends before."""
+    """Fill `into` from `offset` of an open file. Return False if the file is too short."""
     while into:
         count = os.preadv(descriptor, [into], offset)
         if count == 0:
@@ -42,7 +42,9 @@ def read_into(descriptor: int, offset: int, into: memoryview) -> bool:
 
 
 def read_ranges(baseline: BaselineFile, ranges: Sequence[tuple[int, int]]) -> bytes | None:
-    """One after the other; None when the baseline does not give all of them."""
+    """Return the concatenated (offset, length) ranges of the baseline, or None if one cannot be read
+    completely.
+    """
     content = bytearray(sum(length for _, length in ranges))
     view = memoryview(content)
     for offset, length in ranges:
@@ -53,18 +55,20 @@ def read_ranges(baseline: BaselineFile, ranges: Sequence[tuple[int, int]]) -> by
 
 
 def next_data_offset(descriptor: int, position: int, size: int) -> int:
-    """The first byte from `position` on that the file stores, `size` if there is none. What can't say where
-    its holes are, such as a block device, has none. Where the data ends is not looked for: in a file that
-    lies in memory that takes as long as it has pages."""
+    """Return the offset of the first data byte at or after `position`, or `size` if there is none.
+
+    A file that cannot report its holes, such as a block device, is treated as having none. This function does
+    not seek to the end of the data, because for an in-memory file that takes time in proportion to its pages.
+    """
     try:
         return os.lseek(descriptor, position, os.SEEK_DATA)
     except OSError as error:
-        # No data up to the end of the file: lseek(2). Anything else says nothing about holes.
+        # ENXIO means that no data follows; see lseek(2). Other errors say nothing about holes.
         return size if error.errno == errno.ENXIO else position
 
 
 def next_data_range(descriptor: int, position: int, size: int) -> tuple[int, int]:
-    """The first range (begin, end) from `position` on that is stored; both are `size` if there is none."""
+    """Return the first data range (begin, end) at or after `position`, or (size, size) if there is none."""
     data = next_data_offset(descriptor, position, size)
     try:
         return data, os.lseek(descriptor, data, os.SEEK_HOLE)
@@ -73,12 +77,15 @@ def next_data_range(descriptor: int, position: int, size: int) -> tuple[int, int
 
 
 def next_data_block(descriptor: int, index: int, size: int, block_size: int) -> int:
-    """The first block from `index` on of which the file may store something, else the number of blocks."""
+    """Return the first block at or after `index` that may contain data, or the block count if there is
+    none.
+    """
     offset = next_data_offset(descriptor, index * block_size, size)
     return offset // block_size if offset < size else -(-size // block_size)
 
 
 def stored_bytes(descriptor: int, size: int) -> int:
+    """Return the number of bytes of the file that are not in holes."""
     total = position = 0
     while position < size:
         data, end = next_data_range(descriptor, position, size)
@@ -88,7 +95,7 @@ def stored_bytes(descriptor: int, size: int) -> int:
 
 
 def holes(descriptor: int, size: int, block_size: int) -> Iterator[tuple[int, int]]:
-    """Runs of whole blocks for which the file system stores nothing, looked for while they are taken."""
+    """Lazily yield (first block, count) for each run of blocks that are entirely within a hole."""
     blocks = -(-size // block_size)
     position = 0
     while position < size:
@@ -106,9 +113,14 @@ def read_blocks(
     *,
     size: int | None = None,
 ) -> Iterator[Block]:
-    """A file in order, all of it or the first `size` bytes. `on_progress` is told how many bytes lie before
-    each block; what it raises ends the reading. OSError, its SourceChangedError if the file becomes shorter
-    meanwhile."""
+    """Yield the blocks of a file, or of its first `size` bytes, in order.
+
+    `on_progress` is called with the offset of each block. To stop reading, raise an exception from it.
+
+    Raises:
+        OSError: The file cannot be read.
+        SourceChangedError: The file was truncated while it was being read.
+    """
     if isinstance(file, Path):
         descriptor = os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
         try:
@@ -127,22 +139,24 @@ def read_blocks(
         if index >= next_stored_block:
             if not read_into(file, offset, content):
                 raise SourceChangedError(errno.EIO, "the file was truncated while it was being read")
-            # To see that all is zero takes a twentieth of the time of a digest.
+            # Checking for zeros takes a twentieth of the time of computing a digest.
             if not is_zero(content):
                 yield Block(offset, content, digest(content))
                 continue
-            # Only here a hole may begin. To ask before each block costs a round trip over NFS.
+            # A hole can start only here. Seeking before every block would cost a round trip each on NFS.
             next_stored_block = next_data_block(file, index + 1, size, block_size)
         yield Block(offset, zeros[:length], zero_digest(length))
 
 
 def file_digests(path: Path, block_size: int) -> bytes:
-    """Of all blocks, one after the other. OSError."""
+    """Return the concatenated digests of all blocks of a file. Raises OSError if it cannot be read."""
     return b"".join(block.digest for block in read_blocks(path, block_size))
 
 
 def file_root(file: int, *, on_progress: Callable[[int], None] = lambda done: None) -> bytes | None:
-    """By this two machines find out whether they have the same file. None if it became shorter meanwhile."""
+    """Return the root digest that peers compare files by, or None if the file was truncated while being
+    read.
+    """
     size = os.fstat(file).st_size
     try:
         blocks = read_blocks(file, ROOT_BLOCK_BYTES, on_progress, size=size)

@@ -79,7 +79,7 @@ def test_read_blocks_seeks_data_only_after_zeros_and_never_seeks_holes(directory
     lseek = os.lseek
     monkeypatch.setattr(os, "lseek", lambda *args: seeks.append(args[2]) or lseek(*args))
     assert [block.digest for block in read_blocks(path, BLOCK)] == expected
-    # To the first data, and from the first zeros to the last block.
+    # One seek to the first data, and one from the first zero block to the last block.
     assert seeks == [os.SEEK_DATA] * 2
 
 

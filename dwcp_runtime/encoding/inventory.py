@@ -1,9 +1,9 @@
-"""What the receiver has already: the pages of its images, found by fingerprint.
+"""The receiver's deduplication inventory: finds pages in its existing disk images by fingerprint.
 
-It only ever suggests. An image that was moved or deleted gives no page, and a damaged index is made anew.
-One that was changed since, such as the disk of a running VM, gives the pages that are still in their places:
-only those that are asked for are read to find that out, and not all of it. A page that turns out to be
-another one after all is noticed by the digest of the block that it was used for.
+Results are only hints. A moved or deleted image provides no pages, and a corrupt index is rebuilt. An image
+that was modified after indexing, such as the disk of a running VM, still provides the pages that have not
+changed or moved. To check that, the inventory reads only the requested pages, not the whole image. If a page
+is wrong nevertheless, the digest of the block that uses it reveals the error.
 """
 
 from __future__ import annotations
@@ -37,20 +37,20 @@ if TYPE_CHECKING:
     from dwcp_runtime.encoding.pages import Fingerprints
 
 DEFAULT_MAX_PAGES: Final = agent_memory.INVENTORY_PAGES
-"""Pages kept unless told otherwise: those of 32 GiB of different content, in 128 MiB of memory."""
+"""Default page limit: 32 GiB of distinct content, which takes 128 MiB of memory."""
 
 _log = logs.logger("inventory")
 
 _TOUCH_INTERVAL_NS: Final = 60 * 10**9
-"""Nanoseconds between two notes of one image's last use: each is a write to the disk."""
+"""Minimum interval between updates of an image's last-use time, because each update is a disk write."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PageLocations:
-    """Where the pages of one question lie: 16 bytes for each."""
+    """The locations of the pages of one query. Takes 16 bytes per page."""
 
     images: npt.NDArray[np.int32]
-    """For each page the number of its image, or NO_IMAGE."""
+    """The image number of each page, or NO_IMAGE."""
     page_numbers: npt.NDArray[np.uint32]
     prints: Fingerprints
 
@@ -62,17 +62,18 @@ class _Image:
     root: bytes
     index_path: Path
     last_used_ns: int
-    """In nanoseconds since 1970. Its index has the same time, which outlasts a restart."""
+    """Unix time in nanoseconds. It is also the mtime of the index file, so it survives a restart."""
     has_pages: bool
-    """Whether they are in the table: not if it has too many, or others needed the room."""
+    """Whether its pages are in the table. False if it has too many or they were evicted."""
 
 
 class Inventory:
-    """The images under `root`, without hidden files and those in `apart`; their indexes lie in `state`.
+    """A thread-safe page index of the disk images under `root`, except hidden files and those in
+    `excluded_dir`.
 
-    At most `max_pages` pages are in memory: those of the images that were useful last. Opening loads the
-    indexes of images that are there and removes all others; what `on_progress` raises ends it. Safe to use
-    from several threads at once.
+    Index files are stored in `state_dir`. Memory holds at most `max_pages` pages, from the most recently used
+    images. The constructor loads the indexes of existing images and deletes all others. To abort it, raise an
+    exception from `on_progress`.
     """
 
     def __init__(
@@ -88,21 +89,21 @@ class Inventory:
         self._excluded_dir = str(root / excluded_dir) if excluded_dir else None
         self._state_dir = state_dir
         self._max_pages = max_pages
-        # Held for moments only, whatever the sizes: every lookup waits for it.
+        # Every lookup waits for this lock, so hold it only briefly, regardless of image size.
         self._lock = threading.Lock()
         self._next_number = 0
-        # In the order of their last use, the oldest first. A number is never used again.
+        # Ordered from least to most recently used. Image numbers are never reused.
         self._images: dict[int, _Image] = {}
         self._table = PageTable.empty()
         self._has_stale_pages = False
-        """Whether the table has pages of images that are not known any more: they count as unknown."""
+        """Whether the table still has pages of dropped images. Lookups report such pages as unknown."""
         self._too_large: frozenset[Path] = frozenset()
-        """Files that the log has named."""
+        """Oversized files that have already been logged."""
         self._load_indexes(on_progress)
 
     @property
     def pages(self) -> int:
-        """Those of an image that is gone count until the next `tidy`."""
+        """The number of pages in memory. Pages of a deleted image count until the next `prune`."""
         return len(self._table)
 
     def _images_with_pages(self) -> list[int]:
@@ -111,9 +112,12 @@ class Inventory:
     def unindexed(
         self, *, min_size: int = PAGE, on_progress: Callable[[int], None] = lambda read: None
     ) -> dict[Path, FileVersion]:
-        """Images of `least` bytes or more without an index of their present version, the latest changed
-        first. The log names those that are too large for any, once. What `on_progress` raises ends the
-        search."""
+        """Return the images of at least `min_size` bytes that have no current index, most recently modified
+        first.
+
+        Images that are too large to index are skipped and logged once. To abort the scan, raise an exception
+        from `on_progress`.
+        """
         with self._lock:
             indexed = {image.path: image.version for image in self._images.values()}
         unindexed: list[tuple[Path, FileVersion]] = []
@@ -136,7 +140,7 @@ class Inventory:
         return dict(sorted(unindexed, key=lambda each: each[1].mtime_ns, reverse=True))
 
     def ensure_indexed(self, path: Path, *, on_progress: Callable[[int], None] = lambda done: None) -> None:
-        """`add`, unless the image is known. What can't be indexed is logged, and costs nothing but itself."""
+        """Call `add` unless the image is already indexed. Log a failure instead of raising it."""
         try:
             version = FileVersion.from_stat(path.lstat())
             with self._lock:
@@ -154,8 +158,13 @@ class Inventory:
             logs.fault(_log, "image-not-indexed", error, path=str(path))
 
     def add(self, path: Path, *, on_progress: Callable[[int], None] = lambda done: None) -> None:
-        """Read and index an image, and forget what was known of it before. What `on_progress` raises ends it,
-        and changes nothing. One that is written to meanwhile is known as one that was changed since. OSError.
+        """Read and index an image, replacing its previous index.
+
+        An exception from `on_progress` aborts the call and changes nothing. An image that is written to
+        during indexing counts as modified after indexing.
+
+        Raises:
+            OSError: The image cannot be read or its index cannot be saved.
         """
         index_path = page_index.index_file_path(self._state_dir, path)
         self._state_dir.mkdir(parents=True, exist_ok=True)
@@ -167,14 +176,16 @@ class Inventory:
             now = time_ns()
             with contextlib.suppress(OSError):
                 os.utime(index_path, ns=(now, now))
-            # Before the new image is entered: pages of forgotten images would take the room of pages that are
-            # there.
+            # Do this before registering the new image, so that pages of dropped images do not evict live
+            # ones.
             self._remove_stale_pages()
             self._register(path, index, index_path, now)
 
     def prune(self, *, on_progress: Callable[[int], None] = lambda done: None) -> None:
-        """Forget images that are gone. Their pages are given to others that have them, too: for that it may
-        have to wait, and what `on_progress` raises ends it."""
+        """Drop deleted images, and reassign their pages to other images that contain them.
+
+        This may wait for the indexing lock. To stop waiting, raise an exception from `on_progress`.
+        """
         self._drop_deleted()
         if self._has_stale_pages:
             with indexing_lock(on_progress):
@@ -189,7 +200,9 @@ class Inventory:
                     self._drop(number)
 
     def find(self, baseline: bytes) -> Path | None:
-        """The path of an unchanged image whose root is `baseline`, which thereby counts as used."""
+        """Return the path of an unmodified image whose root digest is `baseline`, and mark the image as
+        used.
+        """
         with self._lock:
             for number, image in list(self._images.items()):
                 if image.root == baseline and self._current_version(number) == image.version:
@@ -198,8 +211,9 @@ class Inventory:
         return None
 
     def lookup(self, prints: Fingerprints | Sequence[int]) -> tuple[bytes, PageLocations]:
-        """The answer, where bit `i`, lowest of a byte first, says whether page `i` is known, and where the
-        pages lie."""
+        """Return a bitmap of the known pages and their locations. Bit `i`, least significant first, is page
+        `i`.
+        """
         queried = np.asarray(prints, np.uint64)
         images, page_numbers = self._table.find(queried)
         changed: list[tuple[int, Path]] = []
@@ -221,8 +235,9 @@ class Inventory:
         )
 
     def read(self, locations: PageLocations, first: int, into: memoryview) -> bool:
-        """Fill `into` with the pages from number `first` of a question on; False when one is not to be had
-        any more."""
+        """Fill `into` with the pages of a query, starting at page `first`. Return False if one is no longer
+        available.
+        """
         count = len(into) // PAGE
         end = first + count
         if first < 0 or end > len(locations.images) or len(into) % PAGE:
@@ -256,7 +271,7 @@ class Inventory:
         for index_path in self._state_dir.glob(f"*{page_index.SUFFIX}*"):
             with contextlib.suppress(OSError):
                 stored.append((index_path.stat().st_mtime_ns, index_path))
-        # One at a time: all of them together may be larger than memory.
+        # Load one index at a time, because together they may not fit in memory.
         for last_used_ns, index_path in sorted(stored):
             on_progress(0)
             with indexing_lock(on_progress):
@@ -279,8 +294,11 @@ class Inventory:
             self._register(path, index, index_path, last_used_ns)
 
     def _register(self, path: Path, index: PageIndex, index_path: Path, last_used_ns: int) -> None:
-        """What an image shares with others belongs to it: it is the later used one and will stay
-        for longer."""
+        """Add an image's pages to the table.
+
+        Pages that it shares with other images are assigned to it, because the most recently used image is
+        evicted last.
+        """
         number = self._next_number
         self._next_number += 1
         if fits := len(index.hashes) <= self._max_pages:
@@ -288,7 +306,8 @@ class Inventory:
                 others = self._images_with_pages()
             table, evicted = self._table.with_image(number, index, max_pages=self._max_pages, others=others)
         with self._lock:
-            # Not before there is a table with its pages: lost meanwhile, it would leave them there for ever.
+            # Register the image only together with its table. If it were dropped in between, its pages would
+            # never be removed.
             self._images[number] = _Image(
                 path=path,
                 version=index.version,
@@ -303,7 +322,7 @@ class Inventory:
                     self._images[other].has_pages = False
 
     def _current_version(self, number: int) -> FileVersion | None:
-        """The version in which an image is there now; if it is not there any more, forget it."""
+        """Return the current version of an image's file. If the file no longer exists, drop the image."""
         image = self._images.get(number)
         if image is None:
             return None
@@ -320,7 +339,9 @@ class Inventory:
                 os.utime(image.index_path, ns=(now, now))
 
     def _drop(self, number: int) -> None:
-        """Forget an image, if it is known: from now on its pages are not, though the table has them still."""
+        """Drop an image if it is registered. Its pages become unknown at once, although they remain in the
+        table.
+        """
         image = self._images.pop(number, None)
         if image is None:
             return
@@ -329,14 +350,16 @@ class Inventory:
         self._has_stale_pages |= image.has_pages
 
     def _remove_stale_pages(self) -> None:
-        """Take the pages of forgotten images out of the table, or give them to another image. That reads the
-        indexes of others, so lookups don't wait for it."""
+        """Remove the pages of dropped images from the table, or reassign them to other images.
+
+        This reads index files, so it does not hold the lock that lookups need.
+        """
         with self._lock:
             if not self._has_stale_pages:
                 return
             self._has_stale_pages = False
             remaining = [(number, self._images[number]) for number in self._images_with_pages()]
-        # The later used one will stay for longer.
+        # Prefer the most recently used image, because it is evicted last.
         table = self._table.retain_images(
             [number for number, _ in remaining], _stored_indexes(reversed(remaining))
         )
@@ -366,7 +389,7 @@ def _walk_images(
             if name.startswith("."):
                 continue
             with contextlib.suppress(OSError):
-                # There may be very many, and making a Path takes longer than this.
+                # There may be very many files, and building a Path takes longer than this call.
                 status = os.lstat(os.path.join(directory, name))  # noqa: PTH118
                 if status.st_size >= min_size and stat.S_ISREG(status.st_mode):
                     yield Path(directory, name), FileVersion.from_stat(status)
@@ -378,7 +401,7 @@ def _pages_unchanged(
     pages = page_buffer(len(page_numbers) * PAGE)
     try:
         with BaselineFile(path) as file:
-            # What can't be read stays zero, and nobody asks for pages of zeros.
+            # Unreadable pages stay zero and never match, because senders do not query zero pages.
             for position, page_number in enumerate(page_numbers.tolist()):
                 file.read_into(page_number * PAGE, pages[position * PAGE : (position + 1) * PAGE])
     except OSError:
@@ -393,5 +416,5 @@ def _stored_indexes(images: Iterable[tuple[int, _Image]]) -> Iterator[tuple[int,
             _, index = page_index.load(image.index_path)
             if index.version == image.version:
                 yield number, index
-            # Not beside the next one.
+            # Free this index before loading the next one.
             del index

@@ -18,7 +18,7 @@ from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 
 _FIXED_OVERHEAD_BYTES = 64 << 10
-"""Memory of what does not grow with pages, in trials of little."""
+"""Allowance for memory that does not grow with the page count, which matters in small tests."""
 
 
 def page(letter):
@@ -217,7 +217,7 @@ def test_lookup_is_not_blocked_while_prune_reassigns_pages(images, open_inventor
     resume.set()
     pruner.join()
     assert inventory.lookup(prints("abcd"))[0] == b"\x0f"
-    # Of two images that have it, the later used one gives the page: the other one need not be read.
+    # Two images have the page. The more recently used one provides it, so the other index is not loaded.
     assert len(loads) == 1
 
 
@@ -301,7 +301,7 @@ def test_page_index_finds_first_of_duplicate_pages_and_ignores_zero_pages():
 
 
 def write_random_image(path, mebibytes, seed=0):
-    """An image of so many mebibytes of pages that differ, also from those of another size or seed."""
+    """Write an image of distinct random pages. Images with a different size or seed share no pages."""
     source = random.Random(1000 * seed + mebibytes)
     with path.open("wb") as file:
         for _ in range(mebibytes):
@@ -318,7 +318,7 @@ def test_indexing_memory_stays_within_per_page_budget_and_page_limit(images, ope
     )
     assert long - short <= (28 << 8) * agent_memory.INDEXING_PAGE_BYTES
 
-    # What is too large for the inventory costs the digests of its blocks, and is known by its root.
+    # An image that exceeds the page limit costs only its block digests, and can still be found by its root.
     small = open_inventory(max_pages=4 << 8)
     assert peak_memory(partial(small.add, write_random_image(images / "64", 64))) - short <= 64 << 10
     assert small.pages == 4 << 8

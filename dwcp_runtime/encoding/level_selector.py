@@ -1,11 +1,13 @@
-"""Which zstd level delivers most bytes of the file per second over this link, with these CPUs.
+"""Choose the zstd level that transfers the most file bytes per second with the current link and CPUs.
 
-Pure: blocks and rates that were seen come in, levels go out; it knows neither sockets nor clocks.
+No I/O: the caller reports encoded blocks and measured rates, and asks for the next level.
 
-The rate of a level is `min(link / share, threads * efficiency / cost, sink)`: `share` is bytes sent for each
-byte of the file, `cost` CPU seconds for each. Both are a state of the content, which the level in use follows
-quickly, times what the level is to the lowest, which is learned slowly from blocks tried at other levels. So
-a change of content moves all levels together and a level that was not tried for long is not believed blindly.
+The throughput of a level is `min(link / share, threads * efficiency / cost, sink)`, where `share` is wire
+bytes per file byte and `cost` is CPU seconds per file byte. Each of the two is the product of a content
+factor and a level factor. The content factor adapts quickly, from blocks encoded at the current level. The
+level factor is relative to the lowest level and adapts slowly, from probes at other levels. A change of
+content therefore updates the estimates of all levels, including those that have not been probed for a long
+time.
 """
 
 from __future__ import annotations
@@ -16,64 +18,75 @@ from typing import Final
 from dwcp_runtime.encoding.encoder import REFERENCES_ONLY
 
 PROBE_SHARE: Final = 0.02
-"""Most that is spent on trying other levels: a share of the CPU time that blocks took, and of the bytes that
-were sent."""
+"""Budget for probing other levels, as a fraction of both the CPU time used and the bytes sent."""
 
 PROBE_BLOCKS: Final = 32
-"""Fewest blocks from one try of another level to the next."""
+"""Minimum number of blocks between probes."""
 
 _SETTLING_BLOCKS: Final = 16
-"""After a change of level, what so many blocks cost is put down to the level; after that, to the content."""
+"""For this many blocks after a level change, measurements update the level factor. Later ones update the
+content factor.
+"""
 
 _DECISION_BLOCKS: Final = 8
 
 _GAIN_FACTOR: Final = 1.05
-"""Another level is taken if it promises a rate so many times higher."""
+"""Switch to another level if its estimated throughput is higher by this factor."""
 
 _CONTENT_WEIGHT: Final = 0.15
-"""Weight of the latest block, from 0 to 1, in what is known of the content."""
+"""Weight of the latest block, from 0 to 1, in the moving average of the content factor."""
 
 _LEVEL_WEIGHT: Final = 0.1
-"""Weight of the latest block, from 0 to 1, in what is known of its level."""
+"""Weight of the latest block, from 0 to 1, in the moving average of its level factor."""
 
 _MAX_DEVIATION_FACTOR: Final = 2.0
-"""What is learned of a level may be so many times more, or less, than what was measured for that level in
-general."""
+"""A learned level factor may differ from its typical value by at most this factor, in either direction."""
 
 _UNKNOWN_LINK_FACTOR: Final = 16.0
-"""A link that was never seen at its limit is taken to carry so many times what was sent over it. That is so
-much that the next blocks are sent raw, which shows the limit at once."""
+"""A link that has never been saturated is assumed to carry this multiple of its observed rate. The estimate
+is so high that the next blocks are sent raw, which reveals the real capacity at once.
+"""
 
 _GROWTH_SHARE: Final = 0.05
-"""A link that was seen at its limit, carries as much again, and has streams that still wait for blocks is
-taken to carry more by this share; by twice as much at each further such report in a row."""
+"""If a link reaches its saturated rate while streams still wait for blocks, its estimated capacity grows by
+this fraction. The fraction doubles with each consecutive such report.
+"""
 
 _MAX_EXTRAPOLATION_FACTOR: Final = 1.5
-"""But never more than so many times the fastest that was sent: blocks also come late where other programs
-take the CPU, and a level that is too low for a moment sends more than it saves in the whole file."""
+"""That growth is capped at this multiple of the fastest observed rate. Blocks are also late when other
+programs use the CPU, and a level that is briefly too low sends more extra bytes than it saves over the whole
+file.
+"""
 
 _LINK_CHANGED_FACTOR: Final = 3.0
-"""A link that carries so many times the limit that it was seen at is another one, whose limit is unknown."""
+"""A rate of this multiple of the saturated rate means that the link has changed and its capacity is
+unknown.
+"""
 
 _DECAY_FACTOR: Final = 0.98
-"""What is left of the fastest rate that was seen, from one report to the next."""
+"""The fastest observed rate decays by this factor with each report."""
 
 _MIN_CORES: Final = 0.5
-"""Cores that are counted on, however little CPU time there was lately. The other programs that took it will
-end, but bytes that were sent uncompressed for that reason are sent."""
+"""The number of cores assumed to be available, however little CPU time there was recently. CPU contention is
+temporary, but bytes sent uncompressed because of it cannot be taken back.
+"""
 
 _SLOW_LINK_BYTES_PER_SECOND: Final = 50e6
-"""Up to this rate of the link a second version of an image is compressed with `_SLOW_LINK_MIN_LEVEL` at least: level
-3 would send 4% more of it, and save 1.9 s of one core for 1.5 GiB."""
+"""On links up to this rate, the second version of a disk image is compressed at `_SLOW_LINK_MIN_LEVEL` or
+higher. Level 3 would send 4% more bytes to save 1.9 s of one core per 1.5 GiB.
+"""
 
 _SLOW_LINK_MIN_LEVEL: Final = 5
 
 _DRIFT_FACTOR: Final = 1.004
-"""How much faster a link is taken to be with each report since it was last seen at its limit: it may have
-changed. Each time that this adds up to twice the rate, blocks are sent raw for a moment to find out."""
+"""The estimated capacity grows by this factor with each report since the link was last saturated, because the
+link may have become faster. Whenever the estimate has doubled, blocks are briefly sent raw to measure it.
+"""
 
 _RECOVERY_FACTOR: Final = 1.02
-"""How much more of the CPU the workers are taken to get with each report in which they were not the limit."""
+"""The workers' estimated CPU share grows by this factor with each report in which they were not the
+bottleneck.
+"""
 
 _RAW_SECONDS_PER_BYTE: Final = 1 / 2.5e9
 
@@ -82,8 +95,8 @@ _INITIAL_SECONDS_PER_BYTE: Final = 1 / 300e6
 _INITIAL_SHARE: Final = 0.4
 
 _LEVEL_PROFILES: Final[tuple[tuple[int, float, float], ...]] = (
-    # level, cost and share as multiples of those of level 1: measured on blocks of a mebibyte of a system
-    # image and of a database. Levels below 1 gain little time and lose a fifth and more.
+    # (level, cost, share), with cost and share relative to level 1. Measured on 1 MiB blocks of a system
+    # image and of a database. Levels below 1 save little time and compress at least a fifth worse.
     (1, 1.00, 1.00),
     (2, 1.45, 0.95),
     (3, 2.10, 0.90),
@@ -96,9 +109,9 @@ _LEVEL_PROFILES: Final[tuple[tuple[int, float, float], ...]] = (
 )
 
 _LEVEL_PROFILES_WITH_REFERENCES: Final[tuple[tuple[int, float, float], ...]] = (
-    # Level, cost and share as multiples of those of level 3: measured on the second version of a system image
-    # of 1.5 GiB. Looking for references takes most of the time of level 1, which would send 5% more and save
-    # 5% of the time.
+    # (level, cost, share), with cost and share relative to level 3. Measured on the second version of a 1.5
+    # GiB system image. At level 1 the search for references takes most of the time, so that level would send
+    # 5% more bytes to save 5% of the time.
     (3, 1.00, 1.000),
     (5, 1.75, 0.962),
     (6, 2.10, 0.943),
@@ -113,24 +126,25 @@ _LEVEL_PROFILES_WITH_REFERENCES: Final[tuple[tuple[int, float, float], ...]] = (
 class _LevelEstimate:
     level: int
     typical_cost: float
-    """CPU time as a multiple of the lowest level's, as measured in general."""
+    """Benchmarked CPU time, relative to the lowest level."""
     typical_share: float
     cost: float
-    """Like `usual_cost`, as learned in this transfer."""
+    """Like `typical_cost`, but learned during this transfer."""
     share: float
 
 
 class LevelSelector:
-    """Chooses among raw (None), references without compression where there are any, and levels to `ceiling`.
+    """Chooses among raw (None), uncompressed references if available, and zstd levels up to `ceiling`.
 
-    Over a link that may be `fast` it begins with raw: to compress until its rate is known would cost more
-    time than bytes could bring. For one thread; `threads` is how many encode.
+    If the link may be `fast`, the selector starts with raw, because compressing until the rate is known would
+    cost more time than it saves. `threads` is the number of encoder threads. The selector itself is not
+    thread-safe.
     """
 
     def __init__(self, *, ceiling: int, threads: int, references: bool = False, fast: bool = False) -> None:
         self._threads = threads
         self._references = references
-        # Below its lowest level there is nothing to gain: with a lower ceiling blocks get that.
+        # With references, levels below 3 gain nothing. They are used only if the ceiling is below 3.
         profiles = _LEVEL_PROFILES_WITH_REFERENCES if references and ceiling >= 3 else _LEVEL_PROFILES
         estimates = [
             _LevelEstimate(level, cost, share, cost, share)
@@ -145,40 +159,43 @@ class LevelSelector:
         self._current: int | None = None if fast else estimates[0].level
         self._cost = _INITIAL_SECONDS_PER_BYTE
         self._share = _INITIAL_SHARE
-        # Forms without zstd have a cost and a share of their own: (CPU seconds, bytes sent) per byte.
+        # Encodings without zstd have their own estimates: (CPU seconds, wire bytes) per file byte.
         self._plain: dict[int | None, tuple[float, ...]] = {
             None: (_RAW_SECONDS_PER_BYTE, 1.0),
             REFERENCES_ONLY: (2 * _RAW_SECONDS_PER_BYTE, 1.0),
         }
         self._efficiency = 1.0
-        """Share of the CPU time of `threads` cores that the workers really get."""
+        """The fraction of `threads` cores that the workers actually get."""
         self._min_efficiency = _MIN_CORES / threads
         self._link: float | None = None
-        """Bytes per second that the link is taken to carry; None while nothing is known."""
+        """Estimated link capacity in bytes per second, or None before the first report."""
         self._saturated_rate: float | None = None
-        """The rate at which the link was last seen at its limit, fading; None if it never was."""
+        """The decaying rate at which the link was last saturated, or None if it never was."""
         self._fastest = 0.0
-        """The fastest rate that was sent, fading."""
+        """The decaying maximum of the observed rates."""
         self._growth = _GROWTH_SHARE
         self._sink: float | None = None
         self._since_change = _SETTLING_BLOCKS
         self._since_probe = 0
         self._since_decision = 0
         self._credit = 0.0
-        """CPU seconds that may be spent on trying other levels."""
+        """CPU seconds available for probes."""
         self._wire_credit = 0.0
-        """Bytes that may be sent more for it."""
+        """Extra wire bytes available for probes."""
         self._cpu_seconds = 0.0
-        """CPU seconds of all blocks since the last report."""
+        """CPU seconds spent on all blocks since the last report."""
         self._block_bytes = 0.0
         self._upwards = True
 
     @property
     def level(self) -> int | None:
-        """The level in use: what most blocks get. None is raw."""
+        """The current level, which all blocks except probes use. None means raw."""
         return self._current
 
     def next(self) -> int | None:
+        """Return the level for the next block: the current level, or occasionally an adjacent one as a
+        probe.
+        """
         self._since_probe += 1
         if self._since_probe >= PROBE_BLOCKS:
             probe = self._next_neighbor()
@@ -193,6 +210,7 @@ class LevelSelector:
         return self._current
 
     def observe(self, level: int | None, raw_bytes: int, wire_bytes: int, cpu_seconds: float) -> None:
+        """Record the wire size and CPU time of an encoded block."""
         if raw_bytes <= 0:
             return
         self._cpu_seconds += cpu_seconds
@@ -202,7 +220,7 @@ class LevelSelector:
         if current:
             self._since_change += 1
             self._block_bytes = _moving_average(self._block_bytes or raw_bytes, raw_bytes, _CONTENT_WEIGHT)
-            # As much credit as the dearest try next door needs, however long nothing was tried.
+            # Cap the credit at the cost of probing an adjacent level, however long ago the last probe was.
             limit = self._cost_of(self._next_neighbor()) * self._block_bytes
             self._credit = min(max(limit, self._credit), self._credit + PROBE_SHARE * cpu_seconds)
             self._wire_credit = min(self._block_bytes, self._wire_credit + PROBE_SHARE * wire_bytes)
@@ -211,8 +229,10 @@ class LevelSelector:
             self._decide()
 
     def link(self, bytes_per_second: float, *, limited_by_encoder: bool, seconds: float) -> None:
-        """What the streams together sent since the last report. `limited_by_encoder` says that they mostly
-        waited for blocks, so that the link could have carried more."""
+        """Record the combined rate of all streams since the last report.
+
+        `limited_by_encoder` means that the streams mostly waited for blocks, so the link was not saturated.
+        """
         spent, self._cpu_seconds = self._cpu_seconds, 0.0
         if bytes_per_second <= 0 or seconds <= 0:
             return
@@ -221,14 +241,16 @@ class LevelSelector:
             self._link = (
                 bytes_per_second if self._link is None else _moving_average(self._link, bytes_per_second, 0.5)
             )
-            # One slow interval is no slower link: it may have been the CPU of either end, or of the line.
+            # One slow interval does not prove a slower link. A CPU at either end or along the path may be the
+            # cause.
             self._saturated_rate = max(self._link, (self._saturated_rate or 0.0) * _DECAY_FACTOR)
             self._growth = _GROWTH_SHARE
-            # What they got while they were not the limit, they can get at least.
+            # The workers can get at least as much CPU as they used while they were not the bottleneck.
             utilization = spent / (self._threads * seconds)
             self._efficiency = min(1.0, max(utilization, self._efficiency * _RECOVERY_FACTOR))
         else:
-            # Threads wait for each other, for the disk and for a core: what is left is what they encode.
+            # Threads wait for each other, for the disk and for a core. Only the remaining time is spent
+            # encoding.
             self._efficiency = _moving_average(
                 self._efficiency,
                 min(1.0, max(self._min_efficiency, spent / (self._threads * seconds))),
@@ -246,17 +268,19 @@ class LevelSelector:
                 self._link = max(self._link, min(grown, self._fastest * _MAX_EXTRAPOLATION_FACTOR))
                 self._growth *= 2
             else:
-                # The link was slower than this once; it may have become faster.
+                # The link was saturated earlier, but it may have become faster since.
                 self._link *= _DRIFT_FACTOR
         self._decide()
 
     def sink(self, bytes_per_second: float | None) -> None:
-        """The receiver restores and writes so much of the file at most; None: it is not the limit."""
+        """Set the receiver's maximum rate of decoding and writing file bytes, or None if it is not the
+        bottleneck.
+        """
         self._sink = bytes_per_second
         self._decide()
 
     def rate(self, level: int | None) -> float:
-        """Bytes of the file per second that `level` promises."""
+        """Return the estimated throughput of `level` in file bytes per second."""
         link = float("inf") if self._link is None else self._link
         rates = [
             link / max(self._share_of(level), 1e-6),
@@ -300,7 +324,9 @@ class LevelSelector:
         return self._levels[min(max(0, position + (1 if self._upwards else -1)), len(self._levels) - 1)]
 
     def _may_win(self, level: int | None) -> bool:
-        """Whether a level could be as fast as the one in use if it took no CPU time at all."""
+        """Return True if `level` could match the current level's throughput, assuming that it took no CPU
+        time.
+        """
         if self._link is None:
             return True
         return self._link * _MAX_EXTRAPOLATION_FACTOR / max(self._share_of(level), 1e-6) >= self.rate(
@@ -316,10 +342,10 @@ class LevelSelector:
             levels = [
                 level for level in levels if level is not None and level >= _SLOW_LINK_MIN_LEVEL
             ] or levels
-        # The first of equals costs least CPU.
+        # On a tie, `max` returns the first level, which uses the least CPU.
         best = max(levels, key=self.rate)
         if self._current in levels and self.rate(best) < self.rate(self._current) * _GAIN_FACTOR:
-            # What costs less and loses nothing is better: CPU has other uses.
+            # Prefer a cheaper level with the same throughput, to leave CPU for other work.
             cost, rate = self._cost_of(self._current), self.rate(self._current)
             cheaper = (
                 level

@@ -9,7 +9,7 @@ BLOCK = 1 << 20
 GIGA = 1e9
 MEGA = 1e6
 
-# Bytes per CPU second and ratio of each level: the machine's truth, which the choice doesn't know.
+# The simulated bytes per CPU second and compression ratio of each level. The selector does not know them.
 ACTUAL_PERFORMANCE = {
     None: (2500 * MEGA, 1.0),
     REFERENCES_ONLY: (1200 * MEGA, 1.0),
@@ -24,7 +24,7 @@ ACTUAL_PERFORMANCE = {
     19: (3 * MEGA, 3.6),
 }
 
-# The same for the second version of a system image, whose first version both ends have.
+# The same for the second version of a system image whose first version both peers have.
 SECOND_VERSION = {
     None: (2500 * MEGA, 1.0),
     REFERENCES_ONLY: (1700 * MEGA, 1 / 0.29),
@@ -36,7 +36,9 @@ SECOND_VERSION = {
 
 
 class Simulation:
-    """A link and CPUs that encode and send eight blocks at a time, whichever takes longer."""
+    """A simulated link and CPUs. A batch of eight blocks takes as long as the slower of encoding and
+    sending.
+    """
 
     def __init__(
         self,
@@ -55,7 +57,7 @@ class Simulation:
         self.noise, self.waste = noise, waste
         self.performance = performance
         self.starved = starved
-        """Others take all but `1 / starved` of the CPU, also from whoever carries the data."""
+        """Other programs leave only `1 / starved` of the CPU, which also slows down sending."""
         self.rng = random.Random(seed)
         self.sent = 0.0
 
@@ -79,7 +81,7 @@ class Simulation:
         )
 
     def run(self, selector, blocks):
-        """Bytes of the file per second over so many blocks."""
+        """Simulate `blocks` blocks and return the throughput in file bytes per second."""
         seconds = 0.0
         for _ in range(blocks // 8):
             wire = cpu = 0.0
@@ -137,7 +139,7 @@ def test_fast_link_loses_at_most_the_probe_budget_compared_with_raw(link):
 
 
 def share_of_second_version(link, starved, *, seed):
-    """What is sent of an image of 1.5 GiB, as a share of it."""
+    """Return the fraction of a 1.5 GiB disk image that is sent over the link."""
     selector = LevelSelector(ceiling=9, threads=2, references=True)
     selector.link(25e6, limited_by_encoder=False, seconds=0.25)
     world = Simulation(link=link, performance=SECOND_VERSION, starved=starved, seed=seed)

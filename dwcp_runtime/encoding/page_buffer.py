@@ -1,4 +1,4 @@
-"""Memory that file content is read into and received into."""
+"""Page-aligned buffers for reading and receiving file content."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ import threading
 
 
 def page_buffer(size: int) -> memoryview:
-    """`size` writable bytes, all zeros, of which the first begins a page of memory.
+    """Return a writable, zero-filled, page-aligned buffer of `size` bytes.
 
-    What `bytearray` has begins 16 bytes after one. A copy to there from the begin of another page, as each
-    read of a cached file is, loads from where the low 12 bits of the address say that a store is still under
-    way, and waits for it.
+    The data of a `bytearray` starts 16 bytes after a page boundary. Copying into it from a page-aligned
+    source, as every read of a cached file does, suffers from 4K aliasing: a load stalls because the low 12
+    bits of its address match a pending store.
     """
     return memoryview(mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS))
 
 
 class ThreadBuffer(threading.local):
-    """A buffer that each thread uses again: new memory for each block costs more than its use."""
+    """A reusable per-thread buffer. Allocating memory for each block would cost more than using it."""
 
     def __init__(self) -> None:
         self._buffer = memoryview(b"")

@@ -1,8 +1,7 @@
-"""Where each page of one file lies, found by its fingerprint; kept in a small file beside the images.
+"""The page index of one file: maps fingerprints to page numbers, and is saved in a small index file.
 
-The index of a file takes 12 bytes for each different page that is not zero (0.3% of the file). It says of
-which version of the file it was made (size, modification time, inode), so that an outdated one is noticed by
-a single `stat`, and carries a checksum, so that a damaged one is noticed on load.
+An index takes 12 bytes per distinct nonzero page (0.3% of the file). It records the file's version (size,
+mtime and inode), so a single `stat` detects a stale index. A checksum detects corruption on load.
 """
 
 from __future__ import annotations
@@ -41,17 +40,19 @@ _HEADER = struct.Struct(">8sQQQ32sQH")
 _CHECKSUM = struct.Struct(">Q")
 
 MAX_PAGES: Final = 1 << 32
-"""Pages of a file whose numbers an index can hold."""
+"""Limit on the number of pages in a file, because page numbers have 32 bits."""
 
 _SORT_BATCH_PAGES: Final = 1 << 18
-"""Pages that are sorted at a time, as far as their fingerprints are spread evenly: in 12 MiB."""
+"""Pages sorted per batch, assuming evenly distributed fingerprints. A batch takes 12 MiB."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class FileVersion:
+    """The `stat` fields that reveal whether a file has been modified or replaced."""
+
     size: int
     mtime_ns: int
-    """Modulo 2^64, as an index stores it: a time before 1970 is below zero."""
+    """Modulo 2^64, as stored in an index, because a time before 1970 is negative."""
     inode: int
 
     @classmethod
@@ -61,18 +62,18 @@ class FileVersion:
 
 @dataclass(frozen=True, kw_only=True)
 class PageIndex:
-    """The pages of one version of a file, without those of zeros."""
+    """The nonzero pages of one version of a file."""
 
     version: FileVersion
     root: bytes
-    """The root of the file in blocks of ROOT_BLOCK_BYTES."""
+    """The file's root digest, computed over blocks of ROOT_BLOCK_BYTES."""
     hashes: Fingerprints
-    """The fingerprints, sorted and different from each other."""
+    """The fingerprints, sorted and unique."""
     page_numbers: npt.NDArray[np.uint32]
-    """For each fingerprint the number of the first page that has it."""
+    """For each fingerprint, the number of the first page that has it."""
 
     def without_pages(self) -> PageIndex:
-        """An index that takes no memory, and still has the root."""
+        """Return a copy that keeps the version and root but has no pages, and so takes almost no memory."""
         return replace(self, hashes=self.hashes[:0].copy(), page_numbers=self.page_numbers[:0].copy())
 
     def find(self, prints: Fingerprints) -> PageNumbers:
@@ -92,8 +93,11 @@ def from_fingerprints(
     *,
     numbers: npt.NDArray[np.uint32] | None = None,
 ) -> PageIndex:
-    """`in_order` are the fingerprints of the full pages; `numbers` says which pages they are, if not all from
-    the first one on. Memory: 32 bytes a page, and what sorting takes of a portion."""
+    """Build an index from `in_order`, the fingerprints of a file's full pages.
+
+    `numbers` gives their page numbers, which default to 0, 1, 2 and so on. This takes 32 bytes of memory per
+    page, plus the memory to sort one batch.
+    """
     batches = max(1, -(-len(in_order) // _SORT_BATCH_PAGES))
     edges = [(number << 64) // batches for number in range(batches + 1)]
     hashes, page_numbers = [], []
@@ -119,9 +123,16 @@ def build(
     on_progress: Callable[[int], None] = lambda done: None,
     may_change: bool = False,
 ) -> PageIndex:
-    """Read an open file once and index it: without pages if more than `most` are not zero, so that memory
-    does not follow its size. With `may_change` a file that is written to meanwhile is taken for the version
-    before, and has no root that fits. OSError, its SourceChangedError."""
+    """Read an open file once and return its index.
+
+    If the file has more than `max_pages` nonzero pages, the index has no pages, which keeps memory use
+    bounded. With `may_change`, a file that is modified during the read is recorded under its earlier version,
+    and its root is not meaningful.
+
+    Raises:
+        OSError: The file cannot be read or is too large.
+        SourceChangedError: The file was truncated, or it was modified and `may_change` is false.
+    """
     version = FileVersion.from_stat(os.fstat(descriptor))
     if version.size // PAGE >= MAX_PAGES:
         raise OSError(
@@ -158,7 +169,7 @@ def index_file_path(state_dir: Path, path: Path) -> Path:
 
 
 def save(index: PageIndex, name: str, path: Path) -> None:
-    """Under another name first, then renamed, so that a reader sees the whole of it or nothing."""
+    """Write an index file atomically, by renaming a temporary file."""
     label = name.encode("utf-8", "surrogateescape")
     version = index.version
     pieces = [
@@ -183,7 +194,12 @@ def save(index: PageIndex, name: str, path: Path) -> None:
 
 
 def load(path: Path) -> tuple[str, PageIndex]:
-    """The file's name and its index, which may be outdated. DamagedError, OSError."""
+    """Load an index file. Return the name of the indexed file and its index, which may be stale.
+
+    Raises:
+        CorruptDataError: The index file is truncated, has an unknown format or fails its checksum.
+        OSError: The index file cannot be read.
+    """
     with path.open("rb") as file:
         length = os.fstat(file.fileno()).st_size
         if length < _HEADER.size + _CHECKSUM.size:
@@ -197,7 +213,7 @@ def load(path: Path) -> tuple[str, PageIndex]:
                 f"{path}: a size of {length} bytes does not match an index of {count} pages"
             )
         label = file.read(label_length)
-        # Straight into the arrays: a copy would take as much memory again.
+        # Read directly into the arrays, because a copy would double the memory use.
         hashes, page_numbers = np.fromfile(file, "<u8", count), np.fromfile(file, "<u4", count)
         checksum = file.read()
     if checksum != _CHECKSUM.pack(_checksum([header, label, hashes.data, page_numbers.data])):

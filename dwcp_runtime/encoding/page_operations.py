@@ -1,22 +1,23 @@
-"""The body of a PAGES block: operations that say where each page comes from, and the pages that come along.
+"""The wire format of a PAGES block: operations that give the source of each page, followed by literal pages.
 
-Pure. The body begins with `Literals`, `before` and `after` as in `PageBody`, a 0 (all u8), and the length of
-the operations (u32). Then come the operations, the literal pages, and the rest of the block after its last
-full page, which is never referred to.
+No I/O. The body starts with four u8 values (`Literals`, then `before` and `after` as in `PageBody`, then 0)
+and the length of the operations (u32). It continues with the operations, the literal pages, and the tail
+after the block's last full page. The tail is never sent as a reference.
 
-An operation is a byte: its number in the low three bits, a value in the high five. 31 goes on: 31 plus a
-number in groups of seven bits, the lowest first, the high bit set on all but the last. The value is the count
-of pages less one. That of SEEK is the distance d as 2d, or as -2d - 1 below 0.
+An operation is one byte, with the opcode in the low three bits and a value in the high five. The value 31
+means 31 plus a varint that follows: seven bits per byte, least significant first, with the high bit set on
+all bytes but the last. The value is the page count minus one. For SEEK it is the distance d, encoded as 2d,
+or as -2d - 1 if d is negative.
 
-The *cursor* is a page of the baseline. It begins at the number that the block's first page has in the file,
-and moves on by each page that an operation gives. So pages that have not moved need no SEEK, and a literal
-page has at the cursor the page that it most likely replaces.
+The *cursor* is a page number in the baseline. It starts at the number of the block's first page in the file
+and advances by one for each page produced. Pages that have not moved therefore need no SEEK, and for a
+literal page the cursor points to the page that it most likely replaces.
 
-The *shadow* is those pages of all literals, joined where they touch or overlap. With it as their prefix,
-literals cost what was changed in them, not their size.
+The *shadow* consists of the baseline pages at the cursors of all literals, merged where they touch or
+overlap. With the shadow as their zstd prefix, literals cost only as much as what changed in them.
 
-BASELINE and a shadow need a receiver that knows the baseline, KNOWN one that has answered for this block.
-What it can't use it asks for again, without references.
+BASELINE and shadows require that the receiver has the baseline. KNOWN requires that it has answered a query
+for this block. If the receiver cannot resolve a reference, it requests the block again without references.
 """
 
 from __future__ import annotations
@@ -32,65 +33,71 @@ from dwcp_runtime.encoding.pages import PAGE, merge_ranges
 
 
 class Operation(IntEnum):
-    """Where pages come from. Each operation that gives pages moves the cursor in the baseline by as many."""
+    """The source of a run of pages. An operation advances the cursor by the number of pages it produces."""
 
     LITERAL = 0
-    """They come along."""
+    """The pages are included in the body."""
     BASELINE = 1
-    """Those of the baseline from the cursor on."""
+    """Copy the pages from the baseline, starting at the cursor."""
     KNOWN = 2
-    """Those in these places of the block that the receiver said it knows."""
+    """The receiver has reported that it already has these pages of the block."""
     ZERO = 3
     SEEK = 4
-    """No pages: the cursor moves."""
+    """Move the cursor without producing pages."""
 
 
 class Literals(IntEnum):
+    """The encoding of the literal pages."""
+
     RAW = 0
     ZSTD = 1
     SHADOW = 2
-    """One zstd frame whose prefix is the shadow: what the baseline has in their place."""
+    """One zstd frame whose prefix is the shadow: the baseline's content at the positions of the literals."""
 
 
 MAX_OPERATIONS: Final = 8192
-"""Most operations of a block: two for each page of the largest one, with as many seeks."""
+"""Limit on operations per block: two per page of the largest block, plus as many seeks."""
 
 _SHADOW_MARGIN_BYTES = 1 << 20
 
 _HEADER = struct.Struct(">BBBBI")
 
 _LONG_VALUE = 31
-"""The value in an operation's first byte that says that more bytes follow."""
+"""The value in an operation's first byte that means that a varint follows."""
 
 _MAX_CURSOR = 1 << 40
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Step:
+    """A run of consecutive pages with the same source."""
+
     operation: Operation
     """Never SEEK."""
     count: int
     cursor: int
-    """The page of the baseline that stands where the first of them does: the one after the last that was
-    taken from there, unless a SEEK came between."""
+    """The baseline page that corresponds to the run's first page. It continues from the previous step unless
+    a SEEK came between them.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class PageBody:
     steps: Sequence[Step]
-    """They give the full pages of the block in order."""
+    """The steps that produce the block's full pages, in order."""
     literals: Literals
     before: int
-    """Pages by which a shadow begins before its literals."""
+    """Pages by which the shadow extends before each run of literals."""
     after: int
-    """Pages by which a shadow ends behind its literals."""
+    """Pages by which the shadow extends after each run of literals."""
     content: bytes | memoryview
-    """The literal pages, then the rest of the block after its last full page."""
+    """The literal pages, followed by the tail after the block's last full page."""
 
 
 def pack(steps: Iterable[Step], first: int, literals: Literals, before: int, after: int) -> bytes:
-    """Everything of a body before its literals. `first` is the number of the block's first page in
-    the file."""
+    """Serialize the header and operations of a body. `first` is the number of the block's first page in the
+    file.
+    """
     operations = bytearray()
     cursor = first
     for step in steps:
@@ -103,7 +110,11 @@ def pack(steps: Iterable[Step], first: int, literals: Literals, before: int, aft
 
 
 def unpack(body: memoryview, raw_length: int, first: int) -> PageBody:
-    """DamagedError unless the steps give exactly the full pages of the block."""
+    """Parse a body.
+
+    Raises:
+        CorruptDataError: The body is malformed, or its steps do not produce exactly the block's full pages.
+    """
     if len(body) < _HEADER.size:
         raise CorruptDataError(f"the body is too short for page operations ({len(body)} bytes)")
     literals, before, after, reserved, length = _HEADER.unpack_from(body)
@@ -143,14 +154,19 @@ def unpack(body: memoryview, raw_length: int, first: int) -> PageBody:
 
 
 def shadow_limit(raw_length: int) -> int:
-    """So that a body of a few bytes can't make the receiver read for long."""
+    """Return the maximum shadow size, which stops a tiny body from making the receiver read a lot of data."""
     return 2 * raw_length + _SHADOW_MARGIN_BYTES
 
 
 def shadow(steps: Iterable[Step], before: int, after: int, size: int, limit: int) -> list[tuple[int, int]]:
-    """Where the literals lie in the baseline if nothing moved, from `before` pages less to `after` more:
-    `(offset, length)` in bytes, ascending and apart. Together they are the prefix of the literals.
-    DamagedError when they exceed `limit` bytes."""
+    """Return the baseline ranges that form the prefix of the literals, as sorted, disjoint `(offset, length)`
+    in bytes.
+
+    Each run of literals contributes the pages at its cursor, extended by `before` and `after` pages.
+
+    Raises:
+        CorruptDataError: The ranges total more than `limit` bytes.
+    """
     extents = sorted(
         (max(0, step.cursor - before) * PAGE, min(size, (step.cursor + step.count + after) * PAGE))
         for step in steps

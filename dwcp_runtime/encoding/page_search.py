@@ -1,4 +1,6 @@
-"""Finding, for each page of a block, a place from which the receiver can take it instead."""
+"""Find the pages of a block that need not be sent: zero pages, baseline pages and pages the receiver already
+has.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +18,13 @@ if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
 _PROBE_PAGES: Final = 8
-"""Pages of a block that are looked at to see whether it is worth comparing as a whole."""
+"""Number of pages sampled to decide whether comparing the whole block is worthwhile."""
 
 _BRIDGE_PAGES: Final = 16
-"""Pages of other content that a run of references may contain and still be compared as one read."""
+"""Largest gap, in pages, between matches that are still compared with a single read."""
 
 _WORDS_PER_PAGE = PAGE // 8
-# numpy looks for attributes of what it compares with, which is slow on members of an enumeration.
+# numpy looks up attributes on comparison operands, which is slow for enum members.
 _LITERAL: Final = int(Operation.LITERAL)
 _BASELINE: Final = int(Operation.BASELINE)
 _KNOWN: Final = int(Operation.KNOWN)
@@ -36,9 +38,11 @@ def search(
     known: bytes | memoryview | None,
     baseline: Baseline | None,
 ) -> list[Step]:
-    """Steps that give the full pages of `raw`, whose first one has the number `first` in the file. A page is
-    only taken from the baseline after its bytes were compared there. The receiver's answer is believed: a
-    digest guards the block."""
+    """Return the steps that produce the full pages of `raw`, which starts at page `first` of the file.
+
+    A baseline page is used only after a byte-for-byte comparison. The receiver's `known` bitmap is trusted,
+    because the block digest catches any error.
+    """
     count = len(raw) // PAGE
     kinds = np.full(count, _LITERAL, np.uint8)
     zero = zero_pages(raw)
@@ -49,7 +53,7 @@ def search(
         guess = baseline.last_shift
         _BaselineSearch(raw, first, kinds, cursors, baseline).run()
     if known is not None:
-        # Pages beyond the end of the answer are unknown.
+        # Pages beyond the end of the bitmap are unknown.
         bits = np.unpackbits(np.frombuffer(known, np.uint8), count=count, bitorder="little")
         kinds[(bits == 1) & (kinds == _LITERAL)] = _KNOWN
     steps, last = _build_steps(kinds, cursors, first, guess)
@@ -103,7 +107,7 @@ class _BaselineSearch:
             missing, shifts = missing[unmatched], shifts[unmatched]
 
     def _sample_matches(self, shift: int) -> bool:
-        """Whether one of a few pages lies in the baseline at this shift."""
+        """Return True if any of a few sampled pages matches the baseline at this shift."""
         candidates = np.flatnonzero(self._kinds == _LITERAL)
         if not candidates.size:
             return False
@@ -120,7 +124,7 @@ class _BaselineSearch:
         return False
 
     def _compare(self, shift: int, start: int, end: int) -> None:
-        """Take from the baseline each still open page of `start..end` that lies there at this shift."""
+        """Mark each unmatched page in `start..end` that equals the baseline at this shift as a reference."""
         start = max(start, -(self._first + shift))
         end = min(end, self._pages - self._first - shift)
         if start >= end:
@@ -131,7 +135,8 @@ class _BaselineSearch:
         baseline_rows = np.frombuffer(buffer, np.uint64).reshape(end - start, _WORDS_PER_PAGE)
         block_rows = self._rows[start:end]
         same = baseline_rows[:, 0] == block_rows[:, 0]
-        # Most different pages differ in their first word already. Picking rows copies them: only a few.
+        # Most pages that differ do so in their first word. Selecting rows copies them, so select only if
+        # there are few.
         likely = np.flatnonzero(same)
         if 2 * len(likely) > len(same):
             same = (baseline_rows == block_rows).all(axis=1)
@@ -146,8 +151,11 @@ class _BaselineSearch:
 def _build_steps(
     kinds: npt.NDArray[np.uint8], cursors: npt.NDArray[np.int64], first: int, guess: int
 ) -> tuple[list[Step], int | None]:
-    """Pages as runs, and the shift of the last reference. Other pages follow the reference before them, the
-    first ones the one after them, or `guess` when the block has none."""
+    """Group pages into runs. Return the steps and the shift of the last baseline reference.
+
+    Other pages take the shift of the preceding reference. Pages before the first reference take its shift,
+    and a block without references uses `guess`.
+    """
     if not len(kinds):
         return [], None
     numbers = np.arange(first, first + len(kinds), dtype=np.int64)

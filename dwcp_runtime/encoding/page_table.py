@@ -1,7 +1,7 @@
-"""In which of several images each page lies, found by its fingerprint.
+"""A table that maps page fingerprints to locations in several disk images.
 
-A table is replaced, never changed: a search goes on with the one it began with. Images are numbers here; a
-number is never given to another image.
+Tables are immutable, so a search keeps using the table that it started with. Images are identified by numbers
+that are never reused.
 """
 
 from __future__ import annotations
@@ -27,14 +27,15 @@ _SEARCH_BATCH_FINGERPRINTS: Final = 1 << 16
 
 @dataclass(frozen=True, kw_only=True)
 class PageTable:
-    """Memory: 16 bytes a page; making a table out of another takes up to 28 more for each page of the larger
-    one."""
+    """Takes 16 bytes of memory per page. Deriving one table from another takes up to 28 more per page of the
+    larger one.
+    """
 
     hashes: Fingerprints
-    """The fingerprints, sorted and different from each other."""
+    """The fingerprints, sorted and unique."""
     owners: npt.NDArray[np.uint32]
     page_numbers: npt.NDArray[np.uint32]
-    """For each fingerprint the page's number in that image."""
+    """For each fingerprint, the page number in the image that owns it."""
 
     @classmethod
     def empty(cls) -> PageTable:
@@ -45,6 +46,7 @@ class PageTable:
         return len(self.hashes)
 
     def find(self, prints: Fingerprints) -> tuple[npt.NDArray[np.int64], npt.NDArray[np.int64]]:
+        """Return the image number (or NO_IMAGE) and the page number for each fingerprint."""
         images = np.full(len(prints), NO_IMAGE, np.int64)
         page_numbers = np.zeros(len(prints), np.int64)
         if len(self.hashes):
@@ -58,8 +60,11 @@ class PageTable:
     def with_image(
         self, number: int, index: PageIndex, *, max_pages: int, others: Iterable[int]
     ) -> tuple[PageTable, list[int]]:
-        """With the pages of one more image: those that it shares with another now belong to it. The first of
-        `others`, which are told, are left out so that there are at most `most` pages."""
+        """Return a table that includes another image, and the numbers of the evicted images.
+
+        The new image takes ownership of the pages that it shares with other images. Images in `others` are
+        evicted, in order, until at most `max_pages` pages remain.
+        """
         positions, theirs = _intersect(self.hashes, index.hashes)
         hashes, owners, page_numbers = self.hashes, self.owners.copy(), self.page_numbers.copy()
         owners[positions] = number
@@ -68,7 +73,7 @@ class PageTable:
         new[theirs] = False
         del positions, theirs
         evicted = _images_to_evict(owners, others, max_pages - int(np.count_nonzero(new)))
-        # One array after the other, so that only one of them is there twice.
+        # Filter one array at a time, so that only one of them exists twice.
         if evicted:
             retained = ~_owned_by(owners, evicted)
             hashes = hashes[retained]
@@ -80,7 +85,7 @@ class PageTable:
         is_old[insert_at] = False
         del insert_at
 
-        # By what tells new ones from those before: np.insert takes more memory, and so do positions.
+        # Merge with a boolean mask, because np.insert and index arrays both take more memory.
         def merge(old: npt.NDArray[Any], added: npt.NDArray[Any] | int) -> npt.NDArray[Any]:
             both = np.empty(len(is_old), old.dtype)
             both[is_old] = old
@@ -95,8 +100,11 @@ class PageTable:
     def retain_images(
         self, images: Collection[int], candidates: Iterable[tuple[int, PageIndex]]
     ) -> PageTable:
-        """With pages of `images` only. A page of another one goes to the first of `heirs` that has it, too;
-        no more of them are asked than needed."""
+        """Return a table in which only `images` own pages.
+
+        A page of any other image is reassigned to the first of `candidates` that contains it, or is removed.
+        `candidates` is consumed only as far as necessary.
+        """
         orphaned = ~_owned_by(self.owners, images)
         if not orphaned.any():
             return self
@@ -126,7 +134,7 @@ def _owned_by(owners: npt.NDArray[np.uint32], images: Collection[int]) -> npt.ND
 
 
 def _images_to_evict(owners: npt.NDArray[np.uint32], order: Iterable[int], max_pages: int) -> list[int]:
-    """The first images of `order` without which there are at most `most` pages."""
+    """Return the shortest prefix of `order` whose eviction leaves at most `max_pages` pages."""
     evicted: list[int] = []
     count = len(owners)
     if count > max_pages:
@@ -140,19 +148,19 @@ def _images_to_evict(owners: npt.NDArray[np.uint32], order: Iterable[int], max_p
 
 
 def _intersect(ours: Fingerprints, theirs: Fingerprints) -> tuple[_Positions, _Positions]:
-    """Where in each of two sorted arrays the fingerprints lie that both have."""
+    """Return the positions, in each of two sorted arrays, of the fingerprints that they have in common."""
     if len(ours) > len(theirs):
         second, first = _intersect(theirs, ours)
         return first, second
     positions = _search_sorted(theirs, ours)
-    # Beyond the last one there is nothing to compare with; any other place will do.
+    # A position past the end cannot be compared. Any valid position works in its place.
     positions[positions == len(theirs)] = 0
     is_match = theirs[positions] == ours if len(theirs) else np.zeros(0, np.bool_)
     return np.flatnonzero(is_match).astype(np.uint32), positions[is_match]
 
 
 def _search_sorted(sorted_prints: Fingerprints, prints: Fingerprints) -> _Positions:
-    """`np.searchsorted` in half of its memory."""
+    """Like `np.searchsorted`, but with half the memory."""
     positions = np.empty(len(prints), np.uint32)
     for start in range(0, len(prints), _SEARCH_BATCH_FINGERPRINTS):
         end = start + _SEARCH_BATCH_FINGERPRINTS

@@ -1,7 +1,7 @@
-"""Pages: the 4 KiB grain at which equal content is found again, at whatever offset it lies.
+"""Fingerprints and zero detection for 4 KiB pages, the unit in which duplicate content is found.
 
-numpy is imported where it is first used: a sender whose receiver knows no page never needs it, and its import
-takes longer than the rest of starting a sender.
+numpy is imported lazily. A sender never needs it if the receiver has no known pages, and importing it takes
+longer than the rest of the sender's startup.
 """
 
 from __future__ import annotations
@@ -18,15 +18,18 @@ if TYPE_CHECKING:
     Fingerprints = npt.NDArray[np.uint64]
 
 PAGE: Final = 4096
-"""Bytes of a page: the block size of the file systems inside images, to which moved files stay aligned."""
+"""Page size in bytes. It is the block size of the file systems inside disk images, so moved files stay
+aligned to it.
+"""
 
 _WORD_BYTES = 8
 _WORDS_PER_PAGE = PAGE // _WORD_BYTES
 
 
 def fingerprints(block: memoryview) -> Fingerprints:
-    """The XXH3-64 of each full page. It finds candidates only: whoever uses one compares the bytes or a
-    digest."""
+    """Return the XXH3-64 hash of each full page. A match is only a candidate: verify the bytes or a
+    digest.
+    """
     import numpy as np
 
     count = len(block) // PAGE
@@ -37,18 +40,21 @@ def fingerprints(block: memoryview) -> Fingerprints:
 
 
 def may_have_zero_pages(block: memoryview) -> bool:
-    """Whether a full page of `block` begins with zeros, as few do: a quick look, without numpy."""
+    """Return True if any full page of `block` starts with zeros, which is rare. This quick check avoids
+    numpy.
+    """
     words = block[: len(block) // PAGE * PAGE].cast("Q")
     return bytes(_WORD_BYTES) in words[::_WORDS_PER_PAGE].tobytes()
 
 
 def zero_pages(block: memoryview) -> npt.NDArray[np.bool_]:
+    """Return a mask of the full pages of `block` that contain only zeros."""
     import numpy as np
 
     count = len(block) // PAGE
     words = np.frombuffer(block, np.uint64, count * _WORDS_PER_PAGE).reshape(count, _WORDS_PER_PAGE)
     zero: npt.NDArray[np.bool_] = words[:, 0] == 0
-    # Most pages differ from zero in their first word: only the others are read as a whole.
+    # Most pages have a nonzero first word. Only the others are scanned completely.
     candidates = np.flatnonzero(zero)
     if candidates.size:
         zero[candidates] = ~words[candidates].any(axis=1)
@@ -56,7 +62,7 @@ def zero_pages(block: memoryview) -> npt.NDArray[np.bool_]:
 
 
 def is_zero(block: memoryview) -> bool:
-    """Whether every byte of `block` is zero. Costs next to nothing for a block that begins otherwise."""
+    """Return True if every byte of `block` is zero. This is very cheap if the first word is nonzero."""
     if any(block[:_WORD_BYTES]):
         return False
     import numpy as np
@@ -68,11 +74,11 @@ def is_zero(block: memoryview) -> bool:
 
 
 ZERO_FINGERPRINT: Final = xxhash.xxh3_64_intdigest(bytes(PAGE))
-"""The fingerprint of a page of zeros, which is never stored and never asked for."""
+"""The fingerprint of a zero page, which is never stored or queried."""
 
 
 def merge_ranges(ranges: Iterable[tuple[int, int]], *, gap: int = 0) -> list[tuple[int, int]]:
-    """Ranges from a start to an end, in order: those with no more than `gap` between them as one."""
+    """Merge sorted (start, end) ranges that are at most `gap` apart."""
     merged: list[tuple[int, int]] = []
     for start, end in ranges:
         if merged and start - merged[-1][1] <= gap:

@@ -22,7 +22,7 @@ TEXT = b"".join(b"%d lines of a log\n" % number for number in range(20000))
 
 
 class FakeBaseline:
-    """A baseline in memory, which finds pages by comparing fingerprints one by one."""
+    """An in-memory baseline that finds pages by comparing fingerprints one by one."""
 
     def __init__(self, content):
         self.content = content
@@ -102,7 +102,9 @@ def test_zero_block_has_no_body_if_both_peers_support_sparse():
 
 
 def digits(seed):
-    """128 pages that zstd makes half as long, and that share nothing with those of another seed."""
+    """Return 128 pages that zstd compresses to half their size and that share nothing with another seed's
+    pages.
+    """
     return random.Random(seed).randbytes(64 * PAGE).hex().encode()
 
 
@@ -339,7 +341,7 @@ def test_concurrent_threads_encode_and_decode_correctly():
 
 
 def test_image_whose_clusters_all_start_with_noise_is_compressed():
-    # As qcow2 does: clusters of 64 KiB, each of which may have another kind of content at its beginning.
+    # As in qcow2: clusters of 64 KiB, each of which may start with a different kind of content.
     noise, text = 4096, b"text" * (15 * 1024)
     image = b"".join(random.Random(cluster).randbytes(noise) + text for cluster in range(16))
     encoded = BlockEncoder().encode(memoryview(image), offset=0, level=3)

@@ -1,7 +1,7 @@
-"""Indexes of the baselines in use: one for each version of a file, however many transfers use it.
+"""Reference-counted baseline indexes: all transfers that use the same version of a file share one index.
 
-One index is made or loaded at a time: that takes memory by the size of an image. What a process may take is
-counted with one of them (`charts_py.contract.processes.agent_memory`).
+Only one index is built or loaded at a time, because that takes memory in proportion to the image size. The
+process's memory budget allows for one (`charts_py.contract.processes.agent_memory`).
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from typing import Final
 from dwcp_runtime.encoding.page_index import MAX_PAGES, FileVersion, PageIndex
 
 IndexKey = tuple[int, FileVersion]
-"""Which file it is: its device, and its version there."""
+"""Identifies a file by its device number and its version."""
 
 LOCK_TIMEOUT_SECONDS: Final = 10.0
-"""How long a baseline waits for the index of another file, to have one with pages."""
+"""How long a baseline waits for the indexing lock before it settles for an index without pages."""
 
 _LOCK: Final = threading.Lock()
 _POLL_INTERVAL_SECONDS: Final = 0.1
@@ -27,7 +27,9 @@ _POLL_INTERVAL_SECONDS: Final = 0.1
 
 @contextmanager
 def indexing_lock(on_progress: Callable[[int], None] = lambda done: None) -> Iterator[None]:
-    """Only one thread has it. Who waits calls `on_progress` with 0; what that raises ends the waiting."""
+    """Hold the process-wide indexing lock. While waiting, call `on_progress(0)`, which may raise to stop
+    waiting.
+    """
     while not _LOCK.acquire(timeout=_POLL_INTERVAL_SECONDS):
         on_progress(0)
     try:
@@ -37,13 +39,15 @@ def indexing_lock(on_progress: Callable[[int], None] = lambda done: None) -> Ite
 
 
 class _LockTimeoutError(Exception):
-    """Another index takes longer than that."""
+    """Another thread held the indexing lock for longer than `LOCK_TIMEOUT_SECONDS`."""
 
 
 class SharedIndexes:
-    """Together they hold at most `most` pages, 12 bytes of memory each; may be changed at any time. A file
-    that has more gets an index without pages: then the receiver still knows it by its root, and pages are
-    found in it where they were. Safe to use from several threads at once."""
+    """A thread-safe cache of indexes with at most `max_pages` pages in total, at 12 bytes of memory each.
+
+    `max_pages` may be changed at any time. A file that does not fit gets an index without pages. The receiver
+    can still identify such a file by its root digest, and pages that have not moved are still found.
+    """
 
     def __init__(self, *, max_pages: int = MAX_PAGES) -> None:
         self.max_pages = max_pages
@@ -59,10 +63,12 @@ class SharedIndexes:
         on_progress: Callable[[int], None],
         load: Callable[[], PageIndex | None] = lambda: None,
     ) -> PageIndex:
-        """The index of a file, to be given back as often as it was taken. If nobody has it, and `kept`
-        doesn't find it on the disk, `make` is called with the most pages that it may have, when no other
-        index is made. That may take hours: after `LOCK_TIMEOUT_SECONDS` this one is made beside it, without
-        pages."""
+        """Return the index of a file. Pair each call with a call to `release`.
+
+        If the index is not in use and `load` does not find it on disk, `build` is called with the page limit
+        while the indexing lock is held. Another build may hold that lock for hours, so after
+        `LOCK_TIMEOUT_SECONDS` the index is built concurrently, without pages.
+        """
         if (index := self._acquire_existing(key)) is not None:
             return index
         if (index := load()) is not None:
@@ -83,7 +89,7 @@ class SharedIndexes:
             return self._share(key, build(0))
 
     def _free_pages(self) -> int:
-        # Another thread may give one back meanwhile.
+        # Copy the values, because another thread may release an index during the iteration.
         return max(0, self.max_pages - sum(len(index.hashes) for index in list(self._indexes.values())))
 
     def _acquire_existing(self, key: IndexKey) -> PageIndex | None:
@@ -96,7 +102,7 @@ class SharedIndexes:
     def _share(self, key: IndexKey, index: PageIndex) -> PageIndex:
         with self._lock:
             if key not in self._indexes:
-                # Others may have come while this one was made.
+                # Other indexes may have been added while this one was being built.
                 fits = len(index.hashes) <= self._free_pages()
                 self._indexes[key] = index if fits else index.without_pages()
             self._users[key] += 1
@@ -110,4 +116,4 @@ class SharedIndexes:
 
 
 SHARED: Final = SharedIndexes()
-"""The indexes of this process. An agent sets `most`, so that it keeps to its memory."""
+"""The indexes of this process. A node agent sets `max_pages` to stay within its memory limit."""

@@ -17,7 +17,7 @@ def ignore_progress(done):
 
 
 def index_builder(count, limits):
-    """How an index of `count` pages is made; `asked` gets the most that it might have had."""
+    """Return a builder for an index of `count` pages that appends each page limit it is given to `limits`."""
 
     def build(max_pages):
         limits.append(max_pages)

@@ -1,8 +1,9 @@
-"""zstd frames of one block: made and read with contexts that each thread keeps for itself.
+"""Compress and decompress single zstd frames, using per-thread contexts.
 
-Two bindings, each where it was measured to be faster. Plain frames: python-zstandard, whose contexts are
-used again. Frames with a prefix are made by backports.zstd, which can refer to the prefix where the other
-binding digests it as a dictionary (2 to 3 times slower), and read by python-zstandard (half the time).
+Two bindings are used, each where it was measured to be faster. python-zstandard handles plain frames and
+reuses its contexts. backports.zstd compresses frames with a prefix, because it can reference the prefix
+directly, whereas python-zstandard loads it as a dictionary (2 to 3 times slower). python-zstandard
+decompresses those frames, in half the time.
 """
 
 from __future__ import annotations
@@ -18,15 +19,16 @@ from dwcp_runtime.encoding.encoded import CorruptDataError
 try:
     from backports import zstd as prefixing
 except ModuleNotFoundError:
-    # The same binding: from Python 3.14 on it is part of the standard library.
+    # The same binding is part of the standard library from Python 3.14.
     from compression import zstd as prefixing  # type: ignore[import-not-found, no-redef, unused-ignore]
 
 MAX_WINDOW: Final = 1 << 27
-"""Largest window in bytes that a frame may ask of the reader; zstd's own default limit."""
+"""Largest window, in bytes, that a frame may require of the decoder. This is zstd's default limit."""
 
 _PREFIX_HASH_LOG: Final = 17
-"""Smallest hash table (log2 of its entries) beside a prefix of a mebibyte. Smaller ones, which the fast
-levels would take, forget the prefix before the block is read and find almost nothing in it."""
+"""Minimum hash table size (log2 of its entries) with a 1 MiB prefix. The smaller tables of the fast levels
+forget the prefix before the block is read, and find almost no matches in it.
+"""
 
 
 class _Contexts(threading.local):
@@ -39,7 +41,7 @@ _contexts = _Contexts()
 
 
 def compress(data: bytes | memoryview, level: int) -> bytes:
-    """One frame of `data` at zstd `level` (negative levels are the fastest); it states its content's size."""
+    """Compress `data` into one frame that declares its content size. Negative levels are the fastest."""
     compressor = _contexts.compressors.get(level)
     if compressor is None:
         compressor = zstandard.ZstdCompressor(level=level, write_checksum=False, write_content_size=True)
@@ -61,11 +63,13 @@ def _prefix_options(level: int, total_bytes: int) -> dict[int, int]:
 
 
 MIN_PREFIX_BYTES: Final = 8
-"""Bytes below which zstd takes nothing for a prefix."""
+"""zstd does not accept a shorter prefix."""
 
 
 def compress_with_prefix(data: bytes | memoryview, prefix: bytes | memoryview, level: int) -> bytes:
-    """One frame that may point into `prefix`, which the reader must have byte for byte."""
+    """Compress `data` into one frame that may refer to `prefix`. The decoder needs exactly the same
+    prefix.
+    """
     dictionary = prefixing.ZstdDict(prefix, is_raw=True)
     return prefixing.compress(
         data, options=_prefix_options(level, len(data) + len(prefix)), zstd_dict=dictionary.as_prefix
@@ -75,8 +79,11 @@ def compress_with_prefix(data: bytes | memoryview, prefix: bytes | memoryview, l
 def decompress_into(
     body: bytes | memoryview, into: memoryview, prefix: bytes | memoryview | None = None
 ) -> None:
-    """DamagedError unless `body` is one frame of exactly `len(into)` bytes. The size that it states is
-    checked before memory is taken for it."""
+    """Decompress one frame into `into`. The declared size is checked before any memory is allocated.
+
+    Raises:
+        CorruptDataError: `body` is not a single frame that contains exactly `len(into)` bytes.
+    """
     try:
         declared = zstandard.get_frame_parameters(body)
         if declared.content_size != len(into):

@@ -1,10 +1,10 @@
-"""The admin port: health, metrics, transfers and files over HTTP.
+"""The agent's admin HTTP server: health probes, metrics, transfers, files and recovery points.
 
 docs/reference/node-agent.md lists the routes with their handlers' docstrings.
 
-Every answer but metrics and events is JSON; a refusal is `{"error": ..., "allowed": ...}`. POST and DELETE
-are for those whom `admin_access` lets through, and only files of the data folder can be sent. Bodies and
-followers are bounded, in number and in time.
+Responses are JSON, except for metrics, event streams and downloads. An error is `{"error": ..., "allowed":
+...}`. Requests that change anything must pass `admin_access`, and only files in the data directory can be
+sent. Request bodies and event streams have size, count and time limits.
 """
 
 from __future__ import annotations
@@ -38,11 +38,12 @@ from dwcp_runtime.transport.connection.listen import listen_error
 MAX_BODY_BYTES: Final = 64 * 1024
 
 MAX_UNAUTHENTICATED_CONNECTIONS: Final = 256
-"""Connections at a time of those who only look, so that they never take the descriptors that transfers need:
-those of followers, and three times as many for probes, Prometheus and people."""
+"""Limits read-only clients, so that they cannot use up the file descriptors that transfers need. It allows
+for all event streams, plus three times as many connections for probes, Prometheus and users.
+"""
 
 BODY_TIMEOUT_SECONDS: Final = 10.0
-"""How long a request's body may take to arrive."""
+"""Time limit for receiving a request body."""
 
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _log = logs.logger("admin")
@@ -61,8 +62,12 @@ _NOT_READY_REASONS: Final = {
 
 
 class AdminServer:
-    """The port, open between `open` and `close`. What is a function here is asked anew for each request.
-    `names` are what the port is called, beside addresses and private names; more may come."""
+    """Serves the admin port between `open` and `close`.
+
+    Callable arguments are called for each request, so a configuration reload takes effect at once. `names`
+    are the host names to accept in addition to IP addresses and private names. The caller may add to them
+    later.
+    """
 
     def __init__(
         self,
@@ -87,7 +92,9 @@ class AdminServer:
         self.application = self._build_application(root, peers, recovery)
 
     async def open(self, host: str, port: int) -> None:
-        """Listen on `host` (empty for all). Raises the typed error `io` where that cannot be had."""
+        """Listen on `host`, or on all addresses if it is empty. Raises DwcpError with code `io` if binding
+        fails.
+        """
         try:
             self._http_port = await HttpPort.open(
                 self.application,
@@ -142,7 +149,7 @@ class AdminServer:
 
     @web.middleware
     async def _check_host(self, request: web.Request, handler: _Handler) -> web.StreamResponse:
-        """Answer no web page that has led its own name here: it could read what the port shows."""
+        """Reject unknown Host headers, so that a web page cannot read this port through DNS rebinding."""
         host = request.headers.get("Host")
         if host is not None and not host_header.is_allowed(host, self._names):
             message = host_header.rejection_message(host)
@@ -205,7 +212,7 @@ def _log_refusal(request: web.Request, reason: str) -> None:
 
 
 async def _set_server_header(_request: web.Request, response: web.StreamResponse) -> None:
-    # Else aiohttp tells everybody its version and Python's.
+    # By default, aiohttp discloses its own version and Python's.
     response.headers["Server"] = commands.RUNTIME
 
 
@@ -220,7 +227,7 @@ async def _errors_as_json(request: web.Request, handler: _Handler) -> web.Stream
             error, request, max_bytes=MAX_BODY_BYTES, documentation="the agent's documentation"
         )
     except ConnectionError:
-        # The client has gone: nobody reads this answer.
+        # The client has disconnected, so this response is never read.
         return web.Response(status=HTTPStatus.BAD_REQUEST)
     except Exception as error:
         logs.fault(_log, "request-fault", error, method=request.method, path=request.path)

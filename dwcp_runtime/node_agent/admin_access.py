@@ -1,17 +1,18 @@
-"""Who may start and cancel transfers over the admin port.
+"""Authorize the requests to the admin port that change something, such as starting or cancelling a transfer.
 
-The port has to answer the kubelet's probes and Prometheus, so it listens on the pod's address. Whoever the
-network policies let through may read everything: the API and Prometheus. But a started transfer moves data
-out of the region, which is for one of them only; and in host mode no network policy holds.
-Hence:
+The port must serve the kubelet's probes and Prometheus, so it listens on the pod's address. Any client that
+the network policies allow (the API and Prometheus) may read its status. But a transfer moves data out of the
+region, which only the API should do, and network policies do not apply on the host network. The rules are:
 
-- without a token file only the loopback addresses 127.0.0.1 and ::1 may. That is `kubectl exec` and
-  `kubectl port-forward`, both held by the cluster's RBAC, or a shell on the machine. A sidecar hands on what
-  comes from outside as 127.0.0.6, which is therefore no loopback here;
-- in host mode loopback belongs to every process of the node, so that without a token file nobody may;
-- with a token file, whoever presents its content as `Authorization: Bearer`, from wherever, and nobody else.
+- Without a token file, only 127.0.0.1 and ::1 are allowed. That covers `kubectl exec` and `kubectl
+  port-forward`, which the cluster's RBAC controls, and a shell on the same host. A sidecar forwards external
+  traffic from 127.0.0.6, so that address does not count as loopback.
+- On the host network, every process on the node can use loopback, so without a token file all such requests
+  are denied.
+- With a token file, a request is allowed if and only if it presents the token as `Authorization: Bearer`,
+  from any address.
 
-A browser on the machine is kept out in every case: it says on behalf of which page it asks.
+Requests from web pages are always denied. Browsers identify them with an `Origin` header.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.process.http_error import HttpError
 
 _MIN_TOKEN_LENGTH: Final = 16
-"""Characters below which a token can be guessed."""
+"""A shorter token could be guessed."""
 
 _MAX_TOKEN_LENGTH: Final = 4096
 _LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
@@ -35,12 +36,14 @@ _LOOPBACK: Final = frozenset({"127.0.0.1", "::1", "::ffff:127.0.0.1"})
 @dataclass(frozen=True, kw_only=True)
 class AccessPolicy:
     token: str | None = field(default=None, repr=False)
-    """What a request must present; None without a token file."""
+    """The bearer token that a request must present, or None without a token file."""
     host_network: bool = False
 
     def check(self, *, remote: str | None, authorization: str | None, origin: str | None) -> None:
-        """Raise HttpError for a request that may change nothing. `remote` is the address it comes from,
-        the others are its headers of those names."""
+        """Raise HttpError unless the request may make changes.
+
+        `remote` is the client's address. The other arguments are the request headers of the same names.
+        """
         if origin is not None:
             raise HttpError(
                 HTTPStatus.FORBIDDEN,
@@ -49,7 +52,7 @@ class AccessPolicy:
             )
         if self.token is not None:
             scheme, _, presented = (authorization or "").partition(" ")
-            # A comparison that ends at the first difference would tell how much of a guess was right.
+            # Compare in constant time, so that timing does not reveal how much of a guess was correct.
             matches = hmac.compare_digest(presented.strip().encode(errors="replace"), self.token.encode())
             if scheme.lower() != "bearer" or not matches:
                 raise HttpError(
@@ -75,7 +78,9 @@ class AccessPolicy:
 
 
 def read_token(path: Path) -> str:
-    """Raises UserError for a file that can't be used. The text never holds what is in it."""
+    """Read a token file. Raises UserError if it is unusable; the message never includes the file's
+    content.
+    """
     try:
         with path.open("rb") as file:
             data = file.read(_MAX_TOKEN_LENGTH + 1)

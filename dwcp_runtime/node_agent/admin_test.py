@@ -66,7 +66,7 @@ async def test_unfinished_requests_do_not_block_other_clients(low_connection_lim
         reader, writer = await asyncio.open_connection("127.0.0.1", server.admin.port)
         writer.write(partial_request)
         others.append((reader, writer))
-    # Less than a silent connection or the rest of a body is waited for where nobody else wants its place.
+    # This is shorter than the normal timeouts for an idle connection or an incomplete body.
     async with asyncio.timeout(8):
         while True:
             try:

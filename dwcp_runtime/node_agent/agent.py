@@ -1,4 +1,7 @@
-"""The node agent: wires configuration, certificates, DWCP port, engine, admin port and signals together."""
+"""The node agent's lifecycle: startup, configuration reloads, periodic probes and graceful shutdown.
+
+`Agent` connects the configuration, certificates, DWCP port, transfer engine, admin port and signal handlers.
+"""
 
 from __future__ import annotations
 
@@ -50,47 +53,55 @@ MTU_PROBE_INTERVAL_SECONDS: Final = 60.0
 PEER_PROBE_INTERVAL_SECONDS: Final = 15.0
 
 INTERRUPT_TIMEOUT_SECONDS: Final = 2.0
-"""Seconds that transfers have to end when the grace period is over."""
+"""Time that interrupted transfers get to stop after the grace period."""
 
 RELOAD_TARGETS: Final = ("config", "certificates", "token")
-"""What can fail to be read again."""
+"""The inputs whose reload can fail. They are the label values of the reload failure metric."""
 
 _log = logs.logger("agent")
 
 
 class ShutdownOutcome(StrEnum):
+    """How the agent shut down: all transfers finished (DRAINED), the grace period expired (CUT), or a second
+    signal arrived (DROPPED).
+    """
+
     DRAINED = "drained"
     CUT = "cut"
-    """The grace period was over, and transfers still ran. They go on where they stopped."""
+    """Transfers were still running when the grace period expired. They resume later from where they
+    stopped.
+    """
     DROPPED = "dropped"
 
 
 @dataclass(frozen=True, kw_only=True)
 class AgentOptions:
-    """Where an agent listens and finds its files. What users set for a region is in its configuration."""
+    """The agent's addresses and file paths. Region-wide settings are in its configuration file instead."""
 
     config: Path
     listen: Address
     admin: Address
     admin_names: tuple[str, ...] = ()
-    """Public names by which clients reach the admin port."""
+    """Public host names that clients use for the admin port."""
     tls: Path | None
-    """The folder of its certificates; None is no TLS."""
+    """The certificate directory, or None to disable TLS."""
     data: Path
     store: str | None = None
-    """`host:port` of the agent that stores what the region receives; None: this one keeps what reaches it."""
+    """`host:port` of the region's replica store, or None if this agent stores what it receives."""
     token_file: Path | None = None
     hosts: Path | None = None
-    """The folder with the certificates of hosts that bring copies; None: this agent has none."""
+    """The directory with the certificates of enrolled hypervisor hosts, or None if this agent has none."""
     grace: float
-    """Seconds that running transfers have to end after a signal."""
+    """Seconds that running transfers get to finish after a shutdown signal."""
 
 
 class Agent:
-    """One agent from its start to its end, on one event loop.
+    """Runs one agent from startup to shutdown on a single event loop.
 
-    Made with a configuration that is sound; certificates and token are read here. Raises UserError
-    where those are not. `clock` gives seconds and never goes back.
+    `config` must already be validated. `clock` is a monotonic clock in seconds.
+
+    Raises:
+        UserError: The certificates or the token file are unusable.
     """
 
     def __init__(
@@ -150,10 +161,13 @@ class Agent:
             )
 
     async def run(self, *, signals: bool = True) -> ShutdownOutcome:
-        """Serve until a signal has come and everything has ended. `signals`: whether to listen to the
-        process' own. Raises the typed error `io` where a port cannot be had."""
+        """Serve until shutdown is complete. If `signals` is true, handle SIGTERM, SIGINT and SIGHUP.
+
+        Raises:
+            DwcpError: A port cannot be bound (code `io`).
+        """
         try:
-            # First, so that probes get an answer while the rest begins.
+            # Open the admin port first, so that it answers probes while the rest starts.
             await self.admin.open(self.options.admin.host, self.options.admin.port)
             self.dwcp_port = await open_port(
                 self.options.listen,
@@ -187,7 +201,7 @@ class Agent:
                 data=str(self.options.data),
             )
             if not self.options.data.is_dir():
-                # No reason to end: probes and metrics are of use without it, and a volume may come late.
+                # Keep running: probes and metrics are still useful, and the volume may be mounted later.
                 logs.event(
                     _log,
                     "data-directory-missing",
@@ -208,7 +222,9 @@ class Agent:
             await self._close()
 
     def stop(self) -> None:
-        """A signal to end came: the first one drains, the second one ends at once."""
+        """Handle a shutdown signal. The first one starts draining, and the second one stops the agent at
+        once.
+        """
         if self.admin.phase is Phase.DRAINING:
             self._finish(ShutdownOutcome.DROPPED)
             return
@@ -219,7 +235,7 @@ class Agent:
         self._spawn(self._finish_when_idle())
 
     async def tick(self) -> None:
-        """Bring figures up to date, and end what drains for too long."""
+        """Update the transfer statistics, and stop draining if the grace period has expired."""
         self._observe()
         if self.admin.phase is Phase.DRAINING and self._clock() - self._drain_started >= self.options.grace:
             self._finish(ShutdownOutcome.CUT)
@@ -233,15 +249,18 @@ class Agent:
             self._shutdown.set_result(outcome)
 
     async def reload(self, *, force: bool = False) -> None:
+        """Reload the configuration, token and certificates if they changed. `force` rereads the first two
+        regardless.
+        """
         async with self._reloading:
             for reloader in self._reloaders:
                 await reloader.refresh(force=force)
         if self._tls is not None:
-            # It looks at its files whenever it is asked for contexts. Asking now tells of bad ones before
-            # somebody connects.
+            # This reloads changed certificate files, so bad ones are reported before a client connects.
             self._tls.contexts()
 
     async def probe_paths(self) -> None:
+        """Look up the path MTU to each peer, and log changes."""
         peers = self.peers
         results = await asyncio.gather(*(path_mtu(peer.endpoint) for peer in peers.by_region.values()))
         for region, path in zip(peers.by_region, results, strict=True):
@@ -264,7 +283,9 @@ class Agent:
             del self.paths[region]
 
     async def probe_peers(self) -> None:
-        """Find out whether each peer can be reached. Where a region has a store, that one does it for all."""
+        """Check whether each peer is reachable. If the region has a replica store, only that agent does
+        this.
+        """
         if self.options.store is not None:
             return
         peers, contexts = self.peers, self._contexts() if self._contexts is not None else None
@@ -277,7 +298,7 @@ class Agent:
         self.reachability = dict(zip(peers.by_region, results, strict=True))
 
     async def resume_saved_requests(self) -> None:
-        """Go on with the transfers that an agent with this data folder has left."""
+        """Resume the transfers that an earlier agent left unfinished in this data directory."""
         if self.admin.phase is not Phase.SERVING:
             return
         for key, body in (await asyncio.to_thread(self._request_store.claim_orphaned)).items():
@@ -292,7 +313,7 @@ class Agent:
             except DuplicateTransferError:
                 self._request_store.delete(key)
             except (HttpError, TransferNotAcceptedError) as error:
-                # The next look may find the file, the peer or room.
+                # The file, the peer or a free slot may be available at the next attempt.
                 self._request_store.release(key)
                 logs.event(_log, "transfer-waiting", level=logging.WARNING, id=key, error=str(error))
 
@@ -303,13 +324,13 @@ class Agent:
         return self.config.recovery or Recovery()
 
     def _metric_samples(self) -> MetricSamples:
-        """For each metric of the agent what it is now."""
+        """Return the current samples of all of the agent's metrics."""
         self._observe()
         expiry = self._certificate_expiry()
         return {
             **transfer_samples(self.stats),
             **recovery_point_samples(self.point_watcher.vm_metrics, self.scrubber.policy.interval),
-            # All agents of a region have the same settings, and one has copies.
+            # All agents of a region share the settings, but only one of them has recovery points.
             **drill_samples(
                 self.point_watcher.drill, self._recovery() if self.point_watcher.vm_metrics else Recovery()
             ),
@@ -399,13 +420,15 @@ async def _run_periodically(interval: float, work: Callable[[], Coroutine[Any, A
         try:
             await work()
         except Exception as error:
-            # One failed look must not be the last.
+            # One failure must not stop the loop.
             logs.fault(_log, "background-fault", error)
         await asyncio.sleep(interval)
 
 
 def _region_by_alias(peers: Peers) -> dict[str, str]:
-    """Every spelling under which a transfer may name its peer, to the region."""
+    """Map every way that a transfer can name its peer (region, endpoint or certificate name) to the
+    region.
+    """
     return {
         **{region: region for region in peers.by_region},
         **{peer.endpoint: region for region, peer in peers.by_region.items()},

@@ -24,7 +24,7 @@ REQUEST = {"path": "disk.img", "name": "disk.img", "peer": "lab-2"}
 
 
 class AgentHarness:
-    """An agent on free ports over a fake engine, with a clock that stands still."""
+    """An agent on free ports, with a fake engine and a manually advanced clock."""
 
     def __init__(self, root, *, stubborn=False, **options):
         self.mount = root / "config"
@@ -42,7 +42,7 @@ class AgentHarness:
         )
 
     def publish(self, text):
-        """Change the ConfigMap."""
+        """Update the mounted ConfigMap."""
         update_volume(self.mount, {"dwcp.yaml": text})
 
     async def request(self, method, path, **options):

@@ -1,4 +1,6 @@
-"""The agent's configuration: one YAML file in the shape of `charts_py.contract.settings.dwcp.AgentConfig`."""
+"""Load and validate the agent's YAML configuration, whose schema is
+`charts_py.contract.settings.dwcp.AgentConfig`.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +29,16 @@ _TYPE_NAMES = {
 
 
 class ConfigError(UserError):
-    """With every mistake in the file, a line each."""
+    """The configuration is invalid. The message lists every error, one per line."""
 
     def __init__(self, file: object, *errors: ConfigValueError) -> None:
         super().__init__("\n".join(each.text(str(file)) for each in errors))
 
 
 def config_path(argument: str | None, environment: Mapping[str, str] = os.environ) -> Path:
-    """Where the configuration is: the argument, else NOVACRON_CONFIG; ConfigError without both."""
+    """Return the configuration path from `argument` or NOVACRON_CONFIG. Raises ConfigError if neither is
+    set.
+    """
     path = argument or environment.get(CONFIG_VARIABLE)
     if not path:
         message = f"no configuration file specified; pass --config FILE or set {CONFIG_VARIABLE}"
@@ -56,7 +60,7 @@ def load_config(path: Path) -> AgentConfig:
 
 
 def parse_config(data: bytes, file: str) -> AgentConfig:
-    """Raises ConfigError with every mistake; `file` is its name in them."""
+    """Parse and validate a configuration. Raises ConfigError with all errors, each prefixed with `file`."""
     try:
         document = parse_yaml(data)
     except ConfigValueError as error:
@@ -73,7 +77,9 @@ def parse_config(data: bytes, file: str) -> AgentConfig:
 
 
 def _peer_errors(config: AgentConfig, document: LocatedYaml) -> Iterator[ConfigValueError]:
-    """What no rule of the contract can say, because the generator derives peers and never gets them wrong."""
+    """Check the peer list. The contract has no rules for it, because the generator always derives valid
+    peers.
+    """
     seen: set[str] = set()
     for index, peer in enumerate(config.peers):
         region = ("peers", index, "region")
@@ -122,7 +128,7 @@ def _invalid_value_message(keyword: str, value: Any, schema: Mapping[str, Any]) 
         case "minimum" | "maximum":
             return f"must be{_describe_range(schema)}{actual}"
         case "pattern":
-            # Only a setting has a description, not an entry of its list.
+            # A setting has a description, but an item in its list does not.
             about = f": {schema['description']}" if "description" in schema else ""
             return f"invalid format{about}{actual}; allowed: {schema['pattern']}"
     bound = f"{schema[keyword]} or more" if keyword.startswith("min") else f"at most {schema[keyword]}"

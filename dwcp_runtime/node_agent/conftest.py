@@ -1,4 +1,4 @@
-"""An agent's admin port over a fake engine, and copies of machines."""
+"""Fixtures: an admin server with a fake transfer engine, and a store of VM recovery points."""
 
 from __future__ import annotations
 

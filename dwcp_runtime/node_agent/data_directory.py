@@ -1,5 +1,7 @@
-"""The one folder that an agent sends from: whoever may start transfers must not read the rest of the machine
-through it."""
+"""List the agent's data directory and confine request paths to it.
+
+A client that may start transfers must not be able to read any other file on the host.
+"""
 
 from __future__ import annotations
 
@@ -25,20 +27,20 @@ from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 MAX_LISTED_FILES: Final = 1000
 
 _RESERVED_DIRS: Final = frozenset({f"{RECEIVER_DIR}/", f"{POINTS_DIR}/"})
-"""Folders whose files are no images."""
+"""Directories that hold the agent's internal files and recovery points. They are not listed."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StoredFile:
     name: str
-    """Its path in the folder: the name under which it was sent."""
+    """The path relative to the data directory, which is the name that the file was sent under."""
     size: int
     modified: float
-    """In seconds since 1970."""
+    """A Unix timestamp."""
     tag: str
-    """Another one as soon as its content changes."""
+    """A version tag that changes whenever the content does."""
     source: Provenance | None
-    """Where it was copied from, if it is as it arrived."""
+    """The origin of a received file, if it has not been modified since it arrived."""
 
     @classmethod
     def from_stat(cls, name: str, path: Path, status: os.stat_result) -> Self:
@@ -57,24 +59,29 @@ class StoredFile:
 
 @dataclass(frozen=True, kw_only=True)
 class DataDirectory:
-    """The folder whose files may be sent, and that received files go to."""
+    """The directory that files are sent from and received into."""
 
     root: Path
 
     def resolve_request(self, request: TransferRequest) -> TransferRequest:
-        """The request with real paths in place of what was written. Relative ones begin at the folder.
+        """Return the request with its paths resolved. Relative paths start at the data directory.
 
-        Raises HttpError for what is no regular file in it, and for the receiver's own files. Symbolic
-        links are followed first and judged by where they lead, so that a link cannot lead out. Whoever may
-        write to the folder while a transfer starts could still exchange a file: the folder's own permissions
-        are the limit of that.
+        Symlinks are resolved before the check, so they cannot lead outside. A user with write access to the
+        directory could still swap a file while a transfer starts; only the directory's permissions prevent
+        that.
+
+        Raises:
+            HttpError: A path is not a regular file in the directory, or is one of the receiver's internal
+                files.
         """
         baseline = self._resolve_file("baseline", request.baseline) if request.baseline is not None else None
         return replace(request, path=self._resolve_file("path", request.path), baseline=baseline)
 
     def files(self, after: str, prefix: str = "") -> list[StoredFile]:
-        """The first of the whole files whose names come after this one and begin with `prefix`, by name.
-        Links are left out."""
+        """Return one page of the complete files whose names sort after `after` and start with `prefix`.
+
+        The files are sorted by name. Symlinks are skipped.
+        """
         return list(islice(self._files_after(after, prefix), MAX_LISTED_FILES))
 
     def file(self, name: str) -> StoredFile:
@@ -82,11 +89,11 @@ class DataDirectory:
         try:
             return StoredFile.from_stat(name, path, path.lstat())
         except OSError:
-            # It went meanwhile.
+            # The file was deleted in the meantime.
             raise self._not_found(f"name: {name!r} does not exist") from None
 
     def listed_path(self, name: str) -> Path:
-        """Where a file lies that `files` lists. Raises HttpError for all else."""
+        """Return the path of a file that `files` would list. Raises HttpError for any other name."""
         if Path(name).parts[:1] == (POINTS_DIR,):
             raise not_found(
                 f"name: {name!r} is part of a VM's recovery point",
@@ -94,12 +101,14 @@ class DataDirectory:
             )
         path = self._resolve_file("name", Path(name), HTTPStatus.NOT_FOUND)
         if path != self.root.resolve() / name:
-            # Else somebody who removes a link would lose what it leads to.
+            # Otherwise, a request to delete a symlink would delete its target.
             raise self._not_found(f"name: {name!r} resolves through a symlink")
         return path
 
     def destination(self, target: Path) -> Place | None:
-        """Where a file goes whose path in the folder is `target`. None where nobody may put one."""
+        """Return the resolved path components for storing a file at `target`, or None if that path is not
+        allowed.
+        """
         root = self.root.resolve()
         try:
             parts = (
@@ -115,7 +124,8 @@ class DataDirectory:
 
     def _files_after(self, after: str, prefix: str) -> Iterator[StoredFile]:
         for name in self._names_after(after, prefix):
-            # It may go meanwhile, and a name that is no Unicode text can't be told.
+            # The file may be deleted in the meantime, and a name that is not valid Unicode cannot be returned
+            # as JSON.
             with suppress(OSError, UnicodeEncodeError):
                 name.encode()
                 path = self.root / name
@@ -124,7 +134,9 @@ class DataDirectory:
                     yield StoredFile.from_stat(name, path, status)
 
     def _names_after(self, after: str, prefix: str) -> Iterator[str]:
-        """In order, so that a page of many costs little: only the folders that it is from are read."""
+        """Yield names lazily in sorted order, so that one page reads only the directories that its files are
+        in.
+        """
         stack = [iter(self._entries("", after, prefix))]
         while stack:
             name = next(stack[-1], None)
@@ -136,8 +148,11 @@ class DataDirectory:
                 yield name
 
     def _entries(self, directory: str, after: str, prefix: str) -> list[str]:
-        """What is in a folder, comes after a name and begins with `prefix`, or has something that does. A
-        folder ends in `/`, and so stands where the names of its files do."""
+        """Return the sorted entries of a directory that match `after` and `prefix`, or that may contain a
+        match.
+
+        Directory names end with `/`, so that they sort where their files do.
+        """
         try:
             with os.scandir(self.root / directory) as entries:
                 names = [
@@ -167,7 +182,8 @@ class DataDirectory:
         except PathRefusedError:
             raise HttpError(status, f"{key}: {str(path)!r} is not allowed", allowed) from None
         except (OSError, RuntimeError, ValueError):
-            # The same words for everything outside, there or not: the answer must not map the file system.
+            # Use the same message for every outside path, whether or not it exists, so that clients cannot
+            # map the file system.
             outside = ".." in path.parts or (path.is_absolute() and not path.is_relative_to(self.root))
             problem = "is not allowed" if outside else "does not exist or cannot be read"
             raise HttpError(status, f"{key}: {str(path)!r} {problem}", allowed) from None

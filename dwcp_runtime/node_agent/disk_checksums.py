@@ -1,4 +1,4 @@
-"""Disks that are read for their SHA-256 since somebody has asked for it."""
+"""Compute the SHA-256 of recovery point disks on demand, in background threads that clients poll."""
 
 from __future__ import annotations
 
@@ -33,6 +33,8 @@ _log = logs.logger("points")
 
 @dataclass(kw_only=True)
 class ChecksumJob:
+    """The progress of reading one disk. `done` is in bytes."""
+
     done: int = 0
     error: str | None = None
     polled_at: float = field(default_factory=time.monotonic)
@@ -48,7 +50,7 @@ class _AbandonedError(Exception):
 
 
 class DiskChecksums:
-    """Close it."""
+    """Runs and tracks the checksum jobs. Call `close` when done."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -70,8 +72,11 @@ class DiskChecksums:
                 await asyncio.to_thread(delete_cached_sha256, point, disk.name)
 
     async def sha256(self, point: StoredPoint, disk: Disk, *, thin: bool) -> str | ChecksumJob:
-        """That of the raw disk or of the thin one, or how far its reading is, which begins with the first who
-        asks. Whoever asks again after a failure hears of it once, and then it begins anew."""
+        """Return the SHA-256 of the raw or thin disk, or the job that is computing it.
+
+        The first request starts the job. A failed job is returned once, and the next request starts a new
+        one.
+        """
         # The API polls one disk at a time, but its client waits for all of them.
         for other_disk in point.record.disks:
             if running := self._jobs.get(_job_key(point, other_disk, thin=thin)):
@@ -97,7 +102,7 @@ class DiskChecksums:
             error = None
             logs.event(_log, "checksum-abandoned", vm=point.vm, file=str(path), done=job.done)
         except Exception as problem:
-            # Nobody else hears of this thread.
+            # An exception in this thread would otherwise go unnoticed.
             error = str(problem)
             logs.event(_log, "disk-not-read", level=logging.WARNING, vm=point.vm, file=str(path), error=error)
         if error is None:
@@ -114,5 +119,5 @@ def cached_sha256(point: StoredPoint, disk: Disk, *, thin: bool) -> str | None:
 
 
 def _job_key(point: StoredPoint, disk: Disk, *, thin: bool) -> Path:
-    """What stands for the reading. No file of a thin disk is there."""
+    """Return the path that identifies a job. For a thin disk, no such file exists."""
     return point.path / thin_file(disk.name) if thin else point.disk(disk.name)

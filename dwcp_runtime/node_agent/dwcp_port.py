@@ -1,5 +1,7 @@
-"""The DWCP port: who connects, proves who he is, and is handed to the engine. Hosts get their next
-certificates there, too."""
+"""The DWCP port: authenticate incoming connections and hand them to the receiver.
+
+Hypervisor hosts also fetch their renewed certificates from this port.
+"""
 
 from __future__ import annotations
 
@@ -34,9 +36,12 @@ async def open_port(
     incoming: Receiver,
     store: str | None = None,
 ) -> Listener:
-    """Listen until somebody closes it. `peers` and `contexts` are asked anew for every connection, so that a
-    changed allow list and renewed certificates count at once; no `contexts` is no TLS. To `store`, a
-    `host:port`, every connection is passed on."""
+    """Start listening. The caller must close the returned listener.
+
+    `peers` and `contexts` are called for every connection, so a changed allow list and renewed certificates
+    take effect at once. If `contexts` is None, TLS is disabled. If `store` (`host:port`) is set, every
+    connection is proxied to that replica store.
+    """
 
     async def on_connection(arrival: AcceptedConnection) -> None:
         current_peers, name = peers(), arrival.name or ""
@@ -66,7 +71,7 @@ async def open_port(
         address.port,
         on_connection,
         contexts=contexts,
-        # Of several names of one certificate the first counts, so they have an order.
+        # Sorted, because the first match identifies a certificate that has several names.
         allowed=lambda: sorted(peers().allowed),
         refuse=incoming.refuse,
         report=_log_connection_error,
@@ -87,18 +92,23 @@ def _log_connection_error(peer: str, error: DwcpError, times: int) -> None:
 
 
 class HostCertificates:
-    """Those that lie in the store's pod: each host may have its own, and no other."""
+    """Serves the host certificates that are mounted in the replica store's pod. A host can fetch only its
+    own.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
     async def serve(self, connection: FrameConnection, ask: Ask, peer: str) -> None:
-        """Give the host `peer` its newest certificate, if that isn't what it has. See `OnAsk`."""
+        """Send the host `peer` its newest certificate, unless it already has it. See `OnAsk`."""
         newest = await asyncio.to_thread(self._newest, peer, connection.channel.peer_names)
         await connection.send(renewal.build_response(ask, newest))
 
     def _newest(self, host: str, presented_names: frozenset[str]) -> tls_files.TlsFiles | None:
-        """None where there is none. shown: the names in the certificate by which the host has come."""
+        """Return the host's newest TLS files, or None if there are none.
+
+        `presented_names` are the names in the certificate that the host connected with.
+        """
         try:
             files = tls_files.read(
                 self._directory, {file: names.host_file(host, file) for file in names.TLS_FILES}
@@ -112,7 +122,7 @@ class HostCertificates:
             )
             raise DwcpError(ErrorCode.IO, f"the certificate for {host} cannot be read: {problem}") from error
         if not required_names <= presented_names:
-            # One authority may sign for several regions, and each may have a host of this name.
+            # One CA may sign for several regions, and each region may have a host with this name.
             raise DwcpError(
                 ErrorCode.UNAUTHORISED,
                 f"the certificate of {host} was not issued for this region: it lacks the name "

@@ -1,4 +1,6 @@
-"""The SHA-256 of files in the data folder: noted when one arrives over HTTP, else read when somebody asks."""
+"""Cache the SHA-256 of files in the data directory: saved on HTTP upload, and otherwise computed on first
+request.
+"""
 
 from __future__ import annotations
 
@@ -22,19 +24,19 @@ _log = logs.logger("files")
 
 
 class FileChecksums:
-    """Belongs to one event loop. Close it."""
+    """An on-disk checksum cache. Use it from one event loop, and call `close` when done."""
 
     def __init__(self, root: Path) -> None:
         self._directory = root / CHECKSUM_DIR
         self._in_progress: set[str] = set()
-        # One at a time: the disk is for transfers.
+        # Read one file at a time, to leave disk bandwidth for transfers.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="sha256")
 
     def close(self) -> None:
         self._thread.shutdown(wait=False, cancel_futures=True)
 
     def cached(self, name: str, tag: str) -> str | None:
-        """That of a file with this name and tag, in hexadecimal; None: nobody has read it yet."""
+        """Return the hex SHA-256 of the file with this name and tag, or None if it has not been computed."""
         with suppress(OSError, ValueError):
             cached_tag, checksum = self._cache_path(name).read_text().split()
             return checksum if cached_tag == tag else None

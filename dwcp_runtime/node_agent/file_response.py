@@ -1,5 +1,7 @@
-"""A disk as an answer, raw or thin: from the file to the connection by the kernel, in a thread. The event
-loop neither copies it nor waits for the storage."""
+"""Serve a file or disk, raw or thin, as an HTTP response with range support.
+
+A worker thread sends it with sendfile(2), so the event loop neither copies the data nor waits for storage.
+"""
 
 from __future__ import annotations
 
@@ -36,10 +38,17 @@ async def send_file(
     headers: Mapping[str, str] = MappingProxyType({}),
     thin: ThinDisk | None = None,
 ) -> web.StreamResponse:
-    """Send the file, or the range of it that the request asks for (RFC 9110, 14). `tag` gives what stands for
-    the content of the open file, `sha256` is that of all of it if it is known. `thin` gives it another form,
-    to which both belong then. Raises HttpError, and OSError or TimeoutError where the client goes or reads
-    nothing."""
+    """Send the file, or the byte range that the request asks for (RFC 9110, section 14).
+
+    `tag` computes the ETag from the status of the open file. `sha256` is the checksum of the whole file, if
+    known. With `thin`, the disk is sent in its thin format, and the tag and checksum must describe that
+    format.
+
+    Raises:
+        HttpError: The range is not satisfiable.
+        OSError: The client disconnected, or the file cannot be read.
+        TimeoutError: The client stopped reading.
+    """
     file = await asyncio.to_thread(os.open, path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         status = os.fstat(file)
@@ -64,12 +73,12 @@ async def send_file(
 
 
 def repr_digest(sha256: str) -> str:
-    """As RFC 9530 has it: of the whole file, whatever part of it is sent."""
+    """Format a `Repr-Digest` header (RFC 9530). It covers the whole file, even in a range response."""
     return f"sha-256=:{b64encode(bytes.fromhex(sha256)).decode()}:"
 
 
 def _requested_range(request: web.Request, size: int, tag: str) -> tuple[int, int, bool]:
-    """Where to begin and to end, and whether that is what the client asked for."""
+    """Return the start and end offsets to send, and whether they come from a Range header."""
     if request.headers.get("If-Range", tag) != tag:
         return 0, size, False
     try:
@@ -79,8 +88,8 @@ def _requested_range(request: web.Request, size: int, tag: str) -> tuple[int, in
             return begin, end, requested.start is not None
     except ValueError:
         pass
-    # Without Content-Range: by that, curl before 8.5 takes a download that goes on and is whole for a failed
-    # one.
+    # Omit Content-Range. With it, curl before 8.5 reports a failure when it resumes a download that is
+    # already complete.
     raise HttpError(
         HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE,
         f"the requested range is not satisfiable; the file has {size} bytes",
@@ -101,10 +110,10 @@ async def _send(
         raise
     sending = in_thread(threads, _send_parts, file, sock, parts)
     try:
-        # Not cancelled itself: the thread closes what it was given.
+        # Shielded from cancellation, because the thread must run to close its descriptors.
         await asyncio.shield(sending)
     except BaseException:
-        # What has been said of the length isn't true any more. This ends the thread, too.
+        # The promised Content-Length can no longer be met. Closing the connection also stops the thread.
         transport.abort()
         with suppress(OSError):
             sock.shutdown(socket.SHUT_RDWR)
@@ -113,7 +122,7 @@ async def _send(
 
 
 def _send_parts(file: int, sock: socket.socket, parts: Iterable[bytes | RawExtent]) -> None:
-    """Send what is given and stretches of an open file, one after the other, and close both."""
+    """Send `parts`, which are bytes or extents of `file`, in order. Then close the file and the socket."""
     try:
         poller = select.poll()
         poller.register(sock, select.POLLOUT)

@@ -1,4 +1,4 @@
-"""The part of the admin port that is about the files in the data folder."""
+"""Admin API routes that list, download, upload and delete files in the data directory."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
 MAX_CONCURRENT_FILES: Final = 16
-"""Files that are taken out or put in at a time, each by a thread."""
+"""Limit on concurrent uploads and downloads. Each uses a thread."""
 
 UPLOAD_IDLE_TIMEOUT_SECONDS: Final = 60.0
-"""How long a client may send nothing."""
+"""How long an uploading client may send no data."""
 
 PARTIAL_UPLOAD_RETENTION_SECONDS: Final = 24 * 3600.0
-"""How long a part stays that an agent left when it was killed."""
+"""How long to keep a partial upload that a killed agent left behind."""
 
 _INVALID_DESTINATION: Final = (
     "the name resolves through a symlink or refers to a directory",
@@ -51,8 +51,11 @@ _log = logs.logger("files")
 
 
 class FileRoutes:
-    """`sending` gives the path of the transfer that sends a file just now, `admit` raises for a request that
-    may change nothing. Belongs to one event loop. Close it."""
+    """The handlers for `/files`. Use them from one event loop, and call `close` when done.
+
+    `sending` returns the URL path of the transfer that is currently sending a file, or None. `authorize`
+    raises HttpError for an unauthorized request.
+    """
 
     def __init__(
         self,
@@ -69,7 +72,7 @@ class FileRoutes:
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_FILES)
 
     def routes(self) -> list[web.RouteDef]:
-        # Names may have line breaks in them.
+        # File names may contain line breaks.
         file_path = http_paths.DWCP_FILES + "/{name:(?s:.+)}"
         return [
             web.get(http_paths.DWCP_FILES, self._list),
@@ -226,7 +229,7 @@ class FileRoutes:
     def _commit_upload(
         self, request: web.Request, upload_path: Path, target: Path, name: str, checksum: str
     ) -> bool:
-        """Whether it took the place of another one."""
+        """Move a complete upload to its target. Return True if it replaced a file."""
         with RENAME_LOCK:
             replaces = self._check_preconditions(request, target)
             destination = self._data_dir.destination(target)
@@ -241,7 +244,9 @@ class FileRoutes:
         return replaces
 
     def _check_preconditions(self, request: web.Request, target: Path) -> bool:
-        """Whether a file is there. Raises HttpError where the client wants it otherwise (RFC 9110, 13)."""
+        """Return True if the target exists. Raises HttpError if a precondition fails (RFC 9110, section
+        13).
+        """
         if self._data_dir.destination(target) is None or target.is_symlink() or target.is_dir():
             raise conflict(*_INVALID_DESTINATION)
         current = tag(target.lstat()) if target.exists() else None

@@ -1,4 +1,6 @@
-"""Whether peers can be reached, and what else an agent knows of its links to them."""
+"""Probe the links to peer regions (reachability, round-trip time and path MTU) and report them for `GET
+/links`.
+"""
 
 from __future__ import annotations
 
@@ -17,10 +19,10 @@ from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.wire.errors import DwcpError
 
 _IP_MTU: Final = 14
-"""From Linux's linux/in.h; Python has no name for it."""
+"""From linux/in.h. Python's socket module does not define it."""
 
 _IPV6_MTU: Final = 24
-"""From Linux's linux/in6.h, likewise."""
+"""From linux/in6.h. Python's socket module does not define it."""
 
 _DNS_TIMEOUT_SECONDS: Final = 5.0
 
@@ -28,14 +30,19 @@ _DNS_TIMEOUT_SECONDS: Final = 5.0
 @dataclass(frozen=True, kw_only=True)
 class Reachability:
     rtt: float | None = None
-    """The shortest round trip in seconds; None where the kernel doesn't say, or nobody was reached."""
+    """The minimum round-trip time in seconds, or None if the peer is unreachable or the kernel does not
+    report it.
+    """
     reason: str | None = None
-    """Why the peer can't be reached; None if it can."""
+    """The reason why the peer is unreachable, or None if it is reachable."""
 
 
 async def probe_peer(endpoint: str, contexts: TlsContexts | None, expected: Collection[str]) -> Reachability:
-    """Try `host:port` by a connection that proves who answers, and says nothing. expected: names of which the
-    certificate there must have one. Never raises for what the network or the peer does."""
+    """Connect to `host:port`, authenticate the peer, and disconnect without sending a request.
+
+    The peer's certificate must contain one of the `expected` names. Network and peer errors are returned, not
+    raised.
+    """
     host, _, port = endpoint.rpartition(":")
     try:
         channel = await dial(host, int(port), contexts=contexts, expected=expected or None)
@@ -55,7 +62,9 @@ def describe_links(
     stats: TransferStats,
     configured_mtu: int,
 ) -> list[dict[str, Any]]:
-    """One entry for each peer. Sizes in bytes, times in seconds; None for what is not known."""
+    """Return one JSON entry per peer. Sizes are in bytes and times in seconds, and unknown values are
+    None.
+    """
     loss = stats.loss()
     entries = []
     for name, region in peers.names.items():
@@ -85,16 +94,16 @@ def describe_links(
 class PathMtu:
     endpoint: str
     mtu: int | None = None
-    """Bytes of the largest packet; None if unknown."""
+    """The largest packet size in bytes, or None if it is unknown."""
     reason: str | None = None
 
     def narrower_than(self, configured: int) -> bool:
-        """Whether packets as large as the configuration says do not fit."""
+        """Return True if packets of the configured MTU do not fit this path."""
         return self.mtu is not None and self.mtu < configured
 
 
 def socket_mtu(sock: socket.socket) -> int | None:
-    """The MTU of a connected socket's path in bytes; None where the kernel does not say."""
+    """Return the path MTU of a connected socket in bytes, or None if the kernel does not report it."""
     if not sys.platform.startswith("linux"):
         return None
     level, option = (
@@ -107,11 +116,12 @@ def socket_mtu(sock: socket.socket) -> int | None:
 
 
 async def path_mtu(endpoint: str) -> PathMtu:
-    """The MTU of the path to `host:port`. Never raises for what the network does.
+    """Return the path MTU to `host:port`. Network errors are returned, not raised.
 
-    No packet is sent: a connected UDP socket has a route, and with it the MTU that path MTU discovery left in
-    the kernel's cache (ip(7), IP_MTU; ipv6(7), IPV6_MTU). It learns of a narrower path when packets were too
-    large for it."""
+    No packet is sent. A connected UDP socket has a route, which holds the MTU that path MTU discovery cached
+    in the kernel (IP_MTU in ip(7), IPV6_MTU in ipv6(7)). The kernel learns of a smaller MTU only after a
+    packet was too large.
+    """
     host, _, port = endpoint.rpartition(":")
     loop = asyncio.get_running_loop()
     try:

@@ -1,7 +1,8 @@
-"""YAML text into plain data, with the line of every value.
+"""Parse YAML into plain data and record the line of every value, for use in error messages.
 
-A small subset: one document of mappings, lists and scalars. Aliases, tags and duplicate keys are refused, and
-size and depth are bounded, so that no file can hang the agent or exhaust its memory.
+Only a small subset of YAML is accepted: one document of mappings, lists and scalars. Aliases, tags and
+duplicate keys are rejected, and size and depth are limited, so that no file can hang the agent or exhaust its
+memory.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Any, Final
 import yaml
 
 MAX_FILE_BYTES: Final = 1024 * 1024
-"""The most that a ConfigMap can hold."""
+"""The size limit of a ConfigMap."""
 
 _MAX_DEPTH: Final = 32
 
@@ -22,9 +23,9 @@ KeyPath = tuple[str | int, ...]
 
 
 class ConfigValueError(Exception):
-    """What is wrong with the value at `path`, and what is allowed.
+    """The value at `path` is invalid. The message states the problem and what is allowed.
 
-    `line` counts from 1 and is None where the file as a whole is wrong.
+    `line` starts at 1. It is None if the error concerns the whole file.
     """
 
     def __init__(self, message: str, line: int | None = None, path: KeyPath = ()) -> None:
@@ -33,7 +34,7 @@ class ConfigValueError(Exception):
         self.path = path
 
     def text(self, file: str) -> str:
-        """As one line, with where it is."""
+        """Format the error as one line that starts with the file, line number and key path."""
         location = file if self.line is None else f"{file}:{self.line}"
         path = ""
         for step in self.path:
@@ -45,16 +46,16 @@ class ConfigValueError(Exception):
 class LocatedYaml:
     value: Any
     line: Mapping[KeyPath, int]
-    """The line of every path, counted from 1."""
+    """The line number of every key path, starting at 1."""
 
     def error_at(self, message: str, path: KeyPath) -> ConfigValueError:
-        """At the value at `path`, else at what should hold it."""
+        """Return an error located at `path`, or at its nearest existing parent."""
         known = (path[:length] for length in range(len(path), -1, -1) if path[:length] in self.line)
         return ConfigValueError(message, self.line[next(known)], path)
 
 
 def parse_yaml(data: bytes) -> LocatedYaml:
-    """Raises MistakeError."""
+    """Parse a UTF-8 YAML document. Raises ConfigValueError if it is invalid or uses unsupported features."""
     if len(data) > MAX_FILE_BYTES:
         raise ConfigValueError(f"the file is larger than the limit of {MAX_FILE_BYTES // 1024} KiB")
     try:
@@ -84,7 +85,7 @@ def _parse(text: str) -> LocatedYaml:
 
 
 def _reject_unsupported_features(text: str) -> None:
-    """Before nodes are built: what could make building them expensive."""
+    """Reject aliases, tags and deep nesting before building nodes, which they could make expensive."""
     depth = 0
     for event in yaml.parse(text, Loader=yaml.CSafeLoader):
         line = event.start_mark.line + 1 if event.start_mark else 1
@@ -128,7 +129,9 @@ _KEYWORDS: Final = {"true": True, "false": False, "null": None, "~": None, "": N
 
 
 def _scalar(loader: Any, node: yaml.Node) -> Any:
-    """Only what every YAML reader takes for a number or a switch is one: 010, 1_000 and yes stay text."""
+    """Convert only the numbers and booleans that all YAML parsers agree on: 010, 1_000 and yes remain
+    strings.
+    """
     if node.tag.endswith((":int", ":bool", ":null")):
         if _INTEGER.fullmatch(node.value):
             return int(node.value)

@@ -1,6 +1,7 @@
-"""`/metrics`: the agent's figures in Prometheus' text format, under the names of the contract.
+"""Build the agent's Prometheus samples for transfers, recovery points and drills, using the contract's
+metrics.
 
-A new figure is a line in `Agent._figures`. Those of transfers and of copies are here.
+To export another metric, add it here or in `Agent._metric_samples`.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ def recovery_point_samples(
 
 
 def drill_samples(last: DrillRecord | None, settings: Recovery) -> MetricSamples:
-    """Of all machines of a store that has some."""
+    """Return the samples for the drill (test failover) of all VMs in the replica store."""
     due = drill_result.next_due(last, settings, datetime.now(UTC))
     return {
         contract.VM_DRILL_TIME: [((), last.held.timestamp())] if last and last.held else [],

@@ -1,4 +1,6 @@
-"""Who an agent talks with: the allow list, and by which name each region's agents prove themselves."""
+"""The agent's allow list: the peer regions and hypervisor hosts, and the certificate names that identify
+them.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +15,11 @@ from dwcp_runtime.vms.recovery_points.identity import Owner, owner_of
 class Peers:
     by_region: dict[str, Peer] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)
-    """From the DNS name in a peer's certificate to its region."""
+    """Maps the DNS name in a peer's certificate to its region."""
     hosts: frozenset[str] = frozenset()
-    """DNS names in the certificates of hosts that may bring copies of their machines."""
+    """The certificate DNS names of the hosts that may replicate their VMs to this region."""
     together: tuple[tuple[str, ...], ...] = ()
-    """Those between which machines move."""
+    """Groups of hosts between which VMs migrate."""
     host_role: Identity | None = None
     """The role that this region writes into its hosts' certificates."""
 
@@ -33,7 +35,7 @@ class Peers:
 
     @property
     def allowed(self) -> frozenset[str]:
-        """DNS names of which the certificate of whoever connects must have one."""
+        """The allowed DNS names. A client's certificate must contain one of them."""
         return frozenset(self.names) | self.hosts
 
     def is_foreign_host(self, name: str, certified: frozenset[str]) -> bool:
@@ -48,14 +50,17 @@ class Peers:
         return not any(name.endswith(f".{role.name}") for role in roles)
 
     def owner(self, name: str) -> Owner:
-        """Whose the machines are that come under this name."""
+        """Return the owner of the VMs that are replicated under the certificate name `name`."""
         return owner_of(name, self.allowed, self.together)
 
     def expected_names(self, endpoint: str, region: str | None = None) -> frozenset[str]:
-        """The names that whoever answers at `endpoint` may have: that of `region` where it was named, else
-        its own region's for a configured endpoint, any peer's for another."""
+        """Return the certificate names to accept from the server at `endpoint`.
+
+        If `region` is given, only its name is accepted. Otherwise, a configured endpoint must present the
+        name of its own region, and any other endpoint may present the name of any peer.
+        """
         if region is not None:
-            # Two regions may have one endpoint by mistake: a file for one must not end up at the other.
+            # Two regions may share an endpoint by mistake, and a file for one must not end up at the other.
             return frozenset(name for name, each in self.names.items() if each == region)
         configured = {name for name, each in self.names.items() if self.by_region[each].endpoint == endpoint}
         return frozenset(configured) or frozenset(self.names)

@@ -1,4 +1,4 @@
-"""Copies of machines as the admin port tells of them: plain data."""
+"""Serialize VMs, recovery points, failovers and drill results as JSON objects for the admin API."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def describe_vm(
     return {
         "name": vm.vm,
         "called": _name_on_host(vm),
-        # A mark that can't be read has none.
+        # Unreadable metadata has no owner.
         "owner": (metadata and metadata.owner) or None,
         "uuid": None if metadata is None else metadata.uuid,
         "newest": None if newest is None else describe_point(newest, now),
@@ -43,9 +43,9 @@ def describe_vm(
 
 
 def describe_boot_order(vm: StoredVm, settings: Recovery, now: datetime) -> dict[str, Any]:
-    """When its turn is among all that are started."""
+    """Describe a VM's position in the boot order of a failover of all VMs."""
     newest, metadata, failover = vm.newest, vm.metadata, vm.failover
-    # At the store, and at its host.
+    # The VM's names in the replica store and on its host.
     names = (vm.vm,) if metadata is None else (vm.vm, metadata.name)
     return {
         "name": vm.vm,
@@ -60,7 +60,6 @@ def describe_boot_order(vm: StoredVm, settings: Recovery, now: datetime) -> dict
 
 
 def _name_on_host(vm: StoredVm) -> str:
-    """By its host."""
     return (vm.metadata and vm.metadata.name) or vm.vm
 
 
@@ -73,7 +72,7 @@ def _age(newest: StoredPoint, now: datetime) -> float:
 
 
 def describe_points(vm: StoredVm, now: datetime) -> dict[str, Any]:
-    """Those that can be used, and why others can't."""
+    """Describe the usable recovery points, and the damage of the others."""
     damage = {each.path.name: each.damage() for each in vm.points}
     return {
         "points": [describe_point(each, now) for each in vm.points if not damage[each.path.name]],
@@ -116,7 +115,7 @@ def describe_point(point: StoredPoint, now: datetime) -> dict[str, Any]:
 
 
 def describe_drill(directory: Path) -> dict[str, Any] | None:
-    """The last one of all machines."""
+    """Describe the last drill (test failover) of all VMs, or return None if there was none."""
     result = drill_result.read(directory)
     if result is None:
         return None

@@ -1,6 +1,6 @@
-"""The part of the admin port that is about copies of machines, and how all of them are started.
+"""Admin API routes for VM recovery points, failover records, the boot order and drill results.
 
-What is in a machine is for those who may change something, too: definitions and disks.
+Reading a VM's content (its definition and disks) requires the same authorization as making changes.
 """
 
 from __future__ import annotations
@@ -57,13 +57,13 @@ from dwcp_runtime.vms.recovery_points.thin_disk import ThinDisk
 from dwcp_runtime.vms.recovery_points.vm_config import FAILOVER_ID_PATTERN
 
 MAX_LISTED_VMS: Final = 501
-"""Machines of one answer: one more than the API shows, which tells it whether any follow."""
+"""VMs per response: one more than the regional API shows, so that it can detect whether more follow."""
 
 MAX_DOWNLOADS: Final = 32
-"""Disks that are sent at a time, each by a thread."""
+"""Limit on concurrent disk downloads. Each uses a thread."""
 
 MARK_IN_USE_INTERVAL_SECONDS: Final = 600.0
-"""Between two notes that somebody still gets a disk."""
+"""How often a recovery point is marked as in use while one of its disks is being downloaded."""
 
 _T = TypeVar("_T")
 _log = logs.logger("points")
@@ -84,9 +84,16 @@ class _DrillBody(msgspec.Struct):
 
 
 class RecoveryPointRoutes:
-    """Copies in `folder`. `transfers` tells of those that others send here, `wanted` in which order machines
-    start, `admit` raises for a request that may change nothing, `body` reads one within bounds. Belongs to
-    one event loop. Close it."""
+    """The handlers for `/points` and `/recovery`. Use them from one event loop, and call `close` when done.
+
+    Args:
+        directory: The data directory that holds the recovery points.
+        transfers: Returns the progress of transfers, including incoming recovery points.
+        peers: Returns the current allow list.
+        recovery_settings: Returns the settings that define the boot order.
+        authorize: Raises HttpError for an unauthorized request.
+        read_body: Reads a request body within the size and time limits.
+    """
 
     def __init__(
         self,
@@ -109,7 +116,7 @@ class RecoveryPointRoutes:
         self._slots = asyncio.Semaphore(MAX_DOWNLOADS)
 
     def routes(self) -> list[web.RouteDef]:
-        # By itself a name in a path has no braces for aiohttp, and that of a machine may have them.
+        # aiohttp's default pattern for a path variable excludes braces, but a VM name may contain them.
         vm_path = http_paths.DWCP_RECOVERY_POINTS + "/{vm:[^/]+}"
         disk = vm_path + "/{point}/{disk}"
         return [
@@ -131,7 +138,7 @@ class RecoveryPointRoutes:
         self._threads.shutdown(wait=False)
 
     async def _list(self, request: web.Request) -> web.Response:
-        """Machines that have copies here, by name, 501 at a time: those after `?after=`."""
+        """List the VMs in the replica store by name, 501 per page, starting after `?after=`."""
         progress = sync_progress_by_vm(self._transfers())
         entries = await asyncio.to_thread(self._list_vms, request.query.get("after", ""), progress)
         last_drill = await asyncio.to_thread(recovery_point_json.describe_drill, self._directory)
@@ -157,7 +164,7 @@ class RecoveryPointRoutes:
         return explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
 
     async def _show(self, request: web.Request) -> web.Response:
-        """One of them, with all its copies."""
+        """Describe one VM and all its recovery points."""
         vm, now = await self._existing_vm(request), datetime.now(UTC)
         progress = sync_progress_by_vm(self._transfers()).get(vm)
         metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
@@ -180,7 +187,9 @@ class RecoveryPointRoutes:
         return web.json_response(described | capacity | ({"drill": last_drill} if last_drill else {}))
 
     async def _delete_vm(self, request: web.Request) -> web.Response:
-        """Forgets it: 204, or 409 while a copy is on its way."""
+        """Delete a VM and all its recovery points. Returns 204, or 409 while a recovery point is being
+        received.
+        """
         self._authorize(request)
         vm = await self._existing_vm(request)
         progress = sync_progress_by_vm(self._transfers()).get(vm)
@@ -205,7 +214,9 @@ class RecoveryPointRoutes:
         return web.Response(status=HTTPStatus.NO_CONTENT)
 
     async def _commit_failover(self, request: web.Request) -> web.Response:
-        """Notes who runs a copy: `{"by": "ann"}`, and `point` if it is not the newest."""
+        """Commit a failover. The body is `{"by": "ann"}`, plus `point` for a recovery point other than the
+        newest.
+        """
         self._authorize(request)
         vm = (await self._load_vm(request)).vm
         example = '{"by": "ann", "point": "20261222T062537.123Z"}; point is optional'
@@ -226,7 +237,7 @@ class RecoveryPointRoutes:
         return web.json_response(recovery_point_json.describe_failover(committed))
 
     async def _revert_failover(self, request: web.Request) -> web.Response:
-        """Takes that back."""
+        """Revert a committed failover."""
         self._authorize(request)
         vm = (await self._load_vm(request)).vm
         await self._modify(lambda: stored_vms.undo_failover(self._directory, vm))
@@ -245,7 +256,7 @@ class RecoveryPointRoutes:
             raise conflict(message, "make the directory writable for the agent") from None
 
     async def _show_point(self, request: web.Request) -> web.Response:
-        """One copy, with the machine's definition."""
+        """Describe one recovery point, including the VM's definition."""
         self._authorize(request)
         point = await self._load_point(request)
         starts = (await self._load_vm(request)).inherited_failover_ids(point)
@@ -261,7 +272,7 @@ class RecoveryPointRoutes:
         )
 
     async def _download_disk(self, request: web.Request) -> web.StreamResponse:
-        """A disk of it, or a range. At most 32 are sent at a time."""
+        """Download a disk, or a byte range of it. At most 32 downloads run at a time."""
         self._authorize(request)
         if request.match_info["disk"].endswith(state_files.SUFFIX):
             return await self._download_state_file(request)
@@ -274,7 +285,8 @@ class RecoveryPointRoutes:
             raise HttpError(
                 HTTPStatus.SERVICE_UNAVAILABLE, message, "retry the request later", retry_after=30
             )
-        # The room is free before the storage is waited for: a client asks for its next disk at once.
+        # Release the slot before `_in_use` waits for storage, because a client requests its next disk
+        # immediately.
         async with _in_use(point), self._slots:
             try:
                 return await file_response.send_file(
@@ -308,8 +320,9 @@ class RecoveryPointRoutes:
         return web.Response(body=content, headers=headers)
 
     async def _sha256(self, request: web.Request) -> web.Response:
-        """What it is known by, or how much of it was read for that. `?reread=true` discards the cached
-        checksum."""
+        """Return a disk's SHA-256, or the progress of computing it. `?reread=true` discards the cached
+        checksum.
+        """
         self._authorize(request)
         point, disk, thin = await self._load_disk(request)
         async with _in_use(point):
@@ -324,8 +337,8 @@ class RecoveryPointRoutes:
         return web.json_response({"disk": disk.name, "size": size, "done": done, "sha256": checksum})
 
     async def _show_recovery(self, request: web.Request) -> web.Response:
-        """The order in which [a failover](../guides/vm-failover.md) starts the VMs."""
-        # The mark of a start is for nobody who may only look.
+        """Return the order in which [a failover](../guides/vm-failover.md) starts the VMs."""
+        # The response includes failover IDs, which read-only clients must not see.
         self._authorize(request)
         return web.json_response(await asyncio.to_thread(self._boot_order))
 
@@ -336,7 +349,7 @@ class RecoveryPointRoutes:
         return {"machines": ordered, "drill": recovery_point_json.describe_drill(self._directory)}
 
     async def _record_drill(self, request: web.Request) -> web.Response:
-        """Notes how a drill of all of them ended."""
+        """Record the result of a drill (test failover) of all VMs."""
         self._authorize(request)
         example = '{"by": "ann", "machines": 3, "answered": 3, "seconds": 61.5}'
         fields = msgspec.structs.asdict(await self._decode_body(request, _DrillBody, example))
@@ -346,7 +359,7 @@ class RecoveryPointRoutes:
         return web.json_response(recovery_point_json.describe_drill(self._directory))
 
     async def _decode_body(self, request: web.Request, body_type: type[_T], example: str) -> _T:
-        """What the body says."""
+        """Decode the JSON request body as `body_type`. `example` is shown if the body is invalid."""
         try:
             return msgspec.json.decode(await self._read_body(request), type=body_type)
         except msgspec.DecodeError as error:
@@ -391,7 +404,9 @@ class RecoveryPointRoutes:
         )
 
     async def _load_disk(self, request: web.Request) -> tuple[StoredPoint, Disk, ThinDisk | None]:
-        """With its thin form where that is asked for."""
+        """Return the requested recovery point and disk, and the disk's thin layout if that format was
+        requested.
+        """
         point, requested = await self._load_point(request), request.match_info["disk"]
         name = requested.removesuffix(THIN_SUFFIX)
         disk = next((each for each in point.record.disks if each.name == name), None)
@@ -428,7 +443,7 @@ def _no_such_vm(vm: str) -> HttpError:
 
 @asynccontextmanager
 async def _in_use(point: StoredPoint) -> AsyncIterator[None]:
-    """Keep the point while somebody gets something of it, and a while longer."""
+    """Protect the recovery point from deletion while the context is active, and for a while afterward."""
 
     async def keep_marking() -> None:
         while True:

@@ -13,7 +13,7 @@ POINT = "20261222T062537.123Z"
 
 
 def set_incoming(server, name, **fields):
-    """Somebody sends this."""
+    """Make the fake engine report one incoming transfer."""
     server.engine.incoming.shown = [
         Progress(
             **{"transfer": "1", "name": name, "peer": "host-1", "direction": "in", "size": 100, **fields}

@@ -21,23 +21,26 @@ from dwcp_runtime.vms.recovery_points.store_layout import evict_deleted_vms, lis
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 
 REFRESH_INTERVAL_SECONDS: Final = 15.0
-"""Between two looks: more often than Prometheus asks."""
+"""Shorter than the Prometheus scrape interval."""
 
 _RESCAN_BUDGET_SECONDS: Final = 0.3
-"""How long a look takes for machines of which no copy came or went. It goes on with the others next time."""
+"""Time that a refresh may spend on VMs with no new or deleted recovery points. The next refresh continues
+with the remaining VMs.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class VmMetrics:
-    """Of one machine, as of the last look. Times are seconds since 1970."""
+    """The metrics of one VM as of the last refresh. Times are Unix timestamps."""
 
     vm: str
     usable_points: int
-    """Complete ones from which it can be started."""
+    """The number of complete recovery points that the VM can be started from."""
     newest: float | None
     due: float | None
-    """When that is older than asked for; None also while somebody runs a copy that nobody
-    protects."""
+    """The time at which the newest recovery point misses the RPO. None if no recovery point is expected, as
+    after a failover that has not been reprotected.
+    """
     damaged: int = 0
     verified: float | None = None
     unverified_since: float | None = None
@@ -46,7 +49,7 @@ class VmMetrics:
 
 @dataclass(frozen=True, kw_only=True)
 class _CacheEntry:
-    """What a look has found of a machine."""
+    """The result of the last read of a VM."""
 
     read_at: float
     change: Hashable
@@ -54,12 +57,12 @@ class _CacheEntry:
 
 
 class RecoveryPointWatcher:
-    """Copies in `folder`. For one event loop."""
+    """Caches metrics for the recovery points in `directory`. Use it from one event loop."""
 
     def __init__(self, directory: Path) -> None:
         self.vm_metrics: list[VmMetrics] = []
         self.drill: DrillRecord | None = None
-        """The last one of all machines."""
+        """The last drill (test failover) of all VMs."""
         self._directory = directory
         self._cache: dict[str, _CacheEntry] = {}
 
@@ -68,8 +71,9 @@ class RecoveryPointWatcher:
         self.drill = await asyncio.to_thread(drill_result.read, self._directory)
 
     def _read_vm_metrics(self) -> list[VmMetrics]:
-        """Of machines whose copies changed, and of as many others as there is time for: first those that
-        were looked at longest ago."""
+        """Reread the VMs whose recovery points changed, and as many others as time allows, least recently
+        read first.
+        """
         started, vm_names = time.monotonic(), list_handles(self._directory)
         evict_deleted_vms(self._directory, vm_names)
         before, self._cache = self._cache, {}
@@ -90,7 +94,7 @@ def _vm_metrics(stored_vm: StoredVm) -> VmMetrics:
     if newest is not None and stored_vm.expects_new_points:
         due_at = overdue_at(stored_vm)
     elif newest is None and stored_vm.points:
-        # All are damaged: whatever was asked for, none is new enough.
+        # All recovery points are damaged, so the VM is overdue regardless of its RPO.
         due_at = stored_vm.points[0].as_of
     now = datetime.now(UTC)
     verified, since = stored_vm.verified_at(now), stored_vm.unverified_since(now)
@@ -111,8 +115,10 @@ def _unreadable_vm_metrics(empty: StoredVm, _problem: str) -> VmMetrics:
 
 
 def sync_progress_by_vm(transfers: Iterable[Progress]) -> dict[str, SyncProgress]:
-    """What transfers tell of the next points, by machine: the last one of a part. A running one counts more
-    than those that ended."""
+    """Return the progress of each VM's next recovery point, taken from its last incoming transfer.
+
+    A running transfer takes precedence over finished ones.
+    """
     by_vm: dict[str, SyncProgress] = {}
     for transfer in transfers:
         with suppress(PointsError):

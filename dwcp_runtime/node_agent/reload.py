@@ -1,7 +1,8 @@
-"""Files that are read again when they change. What cannot be used changes nothing but a counter and the log.
+"""Reload a file when it changes. An invalid file is only counted and logged, and the previous version stays
+in use.
 
-The agent looks at the files every few seconds instead of asking the kernel to tell it: mounted volumes, bind
-mounts and network file systems exchange files in ways that inotify misses, and a `stat` costs nothing.
+The agent polls every few seconds instead of using inotify. Mounted volumes, bind mounts and network file
+systems replace files in ways that inotify misses, and `stat` is cheap.
 """
 
 from __future__ import annotations
@@ -23,10 +24,11 @@ T = TypeVar("T")
 
 
 class Reloader(Generic[T]):
-    """Reads one file again when it was exchanged: `read` runs in a thread, `use` on the event loop.
+    """Reloads one file when it changes. `read` runs in a thread, and `apply` runs on the event loop.
 
-    If `read` refuses by a UserError, what was in use stays, `failed` is called with `what`, and the file is
-    left alone until it changes once more."""
+    If `read` raises UserError, the current value stays in use, `on_failure` is called with `label`, and the
+    file is ignored until it changes again.
+    """
 
     def __init__(
         self,
@@ -44,10 +46,11 @@ class Reloader(Generic[T]):
         self._last_stamp = stamp([path])
 
     async def refresh(self, *, force: bool = False) -> None:
+        """Reload the file if it has changed, or unconditionally with `force`."""
         current_stamp = stamp([self._path])
         if current_stamp == self._last_stamp and not force:
             return
-        # Taken before the file is read: a change in between is seen by the next look.
+        # Record the stamp before reading, so that the next poll detects a change during the read.
         self._last_stamp = current_stamp
         try:
             self._apply(await asyncio.to_thread(self._read, self._path))

@@ -1,10 +1,11 @@
-"""Requests of transfers on disk, below one data folder.
+"""Persist transfer requests and outcomes in the data directory, so that they survive an agent restart.
 
-Those of transfers that run: the next agent that has the folder goes on with them. Each is a file, locked for
-as long as its transfer runs. So of agents that share a folder only one has it.
+The request of a running transfer is stored as a file, and the next agent that uses the directory resumes it.
+The file is locked while the transfer runs, so only one of several agents that share a directory owns it.
 
-And how transfers ended that were asked for under a client's own id: the same request again gets that outcome
-and no second transfer, also from the next agent."""
+The outcome of a transfer with a client-chosen ID is stored too. Repeating the request returns that outcome
+instead of starting a second transfer, even on another agent that uses the directory.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +26,12 @@ PENDING_DIR: Final = f"{RECEIVER_DIR}/outgoing"
 _OUTCOME_DIR: Final = f"{RECEIVER_DIR}/ended"
 
 RETENTION_SECONDS: Final = 7 * 24 * 3600.0
-"""How long a request waits for an agent, and an outcome for somebody who asks. A receiver keeps what has
-arrived for as long."""
+"""How long unclaimed requests and outcomes are kept. A receiver keeps partial files for the same time."""
 
 CLIENT_ID: Final = re.compile(r"[0-9a-f]{16}-[1-9][0-9]{0,8}")
-"""An id of a client's own: a request and the number of the try. Those of agents have no `-`."""
+"""A client-chosen transfer ID: a request ID and an attempt number. IDs that agents generate contain no
+`-`.
+"""
 
 
 class RequestStore:
@@ -39,7 +41,7 @@ class RequestStore:
         self._locks: dict[str, int] = {}
 
     def save(self, key: str, request: TransferRequest) -> None:
-        """Write a request that begins. One that was taken up is there already."""
+        """Write and lock the request of a new transfer. Do nothing if this agent has already claimed it."""
         if key in self._locks:
             return
         self._pending_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -57,8 +59,10 @@ class RequestStore:
         self._locks[key] = lock
 
     def claim_orphaned(self) -> dict[str, bytes]:
-        """Requests that no agent has, as they were given, by the id of their transfer. From now on this agent
-        has them, until `drop` or `leave`."""
+        """Claim the requests that no agent owns, and return their JSON bodies by transfer ID.
+
+        This agent owns them until it calls `delete` or `release`.
+        """
         claimed: dict[str, bytes] = {}
         with suppress(FileNotFoundError):
             for path in sorted(self._pending_dir.iterdir()):
@@ -71,13 +75,13 @@ class RequestStore:
         return claimed
 
     def delete(self, key: str) -> None:
-        """Its transfer has ended."""
+        """Delete the request of a finished transfer."""
         with suppress(OSError):
             (self._pending_dir / key).unlink()
         self.release(key)
 
     def release(self, key: str) -> None:
-        """Let another agent have it."""
+        """Unlock a request, so that another agent can claim it."""
         if (lock := self._locks.pop(key, None)) is not None:
             os.close(lock)
 
@@ -107,10 +111,10 @@ def _is_expired(path: Path) -> bool:
 
 
 def _serialize(request: TransferRequest) -> bytes:
-    """As somebody would give it."""
+    """Serialize a request as the JSON body that a client would send."""
     target = {"endpoint": request.endpoint} if request.region is None else {"peer": request.region}
     baseline = {} if request.baseline is None else {"baseline": str(request.baseline)}
-    # An agent of an older version takes no request with words that it doesn't know.
+    # Omit the default, because older agents reject requests with unknown fields.
     guard = {} if request.replaces == OLDER else {"replaces": request.replaces}
     return json.dumps(
         {"path": str(request.path), "name": request.name, **target, **baseline, **guard}
@@ -118,7 +122,9 @@ def _serialize(request: TransferRequest) -> bytes:
 
 
 def _try_lock(path: Path) -> int | None:
-    """None where another agent has it, or has just ended it."""
+    """Lock a request file and return its descriptor, or None if another agent owns it or has just deleted
+    it.
+    """
     try:
         lock = os.open(path, os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW)
     except FileNotFoundError:

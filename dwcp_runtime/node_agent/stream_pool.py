@@ -1,14 +1,14 @@
-"""How the transfers of one agent share its streams. Pure."""
+"""Divide an agent's stream limit fairly among its transfers. No I/O."""
 
 from __future__ import annotations
 
 
 class StreamPool:
-    """Streams of all transfers of an agent together: never more than `most` (`amst.maxStreams`).
+    """Limits the streams of all transfers together to `max_streams` (`amst.maxStreams`).
 
-    Every transfer has at least one stream, so at most `most` can be in. Beyond that the streams are shared
-    max-min fairly: no transfer gets more than it wants, and those that want more than there is get equal
-    numbers, or one more than the others.
+    Every transfer gets at least one stream, so at most `max_streams` transfers can join. The streams are
+    divided with max-min fairness: no transfer gets more than its demand, and transfers whose demand cannot be
+    met get shares that differ by at most one.
     """
 
     def __init__(self, max_streams: int) -> None:
@@ -20,11 +20,11 @@ class StreamPool:
         return len(self._demand)
 
     def resize(self, max_streams: int) -> None:
-        """Transfers that are in stay in, also where they are more than `most` now."""
+        """Change the limit. It never drops below the number of transfers that have already joined."""
         self._max_streams = max(max_streams, len(self._demand))
 
     def join(self, transfer: str) -> bool:
-        """Let a transfer in; False if every stream is somebody's only one."""
+        """Add a transfer. Return False if there are already as many transfers as streams."""
         if len(self._demand) >= self._max_streams:
             return False
         self._demand[transfer] = 1
@@ -37,10 +37,12 @@ class StreamPool:
         self._demand.pop(transfer, None)
 
     def share(self, transfer: str) -> int:
-        """What a transfer that is in would get if it wanted everything: the bound for its controller."""
+        """Return the streams that a transfer would get with unlimited demand. This is the bound for its
+        controller.
+        """
         demand = {**self._demand, transfer: self._max_streams}
         remaining, unsatisfied = self._max_streams, len(demand)
-        # Whoever wants least is served first; what he leaves is for the others.
+        # Satisfy the smallest demands first, and leave the rest for the other transfers.
         for entry in sorted(demand.values()):
             if entry * unsatisfied > remaining:
                 break
@@ -49,6 +51,6 @@ class StreamPool:
         if not unsatisfied:
             return self._max_streams
         fair_share, remainder = divmod(remaining, unsatisfied)
-        # Earlier ones come first where the last streams cannot be halved.
+        # If the streams do not divide evenly, the transfers that joined earlier get the extra ones.
         competing = [entry for entry in demand if demand[entry] > fair_share]
         return fair_share + (competing.index(transfer) < remainder)

@@ -1,4 +1,4 @@
-"""Thin disks of the copies in a store: their layouts, and their SHA-256."""
+"""Layouts and SHA-256 checksums of recovery point disks in their thin format, which omits zero blocks."""
 
 from __future__ import annotations
 
@@ -21,11 +21,13 @@ from dwcp_runtime.vms.recovery_points.thin_disk import RawExtent, ThinDisk
 from dwcp_runtime.vms.recovery_points.verification import verify_disk
 
 _MAX_CACHED_LAYOUTS: Final = 32
-"""Layouts. That of a disk of 4 TiB has up to 48 MiB, and most have some KiB."""
+"""The layout of a 4 TiB disk takes up to 48 MiB, but most take a few KiB."""
 
 
 def layout(point: StoredPoint, disk: Disk) -> ThinDisk:
-    """ValueError in words where there is none."""
+    """Return the thin layout of a disk. Raises ValueError with a user-facing message if it cannot be
+    built.
+    """
     return _layout(point.path, disk)
 
 
@@ -55,8 +57,13 @@ def _sha256_file(point: StoredPoint, disk: Disk) -> Path:
 def read_thin(
     directory: Path, point: StoredPoint, disk: Disk, *, on_progress: Callable[[int], None]
 ) -> str | None:
-    """Read what the thin disk has of a disk, compare it with what had arrived, and keep its SHA-256. What is
-    wrong with the disk, in words. `on_progress` is told how many bytes are done. OSError."""
+    """Read the blocks of the thin disk, verify them against the stored digests, and cache its SHA-256.
+
+    Return a description of any damage, or None. `on_progress` is called with the number of bytes processed.
+
+    Raises:
+        OSError: Reading failed for a reason other than a media error.
+    """
     try:
         checksum = _sha256(point, disk, on_progress)
     except ValueError as error:
@@ -66,14 +73,16 @@ def read_thin(
             raise
         checksum = None
     if checksum is None or disk.name in point.damage():
-        # This notes what is wrong, for all who ask for the copy.
+        # This records the damage, so that all clients of the recovery point see it.
         return verify_disk(directory, point, disk, sha256=False, on_progress=lambda _: None)
     write_synced(_sha256_file(point, disk), checksum.encode())
     return None
 
 
 def _sha256(point: StoredPoint, disk: Disk, on_progress: Callable[[int], None]) -> str | None:
-    """None where a block is not what had arrived. ValueError where there is nothing to compare with."""
+    """Return the thin disk's SHA-256, or None if a block is corrupt. Raises ValueError if there are no valid
+    digests.
+    """
     digests, thin = _digests(point.path, disk), layout(point, disk)
     hasher, done, buffer = hashlib.sha256(), 0, page_buffer(disk.block_size)
     drop_cache(point.disk(disk.name))
@@ -83,7 +92,7 @@ def _sha256(point: StoredPoint, disk: Disk, on_progress: Callable[[int], None]) 
                 hasher.update(part)
                 done += len(part)
                 continue
-            # It consists of whole blocks.
+            # An extent always consists of whole blocks.
             end = part.offset + part.length
             for offset in range(part.offset, end, disk.block_size):
                 content = buffer[: min(disk.block_size, end - offset)]

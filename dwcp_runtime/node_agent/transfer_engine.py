@@ -1,4 +1,6 @@
-"""The agent's engine: requests and settings into senders, and one receiver for what others send."""
+"""Connect the agent to the transport layer: one sender per outgoing request, and one receiver for all
+incoming transfers.
+"""
 
 from __future__ import annotations
 
@@ -35,18 +37,21 @@ from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 from dwcp_runtime.vms.recovery_points import failed_attempt, retention
 
 MIN_TRANSFER_RATE: Final = int(8 * DEFAULT_BLOCK / MAX_BLOCK_SECONDS) + 1
-"""Bits per second by which a transfer sends its blocks in time."""
+"""The lowest rate, in bits per second, at which a transfer sends each block before it times out."""
 
 TlsContextsProvider = Callable[[], TlsContexts]
-"""Asked anew for every connection."""
+"""Called for every connection, so that renewed certificates take effect."""
 
 
 class TransferNotAcceptedError(Exception):
-    """A transfer that is not started now. Nothing is wrong with the request itself."""
+    """The request is valid, but the transfer cannot start now."""
 
 
 class TransferEngine:
-    """Needs a running event loop. Files arrive in `root`; no `contexts` is no TLS."""
+    """Creates senders and owns the receiver, which stores files in `root`.
+
+    Requires a running event loop. If `contexts` is None, TLS is disabled.
+    """
 
     def __init__(self, config: AgentConfig, root: Path, contexts: TlsContextsProvider | None) -> None:
         self._config = config
@@ -66,8 +71,12 @@ class TransferEngine:
         log_finished(final_progress.transfer, final_progress)
 
     def send(self, request: TransferRequest) -> OutgoingTransfer:
-        """One that is ready to run, with the settings of this moment. Raises NotTakenError when every
-        stream is some transfer's only one, or each part of the agent's rate would be too small."""
+        """Return a transfer that is ready to run with the current settings.
+
+        Raises:
+            TransferNotAcceptedError: No stream is free, or each transfer's share of the bandwidth would be
+                too small.
+        """
         key = f"{next(self._sequence)} {request.name}"
         total_rate = self._total_rate_limit()
         if total_rate is not None and self._pool.transfers >= max(1, total_rate // MIN_TRANSFER_RATE):
@@ -91,7 +100,7 @@ class TransferEngine:
             baseline=request.baseline,
             source_name=os.path.relpath(request.path, self._root),
             replaces=request.replaces,
-            # An older receiver replaces whatever is there.
+            # An older receiver would replace an existing file unconditionally.
             needs=NONE if request.replaces == OLDER else Capability.ORIGIN,
         )
         nodelay = self._config.networking.tcp_nodelay
@@ -109,7 +118,9 @@ class TransferEngine:
         return OutgoingTransfer(sender, partial(self._pool.leave, key))
 
     def _total_rate_limit(self) -> int | None:
-        """Bits per second of all transfers now; None without a limit."""
+        """Return the current limit for all transfers together in bits per second, or None if there is
+        none.
+        """
         networking = self._config.networking
         by_time = networking.rate_by_time and RateSchedule.parse(networking.rate_by_time).rate_at(
             datetime.now(UTC)
@@ -117,12 +128,14 @@ class TransferEngine:
         return min((each for each in (networking.agent_rate_limit, by_time) if each), default=None)
 
     def _rate_per_transfer(self) -> int | None:
-        """Bits per second for each transfer that runs; None without a limit for all of them."""
+        """Return each running transfer's share of the total limit in bits per second, or None if there is
+        none.
+        """
         total_rate = self._total_rate_limit()
         return None if total_rate is None else total_rate // max(1, self._pool.transfers)
 
     def configure(self, config: AgentConfig) -> None:
-        """Settings for what begins from now on; running transfers keep theirs."""
+        """Apply new settings to future transfers. Running transfers keep theirs."""
         self._config = config
         self.incoming.streams = config.amst.max_streams
         self._pool.resize(config.amst.max_streams)
@@ -135,7 +148,7 @@ class TransferEngine:
 
 
 class OutgoingTransfer:
-    """A sender that can be cancelled and stopped before, while and after it runs."""
+    """A sender that can be cancelled or stopped at any time: before, during or after its run."""
 
     def __init__(self, sender: Sender, on_finished: Callable[[], None]) -> None:
         self._sender = sender
@@ -151,7 +164,7 @@ class OutgoingTransfer:
     async def run(self) -> Progress:
         self._task = asyncio.ensure_future(self._sender.run())
         if self._stopped:
-            # Not at once: a task that never began would not have noted that it ended.
+            # Defer the cancellation, because a task that never started would not record its final state.
             asyncio.get_running_loop().call_soon(self._task.cancel)
         try:
             await asyncio.wait([self._task])
@@ -163,18 +176,18 @@ class OutgoingTransfer:
         return self._sender.progress()
 
     def cancel(self) -> None:
-        """Tell the peer, which drops what it has, and end."""
+        """Cancel the transfer and notify the peer, which discards the partial file."""
         self._sender.cancel()
 
     def stop(self) -> None:
-        """End so that the same request goes on from there later."""
+        """Stop the transfer, so that the same request can resume it later."""
         self._stopped = True
         if self._task is not None:
             self._task.cancel()
 
 
 def log_finished(key: str, final_progress: Progress) -> None:
-    """The last words of a transfer, an own one or one of others. `key`: its id in the agent's list."""
+    """Log the final state of an outgoing or incoming transfer. `key` is its ID in the agent's list."""
     logs.event(
         logs.logger("transfers"),
         "transfer-ended",

@@ -27,7 +27,7 @@ REQUEST = {"path": "disk.img", "name": NAME, "peer": "lab-2"}
 
 
 class Region:
-    """One real agent with its own certificate, folder and ports."""
+    """A real agent with its own certificate, data directory and ports."""
 
     def __init__(self, root, ca, name, peer, endpoint):
         self.data = root / name
@@ -41,7 +41,7 @@ class Region:
         self.restart()
 
     def restart(self):
-        """Put another agent in the place of the one that has ended."""
+        """Replace the stopped agent with a new one."""
         self.agent = Agent(self.options, load_config(self.config))
 
     def write_config(self, name, peer, endpoint, extra=""):
@@ -126,7 +126,7 @@ async def test_replaces_precondition_protects_existing_file(tmp_path):
 
 async def test_nothing_is_sent_to_endpoint_with_unexpected_certificate(tmp_path):
     async with two_regions(tmp_path) as (source, target):
-        # The agent there still knows lab-1; only we have been told of other peers.
+        # The target still allows lab-1. Only the source's peer list changes.
         source.write_config("lab-1", "lab-3", target.endpoint)
         await source.agent.reload(force=True)
         for destination in ({"peer": "lab-3"}, {"endpoint": target.endpoint}):
@@ -162,7 +162,7 @@ def config(max_streams=4, **networking):
 @pytest.fixture
 @asynccontextmanager
 async def engine(tmp_path):
-    """One that nobody listens to, with four streams."""
+    """An engine with four streams and no listening port."""
     engine = TransferEngine(config(), tmp_path, None)
     yield engine
     engine.incoming.close()
@@ -214,7 +214,7 @@ async def test_concurrent_transfers_share_agent_rate_limit(tmp_path):
         ended = await asyncio.gather(*map(source.run_transfer, bodies))
         seconds = time.monotonic() - started_at
         assert [each["state"] for each in ended] == ["done"] * 3
-        # The first one may have all of it until the others begin.
+        # The first transfer may use the whole limit until the others start.
         assert 3 * size * 8 / seconds < 1.5 * rate
 
 

@@ -1,4 +1,4 @@
-"""What somebody asks an agent to send: JSON in, a request or the reason against it out. No I/O."""
+"""Parse and validate the JSON body of a transfer request. No I/O."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MAX_NAME
 
 MAX_PATH_BYTES: Final = 4096
-"""PATH_MAX of Linux."""
+"""PATH_MAX on Linux."""
 
 FIELD_DESCRIPTIONS: Final = {
     "path": "the file to send, in the data directory",
@@ -31,23 +31,23 @@ FIELD_DESCRIPTIONS: Final = {
         "file at the receiver)"
     ),
 }
-"""What a request has. `make synth` writes it into docs/reference/node-agent.md."""
+"""The fields of a request. `make synth` writes them into docs/reference/node-agent.md."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TransferRequest:
     path: Path
     name: str
-    """Where the receiver stores the file."""
+    """The relative path at which the receiver stores the file."""
     endpoint: str
     names: frozenset[str]
-    """DNS names of which the receiver's certificate must have one."""
+    """The receiver's certificate must contain one of these DNS names."""
     region: str | None = None
-    """The peer's region; None where an endpoint was given instead."""
+    """The peer's region, or None if the request specified an endpoint instead."""
     baseline: Path | None = None
-    """An older version of the file that the receiver has, too."""
+    """An older version of the file that the receiver also has."""
     replaces: str = OLDER
-    """What it may take the place of: see `transport/file_version.py`."""
+    """Which existing file the transfer may replace. See `transport/file_version.py`."""
 
 
 class _RequestBody(msgspec.Struct, forbid_unknown_fields=True):
@@ -60,7 +60,9 @@ class _RequestBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def parse_request(body: bytes, peers: Peers) -> TransferRequest:
-    """What a request's body wants. Raises HttpError. Paths are as written, not yet looked at."""
+    """Parse a request body. Paths are not resolved or checked on disk. Raises HttpError if the body is
+    invalid.
+    """
     try:
         fields = msgspec.json.decode(body, type=_RequestBody)
     except (msgspec.DecodeError, RecursionError) as error:

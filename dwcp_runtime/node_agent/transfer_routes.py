@@ -1,4 +1,4 @@
-"""The part of the admin port that is about transfers."""
+"""Admin API routes that start, list, cancel and stream the progress of transfers."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from dwcp_runtime.process.http_error import HttpError, bad_request, conflict, no
 MAX_EVENT_STREAMS: Final = 64
 
 EVENT_WRITE_TIMEOUT_SECONDS: Final = 10.0
-"""How long a follower may take to read an event."""
+"""How long a client may take to read an event."""
 
 EVENT_INTERVAL_SECONDS: Final = 0.5
 
@@ -32,8 +32,11 @@ _log = logs.logger("admin")
 
 
 class TransferRoutes:
-    """Those of `transfers`, which send from `folder`. `admit` raises for a request that may change nothing,
-    `body` reads one within bounds."""
+    """The handlers for `/transfers`, which send files from `data_dir`.
+
+    `authorize` raises HttpError for an unauthorized request. `read_body` reads a request body within the size
+    and time limits.
+    """
 
     def __init__(
         self,
@@ -50,7 +53,8 @@ class TransferRoutes:
         self._authorize = authorize
         self._read_body = read_body
         self._event_stream_slots = asyncio.Semaphore(MAX_EVENT_STREAMS)
-        # Held while it is decided whether a transfer with an id of a client's begins, or never does.
+        # Serializes the decision whether a transfer with a client-chosen ID starts or is cancelled in
+        # advance.
         self._client_id_lock = asyncio.Lock()
 
     def routes(self) -> list[web.RouteDef]:
@@ -92,7 +96,7 @@ class TransferRoutes:
                 f"id: {key[:64]!r} is not a valid transfer ID", f"an ID that matches {CLIENT_ID.pattern}"
             )
         async with self._client_id_lock:
-            # First: the file may be gone by now.
+            # Check this before validating, because the file may have been deleted since the first request.
             if (existing := await self._transfers.describe(key)) is not None:
                 return web.json_response(existing)
             return self._start_transfer(await self._validate(body), key)
@@ -105,7 +109,7 @@ class TransferRoutes:
         return await self._read_body(request)
 
     async def _validate(self, body: bytes) -> TransferRequest:
-        # The disk may be slow or far away, and probes must be answered meanwhile.
+        # The disk may be slow or remote, and the event loop must keep answering probes.
         return await asyncio.to_thread(self._data_dir.resolve_request, parse_request(body, self._peers()))
 
     def _start_transfer(self, transfer_request: TransferRequest, key: str | None = None) -> web.Response:
@@ -146,7 +150,7 @@ class TransferRoutes:
         """Streams the progress of a transfer as server-sent events until it finishes."""
         entry = self._entry(request)
         if entry.ended and "Last-Event-ID" in request.headers:
-            # How a browser is told not to connect again (WHATWG HTML, 9.2.3).
+            # Status 204 tells a browser not to reconnect (WHATWG HTML, section 9.2.3).
             return web.Response(status=HTTPStatus.NO_CONTENT)
         if self._event_stream_slots.locked():
             raise HttpError(
@@ -168,7 +172,7 @@ class TransferRoutes:
                         await response.write(event.encode())
                 await response.write_eof()
             except (ConnectionError, TimeoutError):
-                # The follower has gone or does not read; its place is for another one.
+                # The client has disconnected or stopped reading. Free its slot.
                 if request.transport is not None:
                     request.transport.abort()
         return response
@@ -184,7 +188,7 @@ class TransferRoutes:
         return entry
 
     def sending(self, path: Path) -> str | None:
-        """The path of the transfer that sends a file just now."""
+        """Return the URL path of the transfer that is currently sending a file, or None."""
         transfer = self._transfers.sending(path)
         return None if transfer is None else _transfer_path(transfer)
 

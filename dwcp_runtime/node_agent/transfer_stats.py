@@ -1,7 +1,8 @@
-"""Totals over all transfers, from snapshots of the running ones. Pure: time and snapshots come in.
+"""Accumulate agent-wide totals from snapshots of transfers. No I/O: the caller supplies the time and
+snapshots.
 
-Prometheus needs counters that only grow, while a transfer's own figures go when it is forgotten. So each
-snapshot is compared with the one before it, and what was added is entered here.
+Prometheus counters must never decrease, but a transfer's own counters disappear when it leaves the list. Each
+snapshot is therefore compared with the previous one, and the increase is added to the totals.
 """
 
 from __future__ import annotations
@@ -15,13 +16,14 @@ from charts_py.contract.processes.metrics import DEGRADED_LOSS_RATIO
 from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 
 OTHER_REGION: Final = "other"
-"""The region of every peer that is not a configured one. With their endpoints as labels, anybody who starts
-transfers could make any number of series."""
+"""The region label of all unconfigured peers. Using their endpoints would let any client that starts
+transfers create unlimited time series.
+"""
 
 LOSS_WINDOW_SECONDS: Final = 60.0
 
 DEGRADED_AFTER_CONNECTING_SECONDS: Final = 10.0
-"""Seconds of connecting, at the start or anew, after which a transfer counts as a degraded connection."""
+"""A transfer that has been connecting or reconnecting for this long counts as a degraded connection."""
 
 _Key = tuple[str, str, float | None]
 N = TypeVar("N", int, float)
@@ -29,26 +31,26 @@ N = TypeVar("N", int, float)
 
 @dataclass(kw_only=True)
 class TransferStats:
-    """What has been counted since the agent started. What the figures mean is said at those of `Progress`."""
+    """Totals since the agent started. See `Progress` for the meaning of each counter."""
 
     regions: Mapping[str, str] = field(default_factory=dict)
-    """The regions of peers, by each name and endpoint that a transfer may give."""
+    """Maps each name or endpoint that a transfer may use for its peer to the peer's region."""
     # By region and direction.
     wire: Counter[tuple[str, str]] = field(default_factory=Counter)
     durable: Counter[tuple[str, str]] = field(default_factory=Counter)
     # By region.
     retransmits: Counter[str] = field(default_factory=Counter)
     lost_streams: Counter[str] = field(default_factory=Counter)
-    # By direction, and codec or limit.
+    # By direction, and by codec or limiting factor.
     blocks: Counter[tuple[str, str]] = field(default_factory=Counter)
     block_file: Counter[tuple[str, str]] = field(default_factory=Counter)
     block_wire: Counter[tuple[str, str]] = field(default_factory=Counter)
     limited: dict[tuple[str, str], float] = field(default_factory=dict)
     encoded: int = 0
-    """Blocks that were sent."""
+    """The number of blocks sent."""
     encoding_failures: int = 0
     outcomes: Counter[tuple[str, str, str]] = field(default_factory=Counter)
-    """Ended transfers by direction, state and error code."""
+    """Finished transfers by direction, state and error code."""
     running: list[Progress] = field(default_factory=list)
     _now: float = 0.0
     _previous: dict[_Key, Progress] = field(default_factory=dict)
@@ -56,8 +58,10 @@ class TransferStats:
     _recent: dict[str, deque[tuple[float, int, int]]] = field(default_factory=dict)
 
     def observe(self, now: float, snapshots: Iterable[tuple[str, Progress]]) -> None:
-        """Enter every transfer that is known at `now` (seconds of any steady clock), each with its id. Runs
-        of one file may share an id."""
+        """Record the (ID, progress) of every transfer that is known at `now`, in monotonic seconds.
+
+        Several runs of one file may share an ID.
+        """
         self._now = now
         before, self._previous = self._previous, {}
         connecting, self._connecting_since = self._connecting_since, {}
@@ -82,11 +86,13 @@ class TransferStats:
                 recent.popleft()
 
     def region(self, progress: Progress) -> str:
-        """The region of a transfer's peer, for labels: from its name or endpoint."""
+        """Return the region label for a transfer's peer, looked up by name or endpoint."""
         return self.regions.get(progress.peer, OTHER_REGION)
 
     def loss(self) -> dict[str, float]:
-        """Share of segments that were sent again in the last minute, by region; none where none went."""
+        """Return the fraction of segments retransmitted in the last minute, for each region that had
+        traffic.
+        """
         ratios = {}
         for region, recent in self._recent.items():
             sent = sum(segments for _, segments, _ in recent)
@@ -96,7 +102,7 @@ class TransferStats:
         return ratios
 
     def connections(self) -> dict[tuple[str, bool], int]:
-        """Connections of running transfers by region, and whether they are healthy."""
+        """Count the connections of running transfers by (region, is healthy)."""
         loss = self.loss()
         counts: dict[tuple[str, bool], int] = Counter()
         for progress in self.running:
@@ -111,7 +117,7 @@ class TransferStats:
     def _accumulate(self, now: float, last: Progress, progress: Progress) -> None:
         region, direction = self.region(progress), progress.direction
         self.wire[region, direction] += _increase(progress.wire, last.wire)
-        # What was there before this run counts as resumed, and arrives in `durable` at once.
+        # Bytes from an earlier run count as resumed and appear in `durable` at once, so exclude them.
         self.durable[region, direction] += _increase(
             progress.durable - progress.resumed, last.durable - last.resumed
         )
@@ -133,7 +139,9 @@ class TransferStats:
 
 
 def _increase(current: N, previous: N) -> N:
-    """Figures fall only where a receiver of another version makes a sender cut its file anew."""
+    """Return the increase, or zero. Counters fall only if a receiver of another version makes the sender
+    split its file again.
+    """
     return max(current - previous, type(current)(0))
 
 

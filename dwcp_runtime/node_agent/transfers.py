@@ -1,4 +1,4 @@
-"""The transfers that an agent was asked for, and those that others send to it, under one list."""
+"""Manage the agent's outgoing transfers, and list them together with the incoming ones."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.transport.progress import FINAL_STATES, Progress, State
 
 MAX_RUNNING: Final = 64
-"""Transfers that one agent sends at a time: each takes block buffers and threads."""
+"""Limit on concurrent outgoing transfers. Each needs block buffers and threads."""
 
 MAX_FINISHED: Final = 256
-"""Ended transfers that can still be asked for."""
+"""Number of finished transfers that remain in the list."""
 
 _INTERRUPTED_MESSAGE: Final = (
     "interrupted by the agent's shutdown; the next agent that uses this data directory will resume the "
@@ -37,7 +37,7 @@ _log = logs.logger("transfers")
 
 
 class DuplicateTransferError(TransferNotAcceptedError):
-    """A running transfer sends to the same name of the same peer. `transfer` is its id."""
+    """The transfer with ID `transfer` is already sending to the same name at the same peer."""
 
     def __init__(self, transfer: str) -> None:
         super().__init__(f"transfer {transfer} is already sending a file with that name to that peer")
@@ -47,8 +47,9 @@ class DuplicateTransferError(TransferNotAcceptedError):
 @dataclass(frozen=True, kw_only=True)
 class TransferEntry:
     id: str
-    """An outgoing transfer has an id of this agent's own, another one for each run of the same file. An
-    incoming one has the id that its sender gave it."""
+    """An outgoing transfer has an ID that is local to this agent and differs for each run of the same file.
+    An incoming transfer has the ID that its sender assigned.
+    """
     progress: Progress
 
     @property
@@ -65,7 +66,7 @@ class _Run:
     outgoing: OutgoingTransfer
     final_progress: Progress | None = None
     interrupted: bool = False
-    """Whether the agent ends, and so the transfer does."""
+    """Whether the transfer was stopped because the agent is shutting down."""
     ended: asyncio.Event = field(default_factory=asyncio.Event)
     task: asyncio.Task[None] | None = None
 
@@ -74,7 +75,7 @@ class _Run:
 
 
 class TransferManager:
-    """Starts, lists, cancels and follows. Belongs to one event loop."""
+    """Starts, lists, cancels and follows transfers. Use it from one event loop."""
 
     def __init__(self, engine: TransferEngine, request_store: RequestStore) -> None:
         self._engine = engine
@@ -87,28 +88,29 @@ class TransferManager:
         return sum(run.final_progress is None for run in self._runs.values())
 
     def entries(self) -> list[TransferEntry]:
-        """Every transfer that is known, in the order of their start: own ones, then incoming ones."""
+        """Return the outgoing transfers in start order, followed by the incoming ones."""
         outgoing = [TransferEntry(id=key, progress=run.progress()) for key, run in self._runs.items()]
         return outgoing + self._incoming()
 
     def _incoming(self) -> list[TransferEntry]:
-        # Runs of one transfer have one id and follow each other: the ended ones come before the running one.
+        # The runs of one transfer share an ID and are sequential, so finished runs sort before the running
+        # one.
         snapshots = sorted(self._engine.incoming.progress(), key=lambda each: each.state not in FINAL_STATES)
         return [TransferEntry(id=each.transfer, progress=each) for each in snapshots]
 
     def get(self, key: str) -> TransferEntry | None:
-        """The transfer with this id; of several runs the last one."""
+        """Return the latest run of the transfer with this ID, or None."""
         if (run := self._runs.get(key)) is not None:
             return TransferEntry(id=key, progress=run.progress())
         return next((each for each in reversed(self._incoming()) if each.id == key), None)
 
     async def describe(self, key: str) -> dict[str, Any] | None:
-        """The same as plain values, also of one that ended long ago and was asked for under this id."""
+        """Return a transfer as a JSON object, falling back to the stored outcome for a client-chosen ID."""
         entry = self.get(key)
         return entry.as_json() if entry else await asyncio.to_thread(self._request_store.load_outcome, key)
 
     async def cancel_in_advance(self, key: str) -> dict[str, Any]:
-        """One with an id of a client's that doesn't run: if it has not ended, it never begins any more."""
+        """Ensure that a client-chosen ID that is not running never starts. Return its outcome."""
         description = await self.describe(key)
         if description is None:
             cancelled = Progress(
@@ -119,8 +121,13 @@ class TransferManager:
         return description
 
     def start(self, request: TransferRequest, *, key: str | None = None) -> TransferEntry:
-        """Begin a transfer, or go on with the one whose id is `key`. Raises NotTakenError while draining and
-        when too many run, AlreadySentError where one with the same target runs: two would only take turns."""
+        """Start a transfer, or resume the one with ID `key`.
+
+        Raises:
+            TransferNotAcceptedError: The agent is draining, or too many transfers are running.
+            DuplicateTransferError: A transfer to the same target is running. The two would keep displacing
+                each other.
+        """
         if self._draining:
             raise TransferNotAcceptedError(
                 "this agent is draining; use another agent, or retry after this one has restarted"
@@ -147,15 +154,17 @@ class TransferManager:
         return TransferEntry(id=key, progress=run.progress())
 
     def sending(self, path: Path) -> str | None:
-        """The id of a running transfer that reads this file, by its real path; None if none does."""
+        """Return the ID of a running transfer that reads the file at this resolved path, or None."""
         for key, run in self._runs.items():
             if run.final_progress is None and path in (run.request.path, run.request.baseline):
                 return key
         return None
 
     def cancel(self, key: str) -> bool:
-        """Ask one of this agent's own transfers to end; False where `key` is none of them. One that has ended
-        stays as it is."""
+        """Request cancellation of an outgoing transfer. Return False if `key` is not an outgoing transfer.
+
+        A finished transfer is left unchanged.
+        """
         run = self._runs.get(key)
         if run is None:
             return False
@@ -164,9 +173,9 @@ class TransferManager:
         return True
 
     async def follow(self, key: str, *, interval: float) -> AsyncIterator[TransferEntry]:
-        """The transfer now, every `every` seconds, and once more when it has ended; then it stops.
+        """Yield the transfer's state now, every `interval` seconds, and once more when it finishes.
 
-        Stops also when the transfer is forgotten.
+        The iteration also stops if the transfer leaves the list.
         """
         while (entry := self.get(key)) is not None:
             yield entry
@@ -182,14 +191,17 @@ class TransferManager:
         self._engine.incoming.drain()
 
     async def wait_idle(self) -> None:
-        """Until nothing runs, own or incoming."""
+        """Wait until no outgoing or incoming transfer is running."""
         for run in list(self._runs.values()):
             await run.ended.wait()
         await self._engine.incoming.wait_idle()
 
     async def interrupt(self, *, timeout: float) -> int:
-        """Stop what still runs here, tell the senders of what still comes to take it up again later, and
-        say how many own ones that were. What does not end within `timeout` seconds is not waited for."""
+        """Stop all running transfers so that they can resume later. Return the number of outgoing ones.
+
+        Incoming senders are told to retry later. Transfers that do not stop within `timeout` seconds are not
+        awaited.
+        """
         if timeout > 0:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(timeout):
@@ -216,7 +228,7 @@ class TransferManager:
             )
             raise
         except Exception as error:
-            # The engine promises not to raise; a fault in one transfer must not take the agent along.
+            # The engine should never raise, but a bug in one transfer must not crash the agent.
             logs.fault(_log, "transfer-fault", error, id=key)
             message = f"internal error in the agent: {type(error).__name__}"
             run.final_progress = _finalized(run.outgoing.progress(), State.FAILED, message, "internal")
@@ -235,17 +247,17 @@ class TransferManager:
         try:
             await asyncio.to_thread(self._request_store.save, key, request)
         except OSError as error:
-            # It is sent all the same, and only a restart would lose it.
+            # Send the file anyway. The request is lost only if the agent restarts.
             logs.event(_log, "request-not-saved", level=logging.WARNING, id=key, error=str(error))
 
     def _release_request(self, key: str, run: _Run) -> None:
         if run.final_progress is not None and run.final_progress.code == "shutdown":
-            # For the next agent.
+            # Leave the request for the next agent to resume.
             self._request_store.release(key)
             return
         if CLIENT_ID.fullmatch(key):
             try:
-                # First: one that is neither open nor ended would be sent a second time.
+                # Save the outcome first. An ID with neither a request nor an outcome would be sent again.
                 self._request_store.save_outcome(
                     key, TransferEntry(id=key, progress=run.progress()).as_json()
                 )

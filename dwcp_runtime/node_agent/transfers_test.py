@@ -20,7 +20,7 @@ INCOMING = Progress(transfer="ab" * 16, name="i", peer="lab-2", direction="in", 
 
 
 def distinct_requests():
-    """The same file under another name each time."""
+    """Yield requests for the same file, each with a different target name."""
     return (replace(REQUEST, name=f"disk-{number}") for number in count())
 
 

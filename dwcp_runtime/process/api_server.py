@@ -1,4 +1,4 @@
-"""Where a pod finds the API server of its cluster, and by what it is known there."""
+"""The address of the Kubernetes API server and a pod's service account credentials for it."""
 
 from __future__ import annotations
 
@@ -11,34 +11,39 @@ from typing import Final
 from dwcp_runtime.process.file_stamp import stamp
 
 SERVICE_ACCOUNT_DIR: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-"""Where Kubernetes puts a pod's token and the API server's authority."""
+"""The directory in which Kubernetes mounts a pod's token and the API server's CA certificate."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApiServer:
     url: str
     account: Path = SERVICE_ACCOUNT_DIR
-    """The folder of `token` and `ca.crt`. They are read for each request, since tokens are renewed."""
+    """The directory that contains `token` and `ca.crt`. They are read for each request, because tokens are
+    rotated.
+    """
 
     @property
     def ca_file(self) -> Path:
-        """Who signs the API server's certificate."""
+        """The certificate of the CA that signs the API server's certificate."""
         return self.account / "ca.crt"
 
     def token(self) -> str | None:
-        """By what the caller is known; None if its certificate says that."""
+        """Return the bearer token, or None if the client authenticates with a certificate."""
         return (self.account / "token").read_text().strip()
 
     def state(self) -> Hashable:
-        """Something else as soon as `context` has changed."""
+        """Return a value that changes whenever the result of `context` would change."""
         return stamp([self.ca_file])
 
     def context(self) -> ssl.SSLContext:
-        """What trusts the cluster's authority and nobody else. Raises OSError, of which ssl.SSLError is one.
+        """Return a TLS context that trusts only the cluster's CA.
 
-        Since Python 3.13 an authority must name its key, as RFC 5280 wants it. Those of clusters that were
-        made long ago, and of MicroK8s, don't; an authority can't be changed without its cluster, and every
-        other client of Kubernetes takes them.
+        Strict X.509 checks are disabled. Since Python 3.13 they require a CA certificate to identify its key,
+        as RFC 5280 specifies, but the CAs of old clusters and of MicroK8s do not. A CA cannot be replaced
+        without replacing its cluster, and all other Kubernetes clients accept these CAs.
+
+        Raises:
+            OSError: The CA file cannot be loaded. This includes ssl.SSLError.
         """
         context = ssl.create_default_context(cafile=self.ca_file)
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
@@ -46,7 +51,7 @@ class ApiServer:
 
     @classmethod
     def from_pod_environment(cls, environment: Mapping[str, str]) -> ApiServer | None:
-        """From the variables that Kubernetes sets in a pod; None outside of one."""
+        """Read the address from the variables that Kubernetes sets in a pod. Return None outside a pod."""
         host, port = environment.get("KUBERNETES_SERVICE_HOST"), environment.get("KUBERNETES_SERVICE_PORT")
         if not host:
             return None

@@ -1,4 +1,4 @@
-"""The names that a certificate is for, in lower case: DNS names and addresses."""
+"""Read a certificate's subject alternative names (DNS names and IP addresses), in lower case."""
 
 from __future__ import annotations
 
@@ -14,21 +14,25 @@ _NAME_TYPES: Final = frozenset({"DNS", "IP Address"})
 
 
 def peer_certificate_names(certificate: Mapping[str, Any] | None) -> frozenset[str]:
-    """Of a certificate as `SSLObject.getpeercert` gives it; none without one."""
+    """Return the names in a result of `SSLObject.getpeercert`, or an empty set if there is no certificate."""
     entries = (certificate or {}).get("subjectAltName", ())
     return frozenset(value.lower() for kind, value in entries if kind in _NAME_TYPES)
 
 
 class CertificateFile:
+    """Caches the names in a PEM certificate file, and rereads the file when it changes."""
+
     def __init__(self, path: Path) -> None:
         self._path = path
         self._stamp: Stamp | None = None
         self._names: frozenset[str] = frozenset()
         self.not_before = 0.0
-        """From when on it holds, in seconds since 1970, as `names` last found it."""
+        """The start of the certificate's validity as a Unix timestamp, as of the last call to `names`."""
 
     def names(self) -> frozenset[str]:
-        """Of the first certificate in it. While it can't be read, those that it had."""
+        """Return the names of the file's first certificate, or the last known names while the file is
+        unreadable.
+        """
         current_stamp = stamp([self._path])
         if current_stamp != self._stamp:
             try:
@@ -44,7 +48,9 @@ class CertificateFile:
 
 
 def leaf_certificate(pem: bytes) -> x509.Certificate:
-    """The first certificate, which is the holder's own. ValueError if there is none that can be read."""
+    """Return the first (leaf) certificate of a PEM chain. Raises ValueError if there is no valid
+    certificate.
+    """
     return x509.load_pem_x509_certificate(pem)
 
 

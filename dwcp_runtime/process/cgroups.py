@@ -1,4 +1,4 @@
-"""The control groups of this process: where the kernel keeps the limits of its container. See cgroups(7)."""
+"""Locate this process's cgroups, where the kernel exposes the container's resource limits. See cgroups(7)."""
 
 from __future__ import annotations
 
@@ -14,13 +14,15 @@ PROC_SELF_CGROUP: Final = Path("/proc/self/cgroup")
 def directories(
     controller: str, membership_file: Path = PROC_SELF_CGROUP, cgroup_root: Path = CGROUP_ROOT
 ) -> Iterator[Path]:
-    """Where the files of `controller`, such as `cpu`, may lie: those of the own group first, then those of
-    the groups around it."""
+    """Yield the directories that may hold the files of `controller`, such as `cpu`: the process's cgroup,
+    then its ancestors.
+    """
     with suppress(OSError):
         for line in membership_file.read_text().splitlines():
             _, controllers, path = line.split(":", 2)
             if controllers and controller not in controllers.split(","):
                 continue
-            # In a container the path may be the node's, while the folder shows only the own group.
+            # In a container, the path may be relative to the node's hierarchy while the mount shows only the
+            # container's cgroup.
             for group in (PurePosixPath(path), *PurePosixPath(path).parents):
                 yield cgroup_root / (controllers or "") / group.relative_to("/")

@@ -1,4 +1,4 @@
-"""What the kernel lets a container have."""
+"""Tests for reading a container's memory and CPU limits from cgroups v1 and v2."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ from dwcp_runtime.process import memory, processors
 
 @pytest.fixture
 def fake_cgroups(tmp_path):
-    """Makes a tree of control groups, and gives what leads to it."""
+    """A function that creates a fake cgroup tree and returns its membership file and root directory."""
 
     def make(membership, files):
         (tmp_path / "own").write_text(membership)

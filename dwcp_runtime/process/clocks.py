@@ -1,7 +1,7 @@
-"""What time it is where a clock may be wrong: the own one, and those of programs that answer this one.
+"""Detect clock skew, and estimate the current time, by comparing the local clock with those of other servers.
 
-Every answer over HTTP says what time its sender has. From then on that goes on by the time that passes here,
-whatever the own clock jumps to.
+The `Date` header of an HTTP response gives the sender's time. That time is then advanced with the monotonic
+clock, so jumps of the local clock do not affect it.
 """
 
 from __future__ import annotations
@@ -14,14 +14,17 @@ from statistics import median_low
 from typing import Final
 
 MAX_SKEW_SECONDS: Final = 60.0
-"""How far two clocks may differ without a word."""
+"""Clocks may differ by this much without being reported."""
 
 _UNITS: Final = ((86400.0, "days"), (3600.0, "hours"), (60.0, "minutes"))
-"""Whole ones, so that the words stay the same from one look to the next."""
+"""Skew is rounded to whole units, so that the message stays the same between checks."""
 
 
 class Clocks:
-    """`me`: whose the own one is, for people. Times are seconds since 1970."""
+    """The local clock and the observed remote clocks. Times are Unix timestamps.
+
+    `local_name` identifies the local clock in messages.
+    """
 
     def __init__(
         self,
@@ -34,10 +37,10 @@ class Clocks:
         self._local_clock = local_clock
         self._monotonic = monotonic
         self._offsets: dict[str, float] = {}
-        """What the clock of each showed when `passed` was 0."""
+        """Each remote clock's time minus the monotonic time."""
 
     def observe(self, name: str, headers: Mapping[str, str]) -> None:
-        """Take note of the `Date` of an answer."""
+        """Record the `Date` header of a response from the server `name`."""
         try:
             remote_time = parsedate_to_datetime(headers["Date"]).timestamp()
         except (KeyError, ValueError, OverflowError):
@@ -45,12 +48,17 @@ class Clocks:
         self._offsets[name] = remote_time - self._monotonic()
 
     def time_of(self, name: str) -> float:
-        """What the clock of another one shows; before it was heard, the own one."""
+        """Return the current time on the clock of `name`, or the local time if that clock has not been
+        observed.
+        """
         offset = self._offsets.get(name)
         return self._local_clock() if offset is None else offset + self._monotonic()
 
     def now(self) -> float | None:
-        """The own time, or that of most where it differs. None: two differ, and no third one decides."""
+        """Return the local time, or the median of all clocks if the local clock is skewed.
+
+        Return None if there are only two clocks and they disagree.
+        """
         readings = self._readings()
         median = median_low(readings.values())
         if len(readings) == 2 and _differ(*readings.values()):
@@ -59,12 +67,12 @@ class Clocks:
         return median if _differ(local_time, median) else local_time
 
     def now_datetime(self) -> datetime:
-        """The same, and the own time where nobody knows."""
+        """Return `now` as a datetime, falling back to the local time if it is undecided."""
         now = self.now()
         return datetime.fromtimestamp(self._local_clock() if now is None else now, UTC)
 
     def problems(self) -> list[str]:
-        """A sentence for each clock that is wrong."""
+        """Return a message for each skewed clock."""
         readings = self._readings()
         if self.now() is None:
             (first_name, first), (second_name, second) = readings.items()

@@ -8,7 +8,7 @@ NOW, DAY = 1_800_000_000.0, 86400.0
 
 
 class FakeClocks:
-    """Clocks of which the test sets the own one."""
+    """Clocks whose local offset and elapsed time the test controls."""
 
     def __init__(self):
         self.local_offset = self.elapsed = 0.0

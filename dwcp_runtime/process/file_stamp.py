@@ -1,4 +1,4 @@
-"""Whether files have changed, without reading them."""
+"""Detect file changes with `stat`, without reading the files."""
 
 from __future__ import annotations
 
@@ -6,13 +6,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 Stamp = tuple[tuple[int, int, int, int] | None, ...]
-"""Device, inode, time of change in ns and size of each file, None where there is none."""
+"""The device, inode, mtime in nanoseconds and size of each file, or None for a missing file."""
 
 
 def stamp(paths: Sequence[Path]) -> Stamp:
-    """The stamp of the files that the paths lead to, through links. When a mounted ConfigMap or Secret
-    changes, Kubernetes writes a new folder and points one link (`..data`) to it, so the same paths lead to
-    other files."""
+    """Return the stamp of the files at `paths`, following symlinks.
+
+    When a mounted ConfigMap or Secret changes, Kubernetes writes a new directory and repoints the `..data`
+    symlink, so the same paths resolve to different files.
+    """
     return tuple(_stamp_file(path) for path in paths)
 
 

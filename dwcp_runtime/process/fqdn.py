@@ -1,4 +1,4 @@
-"""What the name service calls the own machine."""
+"""Resolve this host's fully qualified domain name (FQDN) without blocking."""
 
 from __future__ import annotations
 
@@ -7,5 +7,5 @@ import threading
 
 
 def add_in_background(names: set[str]) -> None:
-    """Add the machine's full name as soon as it is known. Nobody waits for a name service that is down."""
+    """Add the FQDN to `names` from a background thread, so that a DNS outage cannot delay the caller."""
     threading.Thread(target=lambda: names.add(socket.getfqdn()), name="own-name", daemon=True).start()

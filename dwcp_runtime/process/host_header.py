@@ -1,9 +1,9 @@
-"""Whether a plain HTTP request was meant for this program, by its `Host` header.
+"""Validate the `Host` header of plain HTTP requests to prevent DNS rebinding.
 
-A web page can let its own name lead to an address that only the browser beside it reaches (DNS rebinding).
-The browser then takes the program's answers for those of the page's own server, and the page reads them.
-Its requests bear the page's name. So a name that a stranger can own on the internet is refused, unless it is
-known to be the program's. Addresses and private names are taken.
+A web page can point its own DNS name at an address that only the visitor's browser can reach. The browser
+then treats this program's responses as same-origin, and the page can read them. Such requests carry the
+page's name as `Host`. Any name that could be registered on the internet is therefore rejected, unless it is
+known to belong to this program. IP addresses and private names are accepted.
 """
 
 from __future__ import annotations
@@ -14,17 +14,21 @@ from http import HTTPStatus
 from typing import Final
 
 REJECTED_STATUS: Final = HTTPStatus.MISDIRECTED_REQUEST
-"""The status for a request that was meant for somebody else."""
+"""The status for a request with a rejected `Host`."""
 
 PRIVATE_SUFFIXES: Final = frozenset({"localhost", "local", "internal", "svc", "lan", "home.arpa"})
-"""No public name ends so: this machine, the local network, clouds' own names, Services of Kubernetes."""
+"""Suffixes that no public name has: localhost, local networks, cloud-internal names and Kubernetes
+Services.
+"""
 
 
 def is_allowed(host: str | None, names: Collection[str] = ()) -> bool:
-    """Whether a request with this `Host` is to be answered.
+    """Return True if a request with this `Host` header may be served.
 
-    `host`: as it came, with or without a port; None or empty if there is none, which no browser does.
-    `names`: what the program is called besides, without ports. Each stands for the names below it, too.
+    Args:
+        host: The header value, with or without a port. A missing or empty header is allowed, because browsers
+            always send one.
+        names: Additional allowed names, without ports. Each also allows its subdomains.
     """
     if not host:
         return True
@@ -39,12 +43,12 @@ def is_allowed(host: str | None, names: Collection[str] = ()) -> bool:
 
 
 def rejection_message(host: str) -> str:
-    """What is wrong with a `Host` that is refused."""
+    """Return the error message for a rejected `Host` header."""
     return f"Host {_without_port(host)[:255]!r} is not an allowed name for this server"
 
 
 def describe_allowed(names: Collection[str], option: str) -> str:
-    """What may stand there instead. `option`: the one that allows further names."""
+    """Describe the allowed `Host` values. `option` is the command-line option that allows more names."""
     known = sorted(filter(None, map(_normalize, names)))
     return ", ".join(
         ["an IP address, localhost, a cluster-internal name", *known, f"or a name allowed with {option}"]

@@ -1,4 +1,4 @@
-"""Refusals of the agents' HTTP ports: what is wrong, and what is allowed."""
+"""Error responses of the agents' HTTP ports. Each states the problem (`error`) and the remedy (`allowed`)."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ from aiohttp import web
 
 
 class HttpError(Exception):
-    """A request is not done. `retry_after`: in how many seconds it may be. `more`: what else the answer
-    says."""
+    """A request was rejected.
+
+    `retry_after` sets the `Retry-After` header, in seconds. `extra_fields` are added to the JSON response.
+    """
 
     def __init__(
         self,
@@ -46,7 +48,10 @@ def too_large(max_bytes: int) -> HttpError:
 def from_aiohttp(
     error: web.HTTPException, request: web.Request, *, max_bytes: int, documentation: str
 ) -> HttpError:
-    """What aiohttp refuses by itself. `most_bytes`: of a body; `manual`: where more is said."""
+    """Convert an error that aiohttp raised itself.
+
+    `max_bytes` is the body size limit, and `documentation` says where to find more information.
+    """
     if isinstance(error, web.HTTPRequestEntityTooLarge):
         return too_large(max_bytes)
     if isinstance(error, web.HTTPMethodNotAllowed):

@@ -1,8 +1,8 @@
-"""An HTTP port that no crowd can shut.
+"""An aiohttp server port that stays reachable during a connection flood.
 
-It may take requests over TLS and plain ones. The first byte of a connection tells which it is. There is room
-for so many connections, and who has shown a certificate has room of its own: however many others come, say
-nothing or stay, neither clients nor probes are kept out.
+The port can serve both TLS and plain HTTP, which it distinguishes by the first byte of a connection.
+Authenticated and unauthenticated connections have separate limits, so no number of idle or silent connections
+can lock out clients or probes.
 """
 
 from __future__ import annotations
@@ -22,37 +22,39 @@ from aiohttp import web
 from dwcp_runtime.process.pending_connections import PendingConnectionLimiter, accept_forever
 
 TLS_HANDSHAKE_BYTE: Final = b"\x16"
-"""What TLS begins with. No HTTP request does."""
+"""The first byte of a TLS connection. No HTTP request starts with it."""
 
 HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0
-"""How long a client may take to show its certificate."""
+"""How long a client may take to present its certificate."""
 
 EVICTION_GRACE_SECONDS: Final = 2.0
-"""How long each connection may stay, whoever else comes from the same place."""
+"""A connection cannot be evicted by another one from the same source until it is this old."""
 
 MAX_CONNECTIONS: Final = 2000
-"""Of clients. An idle one with TLS takes some ten kB."""
+"""Limit on authenticated connections. An idle TLS connection takes a few tens of kB."""
 
 MAX_UNAUTHENTICATED: Final = 256
-"""Of those without a certificate, where clients have one. Probes, and whoever asks how things are."""
+"""Limit on connections without a certificate, such as probes and status queries, on a port whose clients have
+one.
+"""
 
 LINGER_SECONDS: Final = 1.0
-"""How long the rest of a body is read that was answered early: else the client might not see the answer."""
+"""How long to keep reading a request body after responding early. Otherwise, the client might not see the
+response.
+"""
 
 
 def connection_limit() -> int:
-    """Where the process may have few descriptors, its connections leave half of them to all else."""
+    """Return the connection limit, capped at half of the process's file descriptor limit."""
     return min(MAX_CONNECTIONS, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
 
 
 @dataclass(eq=False)
 class _Connection:
-    """One connection."""
-
     source: str
     setup_task: asyncio.Task[None] | None = None
     handler: web.RequestHandler | None = None
-    """Who serves it, once it has said something."""
+    """The aiohttp handler, set once the client has sent its first byte."""
 
     @property
     def is_closed(self) -> bool:
@@ -68,11 +70,15 @@ class _Connection:
 
 
 class HttpListener:
-    """Takes the connections of a port. Each goes on with a handler of `serving`.
+    """Accepts a port's connections and passes each one to a handler from `handler_factory`.
 
-    `contexts` gives the TLS context for the next connection, which is to demand a certificate; without it
-    none has TLS. `wait_seconds`: how long a connection may say nothing at first. `strangers`: how many may be
-    there without a certificate; None: as many as with one.
+    Args:
+        contexts: Returns the TLS context for the next connection, which must require a client certificate.
+            None disables TLS.
+        handler_factory: Creates the aiohttp handler for a connection.
+        wait_seconds: How long to wait for a connection's first byte.
+        max_unauthenticated: The limit on unauthenticated connections. With None, it equals the limit on
+            authenticated ones.
     """
 
     def __init__(
@@ -96,22 +102,24 @@ class HttpListener:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def open(self, bound: asyncio.Server) -> None:
-        """Listen in place of a server that has its addresses, and serves nobody yet."""
+        """Accept connections on the sockets of `bound`, a server that is bound but not yet serving."""
         for bound_socket in bound.sockets:
-            # The event loop keeps the descriptor itself for the server.
+            # Duplicate the descriptor, because the event loop reserves the original for the server.
             listening = socket.socket(fileno=os.dup(bound_socket.fileno()))
             listening.setblocking(False)
             listening.listen(1024)
             self._spawn(self._accept_loop(listening))
 
     async def close(self) -> None:
-        """Take no more connections, and end those that have not told yet what they are."""
+        """Stop accepting, and close the connections that have not reached a handler yet."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def mark_authenticated(self, handler: web.RequestHandler) -> None:
-        """Its client has shown otherwise than by a certificate who it is."""
+        """Count a connection as authenticated after its client has identified itself without a
+        certificate.
+        """
         connection = next((each for each in self._unauthenticated.all() if each.handler is handler), None)
         if connection is not None:
             self._promote(connection)
@@ -153,7 +161,7 @@ class HttpListener:
             else:
                 _, connection.handler = await loop.connect_accepted_socket(self._handler_factory, sock)
         except (OSError, TimeoutError):
-            # Also ssl.SSLError: no certificate, or none that is trusted here.
+            # This includes ssl.SSLError for a missing or untrusted client certificate.
             sock.close()
         except asyncio.CancelledError:
             sock.close()
@@ -161,7 +169,7 @@ class HttpListener:
 
 
 def _admit(limiter: PendingConnectionLimiter[_Connection], connection: _Connection) -> bool:
-    """Whether there is room for this one. Another one may have to go for it."""
+    """Try to admit a connection, evicting another one if necessary. Return True if it was admitted."""
     if limiter.full:
         for existing in limiter.all():
             if existing.is_closed:
@@ -173,7 +181,7 @@ def _admit(limiter: PendingConnectionLimiter[_Connection], connection: _Connecti
 
 
 async def _peek_first_byte(sock: socket.socket) -> bytes:
-    """It stays unread. Empty where the client has closed."""
+    """Return the first byte without consuming it, or b"" if the client has closed the connection."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     loop.add_reader(sock.fileno(), ready.set)
@@ -190,7 +198,9 @@ IDLE_TIMEOUT_SECONDS: Final = 75.0
 
 @dataclass(frozen=True, kw_only=True)
 class HttpPort:
-    """Close it."""
+    """A listening port that serves an aiohttp application. Create it with `open`, and call `close` when
+    done.
+    """
 
     number: int
     _listener: HttpListener
@@ -208,8 +218,14 @@ class HttpPort:
         contexts: Callable[[], ssl.SSLContext] | None = None,
         max_unauthenticated: int | None = MAX_UNAUTHENTICATED,
     ) -> Self:
-        """Listen on `host` (None: every address); port 0 is any free one. `close_seconds`: how long requests
-        may still take at the end. The others as `HttpListener` has them. OSError if the port can't be had."""
+        """Listen on `host`, or on all addresses if it is None. Port 0 selects a free port.
+
+        `close_seconds` is the time that running requests get to finish on `close`. See `HttpListener` for
+        `contexts` and `max_unauthenticated`.
+
+        Raises:
+            OSError: The port cannot be bound.
+        """
         runner = web.AppRunner(
             application,
             access_log=None,
@@ -221,7 +237,7 @@ class HttpPort:
         handler_factory = runner.server
         assert handler_factory is not None
         try:
-            # It only has the addresses: the doorway takes their connections.
+            # This server only binds the addresses. The listener accepts the connections.
             server = await asyncio.get_running_loop().create_server(
                 handler_factory, host, port, backlog=1024, start_serving=False
             )
@@ -239,11 +255,11 @@ class HttpPort:
         return cls(number=number, _listener=listener, _server=server, _runner=runner)
 
     def mark_authenticated(self, request: web.Request) -> None:
-        """Keep room for whoever asks this, as for one with a certificate: it has shown who it is."""
+        """Count the request's connection as authenticated, as if its client had presented a certificate."""
         self._listener.mark_authenticated(request.protocol)
 
     async def close(self) -> None:
-        """Answer what is under way, and close the port."""
+        """Finish the running requests and close the port."""
         await self._listener.close()
         self._server.close()
         await self._runner.cleanup()

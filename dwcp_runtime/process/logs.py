@@ -1,7 +1,7 @@
-"""Structured logs: JSON lines for machines, plain lines on a terminal, and never a secret.
+"""Structured logging: JSON lines by default, plain text on a terminal, and secrets always redacted.
 
-An event is a short name in kebab case with fields. Whoever logs gives facts as fields and no sentences, so
-that both forms carry the same.
+An event has a short kebab-case name and fields. Pass facts as fields, not as sentences, so that both formats
+carry the same information.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ _SECRET = re.compile(r"token|secret|password|private|authorization|credential", 
 
 _FIELDS: Final = "dwcp_fields"
 _MAX_VALUE_LENGTH: Final = 4096
-"""Of a value; a longer one is cut. Traces are logged whole."""
+"""Longer values are truncated. Tracebacks are logged in full."""
 
 
 def logger(name: str) -> logging.Logger:
-    """The logger of one part of the agent, such as `admin`."""
+    """Return the logger for a component, such as `admin`."""
     return logging.getLogger(f"{ROOT}.{name}")
 
 
 def event(log: logging.Logger, name: str, /, *, level: int = logging.INFO, **fields: Any) -> None:
-    """Log that something happened. Fields are plain values; those named like a secret are hidden."""
+    """Log an event. Fields must be plain values, and fields whose names suggest a secret are redacted."""
     if log.isEnabledFor(level):
         log.log(level, name, extra={_FIELDS: fields})
 
 
 def fault(log: logging.Logger, name: str, error: BaseException, /, **fields: Any) -> None:
-    """Log a fault of the program's own, with where it came from."""
+    """Log an unexpected exception with its traceback."""
     trace = "".join(traceback.format_exception(error))
     event(log, name, level=logging.ERROR, error=f"{type(error).__name__}: {error}", trace=trace, **fields)
 
@@ -46,9 +46,9 @@ def fault(log: logging.Logger, name: str, error: BaseException, /, **fields: Any
 def configure(
     stream: TextIO | None = None, *, as_json: bool | None = None, level: int = logging.INFO
 ) -> logging.Handler:
-    """Send the runtime's logs to `stream` (standard error), as JSON unless it is a terminal.
+    """Send the runtime's logs to `stream` (default: standard error), as JSON unless it is a terminal.
 
-    Returns the handler, so that a test can take it away again.
+    Return the handler, so that a test can remove it.
     """
     stream = stream or sys.stderr
     if as_json is None:
@@ -59,7 +59,7 @@ def configure(
     root.handlers = [handler]
     root.setLevel(level)
     root.propagate = False
-    # Warnings and errors of libraries are logged in the same form, and nothing else of theirs.
+    # Log the warnings and errors of libraries in the same format, and drop their other messages.
     logging.getLogger().handlers = [handler]
     logging.getLogger().setLevel(logging.WARNING)
     return handler
@@ -80,8 +80,11 @@ class JsonFormatter(logging.Formatter):
 
 
 class PlainFormatter(logging.Formatter):
-    """`HH:MM:SS level event key=value ...` for people. Control characters are escaped: a name that comes
-    from elsewhere can neither forge a line nor steer the terminal."""
+    """Formats `HH:MM:SS level event key=value ...` for a terminal.
+
+    Control characters are escaped, so that an untrusted name can neither forge a line nor control the
+    terminal.
+    """
 
     def format(self, record: logging.LogRecord) -> str:
         fields = _fields(record)
@@ -97,7 +100,7 @@ class PlainFormatter(logging.Formatter):
 
 
 class _BestEffortHandler(logging.StreamHandler[TextIO]):
-    """A log that cannot be written must not end what is being logged."""
+    """Ignores write errors, because a logging failure must not abort the operation being logged."""
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - the name is logging's
         pass

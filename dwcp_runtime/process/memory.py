@@ -1,4 +1,4 @@
-"""How much memory this container may take, and how many of its processes the kernel has ended for it."""
+"""Read the container's memory limit and OOM kill count from its cgroup."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Final
 from dwcp_runtime.process import cgroups
 
 _NO_LIMIT: Final = 1 << 60
-"""Version 1 writes a number near 2^63 where there is no limit, and version 2 a word."""
+"""Without a limit, cgroup v1 reports a number near 2^63, and cgroup v2 reports `max`."""
 
 _OOM_KILLS: Final = re.compile(r"^oom_kill (\d+)$", re.MULTILINE)
 
@@ -18,7 +18,9 @@ _OOM_KILLS: Final = re.compile(r"^oom_kill (\d+)$", re.MULTILINE)
 def limit(
     membership_file: Path = cgroups.PROC_SELF_CGROUP, cgroup_root: Path = cgroups.CGROUP_ROOT
 ) -> int | None:
-    """The lowest limit in bytes of the own group and those around it; None without any."""
+    """Return the lowest limit in bytes of the process's cgroup and its ancestors, or None if there is
+    none.
+    """
     limits = []
     for directory in cgroups.directories("memory", membership_file, cgroup_root):
         for name in ("memory.max", "memory.limit_in_bytes"):
@@ -31,7 +33,7 @@ def limit(
 def oom_kills(
     membership_file: Path = cgroups.PROC_SELF_CGROUP, cgroup_root: Path = cgroups.CGROUP_ROOT
 ) -> int | None:
-    """How many processes of the own group the kernel has ended for lack of memory; None if it doesn't say."""
+    """Return the number of OOM kills in the process's cgroup, or None if the kernel does not report it."""
     for directory in cgroups.directories("memory", membership_file, cgroup_root):
         for name in ("memory.events", "memory.oom_control"):
             with suppress(OSError):

@@ -1,4 +1,4 @@
-"""Metrics in Prometheus' text format, under the names of the contract."""
+"""Export the metrics that the contract defines, in the Prometheus text format."""
 
 from __future__ import annotations
 
@@ -13,25 +13,27 @@ from prometheus_client.registry import Collector
 from charts_py.contract.processes import metrics as contract
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
-"""Of the text that Prometheus scrapes."""
+"""The content type of the Prometheus text format."""
 
 Samples = Iterable[tuple[tuple[str, ...], float]]
-"""The values of a metric's labels, in their order, and the figure."""
+"""The samples of one metric: (label values in the metric's label order, value)."""
 
 
 MetricSamples = Mapping[contract.Metric, Samples]
-"""What is known now. A metric that is left out has no sample."""
+"""The current samples of each metric. An omitted metric has no samples."""
 
 
 class AppCollector(Collector):
-    """All metrics that the contract has for an app, but for histograms, which collect themselves."""
+    """Collects all of an app's metrics in the contract, except histograms, which have their own
+    collectors.
+    """
 
     def __init__(self, app: str, get_samples: Callable[[], MetricSamples]) -> None:
         self._metrics = [each for each in contract.METRICS if each.app == app and each.kind != "histogram"]
         self._get_samples = get_samples
 
     def describe(self) -> Iterable[Metric]:
-        """Names alone, so that registering does not collect."""
+        """Return the metrics without samples, so that registration does not trigger a collection."""
         return [metric_family(each, []) for each in self._metrics]
 
     def collect(self) -> Iterable[Metric]:
@@ -48,7 +50,9 @@ def metric_family(metric: contract.Metric, samples: Samples) -> Metric:
 
 
 def registry(*collectors: Collector) -> CollectorRegistry:
-    """A registry with these collectors alone. Libraries add metrics of their own to the global one."""
+    """Return a registry with only these collectors. The global registry would also contain metrics from
+    libraries.
+    """
     result = CollectorRegistry(auto_describe=False)
     for collector in collectors:
         result.register(collector)

@@ -1,4 +1,4 @@
-"""What the options of every program have in common: their error, addresses, and who reaches plain ports."""
+"""Parse and validate the command-line options that all programs share: addresses and `--insecure`."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from charts_py.contract.program.user_error import UserError
 @dataclass(frozen=True, kw_only=True)
 class Address:
     host: str
-    """Empty for every address of the machine."""
+    """Empty for all local addresses."""
     port: int
-    """0 for any free one."""
+    """0 selects a free port."""
 
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host or '*'}:{self.port}"
@@ -27,8 +27,12 @@ _ADDRESS: Final = re.compile(r"(?:\[([^]]*:[^]]*)\]|([^][:]*))(?::([0-9]{1,5}))?
 
 
 def parse_address(text: str, *, port: int | None = None) -> Address:
-    """`host:port` or `[v6]:port`; no host, or `*`, is every address. `port`: where the text has none. Raises
-    UserError."""
+    """Parse `host:port` or `[v6]:port`. An empty host or `*` means all addresses, and `port` is the default
+    port.
+
+    Raises:
+        UserError: The text is not a valid address.
+    """
     match = _ADDRESS.fullmatch(text)
     number = (match[3] or port) if match else None
     if match is None or number is None or int(number) > 65535:
@@ -40,10 +44,12 @@ def parse_address(text: str, *, port: int | None = None) -> Address:
 
 
 def peer_address(text: str) -> Address:
-    """Where somebody else listens. Raises UserError."""
+    """Parse the address of a remote server, which needs both a host and a port. Raises UserError if it is
+    invalid.
+    """
     address = parse_address(text)
     try:
-        # As every look-up of the name does. It would fail at each request.
+        # Every DNS lookup encodes the name this way, so fail now instead of on each request.
         address.host.encode("idna")
     except UnicodeError:
         raise UserError(
@@ -56,9 +62,10 @@ def peer_address(text: str) -> Address:
 
 
 def check_insecure(host: str, *, address: str, danger: str, forced: bool) -> None:
-    """Refuse to serve without TLS where other machines reach it. Raises UserError.
+    """Raise UserError if a server without TLS would be reachable from other hosts, unless `forced` is set.
 
-    `host` is what the agent listens on, `address` how people know it, `danger` what anybody could do there.
+    `host` is the address that the server listens on. `address` and `danger` appear in the message: the
+    address as the user knows it, and what an attacker could do there.
     """
     if not forced and not is_loopback(host):
         raise UserError(
@@ -68,12 +75,14 @@ def check_insecure(host: str, *, address: str, danger: str, forced: bool) -> Non
 
 
 def default_plain_http_host() -> str:
-    """Where a port without certificates listens if nobody names an address, as people write it."""
+    """Return the default listen address for a port without TLS, in command-line notation."""
     return os.environ.get(commands.PLAIN_HOST_VARIABLE) or "127.0.0.1"
 
 
 def is_loopback(host: str) -> bool:
-    """Whether only the machine itself reaches this host. A name other than `localhost` may be any address."""
+    """Return True if `host` is a loopback address or `localhost`. Any other name could resolve to any
+    address.
+    """
     if host == "localhost":
         return True
     try:

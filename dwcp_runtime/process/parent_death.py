@@ -1,4 +1,4 @@
-"""A child process that the kernel ends with its parent: PR_SET_PDEATHSIG of prctl(2)."""
+"""Have the kernel kill a child process when its parent exits, using PR_SET_PDEATHSIG. See prctl(2)."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ _LIBC: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def die_with_parent(parent_pid: int) -> Callable[[], None]:
-    """What a child calls before it becomes another program, as `preexec_fn`. `parent` is the process id of
-    who starts it."""
+    """Return a `preexec_fn` that has the child killed when `parent_pid`, the process that starts it,
+    exits.
+    """
 
     def set_death_signal() -> None:
         _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)

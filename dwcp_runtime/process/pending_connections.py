@@ -1,4 +1,6 @@
-"""Room for connections whose peers have not said who they are, shared among their addresses."""
+"""Accept connections, and limit the unauthenticated ones so that no source address can lock out the
+others.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +12,18 @@ from collections.abc import AsyncIterator, Callable, Hashable
 from typing import Final, Generic, TypeVar
 
 IPV6_SOURCE_BITS: Final = 64
-"""Of an IPv6 address, those that name a source (RFC 6177)."""
+"""The prefix length that identifies an IPv6 source (RFC 6177)."""
 
 ACCEPT_RETRY_SECONDS: Final = 0.1
-"""Until connections are taken again, when the process had no descriptor left for one."""
+"""Delay before accepting again after an error, such as running out of file descriptors."""
 
 ConnectionT = TypeVar("ConnectionT", bound=Hashable)
 
 
 def source_key(host: str) -> str:
-    """What an address counts as: an IPv4 address itself, an IPv6 one as its network."""
+    """Return the source that an address counts toward: the address itself for IPv4, or its /64 network for
+    IPv6.
+    """
     address = ipaddress.ip_address(host.partition("%")[0])
     if isinstance(address, ipaddress.IPv4Address):
         return str(address)
@@ -31,8 +35,7 @@ def source_key(host: str) -> str:
 async def accept_forever(
     listening: socket.socket, *, on_error: Callable[[OSError], None] = lambda error: None
 ) -> AsyncIterator[tuple[socket.socket, str]]:
-    """The connections that come, each with its source, for ever. `failed` hears why one could not be
-    taken."""
+    """Yield each accepted socket with its source key, forever. `on_error` is called when `accept` fails."""
     loop = asyncio.get_running_loop()
     while True:
         try:
@@ -42,18 +45,19 @@ async def accept_forever(
             await asyncio.sleep(ACCEPT_RETRY_SECONDS)
             continue
         yield sock, source_key(address[0])
-        # To accept what is there doesn't wait: a flood of connections would keep the others from their turn,
-        # and a task that is ended before its first turn would leave its socket open.
+        # Accepting a queued connection does not yield to the event loop. Without this, a flood would starve
+        # other tasks, and a task that is cancelled before it first runs would leak its socket.
         await asyncio.sleep(0)
 
 
 class PendingConnectionLimiter(Generic[ConnectionT]):
-    """At most `most` of them. While there is room, a source may have all of it.
+    """Tracks at most `limit` connections. While slots are free, one source may use all of them.
 
-    Without room, somebody has to go for each one that comes: the oldest of the source that has most, so that
-    a source with few always gets in. The newcomer goes itself if its own source has most, unless the oldest
-    there has had `patience` seconds: who means it has said who it is by then. Behind a balancer or NAT that
-    shows one address for all, this alone keeps idle connections from locking the others out.
+    When it is full, each new connection evicts the oldest connection of the source that has the most, so a
+    source with few connections is always admitted. If the new connection's own source has the most, it is
+    rejected, unless that source's oldest connection is at least `grace_seconds` old. A legitimate client has
+    authenticated by then. Behind a load balancer or NAT, where all clients share one address, only this rule
+    stops idle connections from locking out the others.
     """
 
     def __init__(self, *, limit: int, grace_seconds: float) -> None:
@@ -73,9 +77,10 @@ class PendingConnectionLimiter(Generic[ConnectionT]):
         return tuple(self._sources)
 
     def admit(self, connection: ConnectionT, source: str, now: float) -> ConnectionT | None:
-        """Take `who` in, and say who has to go for it: nobody, another one, or `who` itself.
+        """Try to admit `connection`. Return the connection that must be closed: None, an evicted one, or this
+        one.
 
-        `now` is in seconds of any clock that never goes back.
+        `now` is a monotonic time in seconds.
         """
         evicted = self._choose_eviction(source, now) if self.full else None
         if self.full and evicted is None:
@@ -87,7 +92,7 @@ class PendingConnectionLimiter(Generic[ConnectionT]):
         return evicted
 
     def release(self, connection: ConnectionT) -> None:
-        """It has said who it is, or has gone. Repeatable."""
+        """Free the slot of a connection that has authenticated or closed. Idempotent."""
         source = self._sources.pop(connection, None)
         if source is not None:
             del self._admitted_at[source][connection]
@@ -97,7 +102,7 @@ class PendingConnectionLimiter(Generic[ConnectionT]):
     def _choose_eviction(self, source: str, now: float) -> ConnectionT | None:
         busiest = max(self._admitted_at.values(), key=len)
         same_source = self._admitted_at.get(source) or OrderedDict[ConnectionT, float]()
-        # With one place more or less they would only take turns.
+        # With a difference of only one slot, the two sources would keep evicting each other.
         if not same_source or len(busiest) > len(same_source) + 1:
             return next(iter(busiest))
         oldest, admitted_at = next(iter(same_source.items()))

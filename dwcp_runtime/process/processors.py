@@ -1,4 +1,6 @@
-"""How many processors this process may use: a container sees all of its node's, and is given fewer."""
+"""Count the CPUs that this process may use. A container sees all of its node's CPUs but may be limited to
+fewer.
+"""
 
 from __future__ import annotations
 
@@ -14,26 +16,27 @@ from dwcp_runtime.process import cgroups
 
 
 def available() -> int:
-    """At least 1."""
+    """Return the number of CPUs that the affinity mask and cgroup quotas allow, and at least 1."""
     return max(1, min([len(os.sched_getaffinity(0)), *quotas(cgroups.PROC_SELF_CGROUP, cgroups.CGROUP_ROOT)]))
 
 
 @lru_cache(maxsize=1)
 def usable() -> int:
-    """The same, and at most as many as the agents' memory is reckoned for."""
+    """Return `available()`, capped at the CPU count that the agents' memory budget assumes."""
     return min(PROCESSORS, available())
 
 
 def quotas(membership_file: Path, cgroup_root: Path) -> Iterator[int]:
-    """The limits of the process's control groups, in whole processors: one for each group that has a limit,
-    those around the own one included."""
+    """Yield the CPU quota, rounded up to whole CPUs, of the process's cgroup and each ancestor that has
+    one.
+    """
     for directory in cgroups.directories("cpu", membership_file, cgroup_root):
         yield from _quota(directory)
 
 
 def _quota(directory: Path) -> Iterator[int]:
     with suppress(OSError, ValueError):
-        # Version 2 has both numbers in one file, version 1 has two files.
+        # cgroup v2 has both numbers in one file, and v1 has two files.
         text = (
             (directory / "cpu.max").read_text()
             if (directory / "cpu.max").exists()

@@ -1,4 +1,6 @@
-"""The socket of a server's connection, for what the kernel can send by itself."""
+"""Get the raw socket of an asyncio connection, so that the kernel can send file data directly with
+sendfile(2).
+"""
 
 from __future__ import annotations
 
@@ -8,19 +10,24 @@ import socket
 from typing import Final
 
 SEND_TIMEOUT_SECONDS: Final = 60.0
-"""How long a peer may read nothing."""
+"""How long a peer may go without reading."""
 
 _POLL_INTERVAL_SECONDS: Final = 0.001
 
 
 async def duplicate_socket(transport: asyncio.Transport) -> socket.socket:
-    """A further socket of the same connection, which doesn't block, once all that was written before is on
-    its way. For the caller to close. Meanwhile nothing may be written to the transport. OSError where the
-    peer has gone, TimeoutError where it reads nothing."""
+    """Wait for the transport's write buffer to drain, and return a non-blocking duplicate of its socket.
+
+    The caller must close the duplicate, and must not write to the transport until then.
+
+    Raises:
+        OSError: The peer has disconnected.
+        TimeoutError: The peer is not reading.
+    """
     async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
         while transport.get_write_buffer_size():
             await asyncio.sleep(_POLL_INTERVAL_SECONDS)
     if transport.is_closing():
         raise ConnectionResetError("the peer disconnected")
-    # Event loops don't let anybody else wait for a socket of theirs.
+    # An event loop does not let other code wait on a socket that one of its transports owns.
     return socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno()))

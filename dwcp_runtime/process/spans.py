@@ -1,4 +1,6 @@
-"""Spans as OpenTelemetry's library makes and sends them. `traces` imports this where somebody wants any."""
+"""Create and export spans with the OpenTelemetry SDK. `traces` imports this module only if tracing is
+enabled.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +32,8 @@ _PROPAGATOR: Final = TraceContextTextMapPropagator()
 
 
 class SpanRecorder:
+    """The OpenTelemetry implementation of the functions in `traces`."""
+
     def __init__(self, service: str) -> None:
         resource_attributes = {SERVICE_INSTANCE_ID: socket.gethostname()}
         if not os.environ.get("OTEL_SERVICE_NAME"):
@@ -40,7 +44,9 @@ class SpanRecorder:
         self._tracer = self._provider.get_tracer(names.PRODUCT)
 
     def close(self) -> None:
-        """Send what is left. A collector that is away holds nobody up: the thread ends with the process."""
+        """Flush the remaining spans. An unreachable collector cannot block exit, because this uses a daemon
+        thread.
+        """
         closing = threading.Thread(target=self._provider.shutdown, daemon=True)
         closing.start()
         closing.join(SHUTDOWN_TIMEOUT_SECONDS)
@@ -50,7 +56,7 @@ class SpanRecorder:
         parent_context = (
             None if parent is None else _PROPAGATOR.extract({PARENT_HEADER: parent}, context=Context())
         )
-        # The text of an exception is enough here: where it came from is in the log.
+        # The exception message is enough here, because the log has the traceback.
         with self._tracer.start_as_current_span(
             name, context=parent_context, attributes=_without_none(attributes), record_exception=False
         ):
@@ -85,7 +91,11 @@ class SpanRecorder:
 
 
 def _session() -> requests.Session:
-    """A proxy leads out of the cluster, and not to the region's own Jaeger."""
+    """Return an HTTP session that ignores proxy settings for an in-cluster collector, such as the region's
+    Jaeger.
+
+    A proxy leads out of the cluster and cannot reach it.
+    """
     session = requests.Session()
     host = urlsplit(os.environ.get(ENDPOINT_VARIABLE, "")).hostname or ""
     session.trust_env = not host.endswith((".svc", ".svc.cluster.local"))
@@ -93,7 +103,9 @@ def _session() -> requests.Session:
 
 
 def _remote_context(encoded: bytes) -> Context:
-    """A context in which a span belongs to that one of another process."""
+    """Return a context whose parent is a span of another process, given as bytes from
+    `SpanRecorder.context`.
+    """
     span_context = SpanContext(
         trace_id=int.from_bytes(encoded[:16], "big"),
         span_id=int.from_bytes(encoded[16:24], "big"),

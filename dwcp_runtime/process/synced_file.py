@@ -1,4 +1,4 @@
-"""Files and folders that are on the disk, and not only in the kernel's memory, when a call returns."""
+"""Durable file writes: data and directory entries are flushed to disk with fsync before a call returns."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def write_synced(path: Path, content: bytes) -> None:
-    """Put a file in place, whole or not at all, and have it on the disk when this returns."""
+    """Write a file atomically and durably."""
     temporary = path.with_name(f".{path.name}.new")
     with temporary.open("wb") as file:
         file.write(content)

@@ -1,7 +1,7 @@
-"""Whether a folder's certificate is good for connections between its own kind, and until when.
+"""Check whether the certificate in a directory works for mutual TLS, and find out when it expires.
 
-Both ends of a connection are played in memory with the same certificate. So the answer is OpenSSL's own, and
-nothing is sent.
+The check runs an in-memory handshake with the same certificate on both sides. The verdict is therefore
+OpenSSL's own, and nothing is sent over the network.
 """
 
 from __future__ import annotations
@@ -14,21 +14,23 @@ from typing import Any, Final
 from dwcp_runtime.process.tls_context import CERTIFICATE, KEY
 
 _NO_CHECK_TIME: Final = 0x200000
-"""X509_V_FLAG_NO_CHECK_TIME of OpenSSL, for which Python has no name."""
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, which Python's ssl module does not define."""
 
 _HANDSHAKE_ROUNDS: Final = 4
-"""In so many turns of both ends a handshake is over."""
+"""A handshake completes within this many rounds of both sides."""
 
 _CERTIFICATE: Final = re.compile(rb"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
 def certificates(pem: bytes) -> tuple[bytes, ...]:
-    """The certificates of a PEM file, each as it stands there."""
+    """Return each certificate block of a PEM file verbatim."""
     return tuple(_CERTIFICATE.findall(pem))
 
 
 def rejection_reason(directory: Path, ca_bundle: bytes) -> str | None:
-    """Why a peer that trusts `authorities` (PEM) refuses the certificate of `folder`; None if it doesn't."""
+    """Return why a peer that trusts `ca_bundle` (PEM) would reject the certificate in `directory`, or
+    None.
+    """
     try:
         _handshake(directory, ca_bundle)
     except ssl.SSLCertVerificationError as error:
@@ -39,8 +41,10 @@ def rejection_reason(directory: Path, ca_bundle: bytes) -> str | None:
 
 
 def expires_at(directory: Path, ca_bundle: bytes) -> float | None:
-    """When the certificate of `folder` ends, or an authority that vouches for it: the earliest of them, in
-    seconds since 1970. None if it is refused for another reason."""
+    """Return the earliest expiry of the certificate in `directory` and its issuing CAs, as a Unix timestamp.
+
+    Return None if the certificate is rejected for a reason other than its validity period.
+    """
     try:
         leaf = _handshake(directory, ca_bundle, check_expiry=False)
         pool = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -60,7 +64,7 @@ def expires_at(directory: Path, ca_bundle: bytes) -> float | None:
 
 
 def _handshake(directory: Path, ca_bundle: bytes, *, check_expiry: bool = True) -> dict[str, Any]:
-    """The certificate as the client sees it. `timed`: whether one that has ended is refused."""
+    """Run the handshake, and return the certificate as the client sees it."""
     to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
     client = _context(ssl.PROTOCOL_TLS_CLIENT, directory, ca_bundle, check_expiry).wrap_bio(
         to_client, to_server

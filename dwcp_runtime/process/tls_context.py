@@ -1,7 +1,7 @@
-"""TLS contexts from a folder of PEM files, loaded again when the files change.
+"""Build TLS contexts from a directory of PEM files, and reload them when the files change.
 
-The names are those of a Kubernetes TLS Secret as cert-manager writes it: `tls.crt` with the chain, `tls.key`,
-`ca.crt` with every authority whose certificates are trusted.
+The file names are those of a Kubernetes TLS Secret from cert-manager: `tls.crt` (the certificate chain),
+`tls.key`, and `ca.crt` (all trusted CAs).
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ CERTIFICATE, KEY, CA_BUNDLE = names.TLS_FILES
 
 
 class TlsFilesError(UserError):
-    """Files that cannot be used. The text says which, why, and what is needed."""
+    """The TLS files are unusable. The message names the file, the problem and the remedy."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class TlsContexts:
-    """The two sides' contexts made from the same files: TLS 1.3 only, both demand a certificate.
+    """Client and server contexts from the same files. Both use only TLS 1.3 and require a peer certificate.
 
-    Host names are not compared with certificates: peers are known by the names in their certificates.
+    Host name verification is off, because peers are identified by the names in their certificates.
     """
 
     client: ssl.SSLContext
@@ -34,13 +34,18 @@ class TlsContexts:
 
 
 class TlsDirectory:
-    """The contexts of a folder. Connections that exist keep theirs; new ones get the newest that works."""
+    """Reloads a directory's TLS contexts. Existing connections keep theirs, and new ones get the latest valid
+    files.
+    """
 
     def __init__(
         self, directory: Path, *, warn: Callable[[TlsFilesError], None], ca_file: Path | None = None
     ) -> None:
-        """Load `folder`; raises TlsFilesError. `warn` gets what is wrong with later files. `authorities`: a
-        file that takes the place of `ca.crt` as soon as it is there."""
+        """Load `directory`, or raise TlsFilesError.
+
+        `warn` is called with the error if a later reload fails. `ca_file` replaces `ca.crt` as soon as it
+        exists.
+        """
         self._directory = directory
         self._ca_file = ca_file
         self._warn = warn
@@ -48,10 +53,10 @@ class TlsDirectory:
         self._contexts = self._load()
 
     def contexts(self) -> TlsContexts:
-        """The contexts for a new connection. Looks at the files' times, and loads them if they changed.
+        """Return the contexts for a new connection, reloading the files first if they have changed.
 
-        Files that cannot be used, such as half-written ones, are reported once and leave the previous
-        contexts in force; they are tried again when they change again.
+        Unusable files, such as partially written ones, are reported once, and the previous contexts stay in
+        use. The files are retried when they change again.
         """
         if self._current_stamp() != self._stamp:
             try:
@@ -68,7 +73,7 @@ class TlsDirectory:
             try:
                 return load(self._directory, self._ca_file)
             except TlsFilesError:
-                # Files that were exchanged meanwhile don't fit each other.
+                # If the files were replaced during the load, they may not have matched each other, so retry.
                 if self._current_stamp() == self._stamp:
                     raise
 
@@ -78,8 +83,11 @@ class TlsDirectory:
 
 
 def load(directory: Path, ca_file: Path | None = None) -> TlsContexts:
-    """Contexts from the three files of `folder`, with `authorities` in place of `ca.crt` if it is there.
-    Raises TlsFilesError, which names the bad file."""
+    """Build contexts from the three files in `directory`, using `ca_file` instead of `ca.crt` if it exists.
+
+    Raises:
+        TlsFilesError: A file is unusable. The message names it.
+    """
     trusted = ca_file if ca_file is not None and ca_file.is_file() else directory / CA_BUNDLE
     return TlsContexts(
         client=_context(ssl.PROTOCOL_TLS_CLIENT, directory, trusted),
@@ -93,7 +101,8 @@ def _context(protocol: int, directory: Path, ca_file: Path) -> ssl.SSLContext:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_REQUIRED
     if protocol == ssl.PROTOCOL_TLS_SERVER:
-        # Tickets are for resuming a session, which nobody does here. A client would have to read them first.
+        # Session tickets are only for resumption, which is not used here, and a client would have to read
+        # them first.
         context.num_tickets = 0
     try:
         for name in (CERTIFICATE, KEY, CA_BUNDLE):
@@ -105,7 +114,7 @@ def _context(protocol: int, directory: Path, ca_file: Path) -> ssl.SSLContext:
     except (ssl.SSLError, OSError) as error:
         raise _unusable(ca_file, "it contains no PEM certificate") from error
     try:
-        # Without a password OpenSSL would ask for one on the terminal.
+        # Without a password callback, OpenSSL would prompt on the terminal.
         context.load_cert_chain(directory / CERTIFICATE, directory / KEY, password=_no_password)
     except _EncryptedKeyError as error:
         raise _unusable(

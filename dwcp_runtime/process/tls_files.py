@@ -1,7 +1,8 @@
-"""The files of a certificate as one thing: read together, and put in the place of others whole or not at all.
+"""Read and atomically replace a certificate, its key and its CA bundle as one unit.
 
-Kubernetes does the same with a mounted Secret: `tls.crt` is a link to `..data/tls.crt`, and `..data` one to a
-folder with all files of one version. So a program never finds a key beside the certificate of another one.
+The layout is that of a Secret mounted by Kubernetes: `tls.crt` is a symlink to `..data/tls.crt`, and `..data`
+is a symlink to a directory with all files of one version. A reader therefore never sees a key with the wrong
+certificate.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _VERSION_PREFIX: Final = "..version-"
 
 @dataclass(frozen=True)
 class TlsFiles:
-    """The content of each, in PEM."""
+    """The PEM content of the three files."""
 
     certificate: bytes
     key: bytes
@@ -38,7 +39,7 @@ class TlsFiles:
 
     @property
     def digest(self) -> str:
-        """Of what is no secret."""
+        """The SHA-256 of the certificate and the CA bundle. The private key is not included."""
         return sha256(self.certificate + b"\0" + self.authorities).hexdigest()
 
     def shares_ca(self, other: TlsFiles) -> bool:
@@ -46,8 +47,13 @@ class TlsFiles:
 
 
 def read(directory: Path, file_names: Mapping[str, str] | None = None) -> TlsFiles | None:
-    """Those of one version; None where one is missing. called: the name of each of `names.TLS_FILES`, where
-    it has another one. OSError for what can't be read."""
+    """Read the files of one version. Return None if any of them is missing.
+
+    `file_names` maps entries of `names.TLS_FILES` to different file names.
+
+    Raises:
+        OSError: A file exists but cannot be read.
+    """
     current = directory / _CURRENT_LINK
     source = current.resolve() if current.is_symlink() else directory
     try:
@@ -59,8 +65,12 @@ def read(directory: Path, file_names: Mapping[str, str] | None = None) -> TlsFil
 
 
 def write(directory: Path, files: TlsFiles) -> None:
-    """Put them in place, on the disk when this returns. Raises TlsFilesError for files that can't be used,
-    and OSError; what was there is left then."""
+    """Replace the files atomically and durably. On error, the previous files remain.
+
+    Raises:
+        TlsFilesError: The new files are unusable.
+        OSError: The files cannot be written.
+    """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     with _locked(directory):
         new = _write_version(directory, dict(zip(names.TLS_FILES, _contents(files), strict=True)))
@@ -84,7 +94,7 @@ def _check(new: Path) -> None:
     try:
         tls_context.load(new)
     except TlsFilesError as error:
-        # Its folder is gone when somebody reads this.
+        # Remove the temporary directory from the message, because it is deleted before anyone reads it.
         raise TlsFilesError(str(error).replace(f"{new}/", "the new ")) from error
 
 
@@ -93,7 +103,9 @@ def _contents(files: TlsFiles) -> tuple[bytes, bytes, bytes]:
 
 
 def _adopt_plain_files(directory: Path) -> None:
-    """Have plain files lie where links to them can take their place one by one without a change."""
+    """Copy existing plain files into a version directory, so that symlinks can replace them one by one with
+    the same content.
+    """
     contents = {}
     for name in names.TLS_FILES:
         with suppress(FileNotFoundError):
@@ -103,7 +115,9 @@ def _adopt_plain_files(directory: Path) -> None:
 
 
 def _write_version(directory: Path, contents: Mapping[str, bytes]) -> Path:
-    """A folder of one version, for those alone who may read the one before. Else it is its owner's."""
+    """Write a new version directory with the ownership and modes of the existing files, or owner-only if
+    there are none.
+    """
     version_dir = Path(tempfile.mkdtemp(prefix=_VERSION_PREFIX, dir=directory))
     for name, content in contents.items():
         write_synced(version_dir / name, content)
@@ -124,7 +138,7 @@ def _copy_permissions(new: Path, old: Path, mode: int) -> None:
 
 
 def _replace_with_symlink(path: Path, target: str) -> None:
-    """Make it a link to `target`, whatever it was."""
+    """Atomically make `path` a symlink to `target`, replacing whatever is there."""
     if path.is_symlink() and str(path.readlink()) == target:
         return
     new = path.with_name(f".{path.name}.new")
@@ -135,7 +149,7 @@ def _replace_with_symlink(path: Path, target: str) -> None:
 
 @contextmanager
 def _locked(directory: Path) -> Iterator[None]:
-    """Several programs may renew one folder."""
+    """Hold an exclusive lock on the directory, because several programs may renew its certificate."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)

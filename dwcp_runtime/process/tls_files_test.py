@@ -53,7 +53,7 @@ def test_reader_never_sees_key_with_wrong_certificate_during_replacement(tmp_pat
     assert observed[-1] == new
     assert set(observed) == {old, new}
     assert stat.S_IMODE((directory / "tls.key").stat().st_mode) == 0o640
-    # One version is left, and its link.
+    # Only one version directory and its symlink remain.
     assert len([path for path in directory.iterdir() if path.name.startswith("..")]) == 2
 
 

@@ -1,5 +1,8 @@
-"""Requests of aiohttp's servers as spans, where they take part in a trace. Probes and looks of others begin
-none: nobody would ever read them."""
+"""aiohttp middleware that records a span for each request that has a `traceparent` header.
+
+Other requests, such as probes and status polls, do not start a trace, because such traces would never be
+read.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,10 @@ _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def middlewares() -> tuple[Any, ...]:
-    """Those that a server needs for it: none where nobody makes spans. They come first, so that they see the
-    answers to what failed, too."""
+    """Return the tracing middleware, or nothing if tracing is disabled.
+
+    Install it first, so that it also sees the error responses of later middleware.
+    """
     return (_traced,) if traces.is_enabled() else ()
 
 

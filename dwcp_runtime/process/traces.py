@@ -1,7 +1,7 @@
-"""Spans: who did what of a request or a transfer, and how long it took, over all processes.
+"""Optional distributed tracing of requests and transfers across processes, with OpenTelemetry.
 
-Whoever wants them names a collector by OpenTelemetry's own variable. Without it the library is not imported,
-and nothing here does anything.
+To enable it, set OTEL_EXPORTER_OTLP_ENDPOINT to the URL of a collector. Without it, the SDK is not imported
+and all functions here do nothing.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ if TYPE_CHECKING:
     from dwcp_runtime.process.spans import SpanRecorder
 
 ENDPOINT_VARIABLE: Final = "OTEL_EXPORTER_OTLP_ENDPOINT"
-"""Names the collector: a URL that takes OTLP over HTTP."""
+"""The environment variable with the collector's URL (OTLP over HTTP)."""
 
 PARENT_HEADER: Final = "traceparent"
-"""The header by which a request takes part in a trace (W3C Trace Context)."""
+"""The header that makes a request part of a trace (W3C Trace Context)."""
 
 Attributes = Mapping[str, str | int | float | None]
-"""By name. None stands for nothing to say."""
+"""Span attributes by name. Attributes whose value is None are omitted."""
 
 _NO_ATTRIBUTES: Final[Attributes] = {}
 _NO_SPAN: Final = nullcontext()
@@ -30,8 +30,10 @@ _recorder: SpanRecorder | None = None
 
 
 def start(service: str) -> None:
-    """Make spans from now on, if a collector is named. Call it once, in the process that serves: spans are
-    sent by a thread, which no fork takes along."""
+    """Enable tracing if a collector is configured.
+
+    Call this once, in the process that serves requests, because the exporter thread does not survive a fork.
+    """
     global _recorder
     if os.environ.get(ENDPOINT_VARIABLE) and _recorder is None:
         from dwcp_runtime.process.spans import SpanRecorder
@@ -44,7 +46,7 @@ def is_enabled() -> bool:
 
 
 def stop() -> None:
-    """Send what is left, for a few seconds at most. Repeatable."""
+    """Flush the remaining spans, waiting a few seconds at most. Idempotent."""
     global _recorder
     if _recorder is not None:
         recorder, _recorder = _recorder, None
@@ -54,16 +56,16 @@ def stop() -> None:
 def span(
     name: str, attributes: Attributes = _NO_ATTRIBUTES, *, parent: str | None = None
 ) -> AbstractContextManager[None]:
-    """For as long as the context lasts. An exception marks it as failed.
+    """Return a context manager that records a span. An exception marks the span as failed.
 
-    parent: the header of a request; without one the span belongs to the one around it, and begins a trace if
-    there is none.
+    `parent` is a request's `traceparent` header. Without it, the span is a child of the current span, or
+    starts a new trace if there is none.
     """
     return _NO_SPAN if _recorder is None else _recorder.span(name, attributes, parent)
 
 
 def outcome(attributes: Attributes, *, failed: str | None = None) -> None:
-    """What came of the span that is open here. failed: why it did."""
+    """Add attributes to the current span. If `failed` gives a reason, mark the span as failed."""
     if _recorder is not None:
         _recorder.outcome(attributes, failed)
 
@@ -76,17 +78,21 @@ def record(
     parent: bytes | None = None,
     failed: str | None = None,
 ) -> None:
-    """A span that ends now and took so long. parent: `context` of another process."""
+    """Record a span that lasted `seconds` and ends now. `parent` is the result of `context` in another
+    process.
+    """
     if _recorder is not None:
         _recorder.record(name, attributes, seconds, parent, failed)
 
 
 def headers() -> Mapping[str, str]:
-    """What a request to another process has to say, so that it takes part in the trace."""
+    """Return the headers that propagate the current trace to another process."""
     return _NO_HEADERS if _recorder is None else _recorder.headers()
 
 
 def context() -> bytes | None:
-    """The place of the span that is open here: its trace 16 bytes, the span 8, flags 1. None without one, or
-    if nobody keeps it."""
+    """Return the current span's context: trace ID (16 bytes), span ID (8) and flags (1).
+
+    Return None if there is no current span or it is not sampled.
+    """
     return None if _recorder is None else _recorder.context()

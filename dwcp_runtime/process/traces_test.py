@@ -45,7 +45,7 @@ except OSError:
 
 
 def run_python(code, **environment):
-    """What a process prints."""
+    """Run `code` in a new Python process and return its output."""
     clean = {name: value for name, value in os.environ.items() if not name.startswith("OTEL_")}
     result = subprocess.run(
         [sys.executable, "-c", code],
@@ -73,7 +73,7 @@ def test_without_collector_span_has_negligible_overhead():
         with traces.span("a"):
             pass
 
-    # The best of many, since others use the machine, too. A request takes a hundred times as long.
+    # Take the best of many runs, because the computer is shared. A request takes a hundred times as long.
     assert min(timeit.repeat(empty_span, number=1000, repeat=50)) / 1000 < 2e-6
 
 
