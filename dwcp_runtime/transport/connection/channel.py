@@ -1,7 +1,7 @@
-"""A connected byte stream between two agents, for gigabytes per second and under flow control.
+"""A flow-controlled byte stream between two agents, fast enough for gigabytes per second.
 
-The caller owns the memory: reads fill a buffer that it gives, writes take a list of buffers, and nothing is
-queued in between. What the peer does not read is not read from the disk either.
+The caller owns all memory: reads fill the caller's buffer, writes take a list of buffers, and nothing is
+queued in between. A slow peer therefore also slows down reads from the sender's disk.
 """
 
 from __future__ import annotations
@@ -26,32 +26,36 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 T = TypeVar("T")
 
 YIELD_AFTER_BYTES: Final = 1 << 20
-"""Bytes that a channel sends without waiting before it lets other tasks run. A peer that reads as fast as
-this end writes would otherwise starve the other streams, the control connection and the timers."""
+"""Yield to the event loop after sending this many bytes without blocking. Otherwise a peer that reads as fast
+as this side writes would starve the other streams, the control connection and the timers.
+"""
 
 LINGER_SECONDS: Final = 2.0
 
 WAKE_BYTES: Final = 1 << 18
-"""Bytes that must have come before a reader who wants as many is woken: a quarter of a block of the default
-size. With fewer it would be woken for nearly every packet."""
+"""Wake a reader with a large buffer only after this many bytes have arrived: a quarter of a default-size
+block. A lower threshold would wake it for nearly every packet.
+"""
 
 SMALL_READ_BYTES: Final = 1 << 12
-"""A read of up to so many bytes is tried before it waits for the socket. It is for the header of a frame,
-which has mostly come together with the end of the frame before."""
+"""A read of up to this size is attempted before waiting for the socket. Such a read is for a frame header,
+which usually arrives together with the end of the previous frame.
+"""
 
 _DISCARD_BUFFER_BYTES: Final = 1 << 16
 
 _MAX_BUFFERS_PER_CALL: Final = 64
-"""Buffers that one `sendmsg` gets. The kernel takes 1024 (IOV_MAX)."""
+"""Buffers passed to one `sendmsg` call. The kernel accepts up to 1024 (IOV_MAX)."""
 
 
 class Channel(ABC):
-    """One connected TCP socket, plain or TLS. Made by `dial` and `listen`.
+    """A connected TCP socket, with or without TLS. Created by `dial` and `listen`.
 
-    One may read while another writes, each a task or a thread that the channel is lent to; two readers or
-    two writers at once are a mistake of the caller. A cancelled `read_some` has taken nothing. After a
-    cancelled or failed `read_into` or `send` the place in the stream is lost, and closing is all that is
-    left to do.
+    One reader and one writer may be active at the same time. Each is a task, or a thread that has borrowed
+    the channel through `lend_to_thread`. Concurrent readers or concurrent writers are a bug in the caller.
+
+    A cancelled `read_some` consumes nothing. After a cancelled or failed `read_into` or `send`, the position
+    in the stream is unknown and the channel can only be closed.
     """
 
     def __init__(self, sock: socket.socket) -> None:
@@ -61,9 +65,8 @@ class Channel(ABC):
         self._reader: asyncio.Future[None] | None = None
         self._writer: asyncio.Future[None] | None = None
         self._bytes_until_yield = YIELD_AFTER_BYTES
-        """Bytes that may still be sent before other tasks have their turn."""
         self._low_watermark = 1
-        """With how many bytes the kernel now calls the socket readable (SO_RCVLOWAT)."""
+        """The socket's current SO_RCVLOWAT: how many bytes must arrive before it counts as readable."""
         self._closed = False
         self._closed_event = asyncio.Event()
         self._borrower: asyncio.Future[Any] | None = None
@@ -74,12 +77,14 @@ class Channel(ABC):
 
     @property
     def sock(self) -> socket.socket:
-        """The TCP socket, for its options and TCP_INFO. Reading or writing it breaks the stream."""
+        """The TCP socket, for socket options and TCP_INFO. Reading or writing it directly corrupts the
+        stream.
+        """
         return self._sock
 
     @property
     def closed(self) -> bool:
-        """Whether this end was closed. A peer that went away is noticed by reading or writing."""
+        """Whether this side has closed the channel. Only a read or a write detects that the peer is gone."""
         return self._closed
 
     async def wait_closed(self) -> None:
@@ -88,23 +93,32 @@ class Channel(ABC):
     @property
     @abstractmethod
     def peer_names(self) -> frozenset[str]:
-        """DNS names in the peer's verified certificate; none on a plain channel."""
+        """The DNS names in the peer's verified certificate. Empty without TLS."""
 
     @abstractmethod
     def _try_read(self, view: memoryview, waited: bool) -> int | None:
-        """What is there now, into `view`: how many bytes, 0 at the end; None when it has to be waited for.
-        `waited`: whether that was done already."""
+        """Read available bytes into `view` without blocking.
+
+        Args:
+            waited: Whether the caller has already waited for the socket to become readable.
+
+        Returns:
+            The number of bytes, 0 at the end of the stream, or None if the caller must wait.
+        """
 
     @abstractmethod
     def _min_expected_bytes(self, view: memoryview) -> int:
-        """Bytes that are on their way for sure when somebody wants to fill `view`."""
+        """Return how many more bytes are certain to arrive on the socket before `view` can be filled."""
 
     async def read_some(self, view: memoryview) -> int:
-        """Wait for bytes, put up to `len(view)` of them into `view`, and say how many; 0 at the end.
+        """Wait for data and read up to `len(view)` bytes into `view`. Return the count, or 0 at the end of
+        the stream.
 
-        `view` is writable, of bytes, and not empty. As many bytes must be on their way as it
-        takes: of a large one it may wait for all, or for `WAKE_BYTES`. Raises the typed error `closed`
-        when the connection broke.
+        `view` must be a non-empty, writable view of bytes, and no larger than the data that the peer is going
+        to send: a large read may wait until it can be filled or `WAKE_BYTES` have arrived.
+
+        Raises:
+            DwcpError: `closed` if the connection broke.
         """
         waited = False
         while (count := self._try_read(view, waited)) is None:
@@ -114,7 +128,9 @@ class Channel(ABC):
         return count
 
     def read_blocking(self, view: memoryview, timeout: float) -> int | None:
-        """`read_some` for the thread that has the channel: None when too little came in time."""
+        """Like `read_some`, for a thread that has borrowed the channel. Return None if too little data
+        arrives within `timeout` seconds.
+        """
         waited = False
         while (count := self._try_read(view, waited)) is None:
             self._set_low_watermark(self._min_expected_bytes(view))
@@ -124,7 +140,11 @@ class Channel(ABC):
         return count
 
     async def read_into(self, view: memoryview) -> None:
-        """Fill the whole of `view`; the typed error `closed` when the stream ends before."""
+        """Fill `view` completely.
+
+        Raises:
+            DwcpError: `closed` if the stream ends first.
+        """
         filled = 0
         while filled < len(view):
             count = await self.read_some(view[filled:])
@@ -134,19 +154,23 @@ class Channel(ABC):
 
     @abstractmethod
     def _wire_chunks(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
-        """What goes over TCP for them, made while it is sent: lists of buffers, none of them empty."""
+        """Return the bytes to send over TCP for `buffers`, as lists of non-empty buffers. They may be
+        produced lazily, while earlier ones are sent.
+        """
 
     async def send(self, *buffers: Bytes) -> None:
-        """Hand all bytes of all buffers, in order, to the kernel; waits while the peer reads too slowly.
+        """Pass all buffers to the kernel in order, waiting whenever the peer reads too slowly.
 
-        The buffers must not change before it returns; then they may be used again.
-        Raises the typed error `closed` when the connection broke.
+        The buffers must not change until the call returns, and can be reused afterwards.
+
+        Raises:
+            DwcpError: `closed` if the connection broke.
         """
         for chunk in self._wire_chunks(buffers):
             await self._transmit(chunk)
 
     def send_blocking(self, *buffers: Bytes) -> None:
-        """`send` for the thread that has the channel: it waits as long as the peer makes it wait."""
+        """Like `send`, for a thread that has borrowed the channel. It has no timeout."""
         for chunk in self._wire_chunks(buffers):
             while chunk:
                 self._try_send(chunk)
@@ -154,11 +178,11 @@ class Channel(ABC):
                     self._poll(select.POLLOUT, None)
 
     async def lend_to_thread(self, threads: Executor, work: Callable[..., T], *arguments: Any) -> T:
-        """Run `work(*arguments)` in a thread that reads by `read_now` or sends by `send_now`: what moves many
-        blocks so need not come back to the event loop with each.
+        """Run `work(*arguments)` in a thread, where it may call `read_blocking` or `send_blocking`.
 
-        Cancelled, it closes the channel, whose place in the stream is lost; the thread learns of that as soon
-        as it next uses the channel.
+        The thread can then move many blocks without returning to the event loop after each one. Cancellation
+        closes the channel, because the position in the stream is then unknown. The thread notices the next
+        time it uses the channel.
         """
         if self._closed:
             raise self._local_close_error()
@@ -179,7 +203,7 @@ class Channel(ABC):
 
     @property
     def unread_bytes(self) -> int:
-        """Bytes that have come and that nobody has read yet; none of a closed channel."""
+        """The number of received bytes that are waiting in the socket, or 0 if the channel is closed."""
         if self._closed:
             return 0
         count = array.array("i", [0])
@@ -187,20 +211,22 @@ class Channel(ABC):
         return count[0]
 
     async def close_gracefully(self, linger: float = LINGER_SECONDS) -> None:
-        """End the stream so that the peer reads everything sent, then close. Raises nothing of its own.
+        """End the stream so that the peer can read everything that was sent, then close. Errors are
+        suppressed.
 
-        Closing a socket with unread bytes makes the kernel reset the connection, and a reset may overtake
-        what was sent last, such as the reason for the end. Hence bytes that still arrive are read and dropped
-        until the peer ends too, at most for `linger` seconds. A task that waits to read gets the typed error
-        `closed`. One that is in the middle of sending does too, and then there is no end to send, only a cut;
-        so does a thread that has the channel.
+        Closing a socket that has unread bytes makes the kernel reset the connection, and the reset can
+        overtake the last data sent, such as an ERROR frame. Incoming bytes are therefore discarded until the
+        peer closes too, for at most `linger` seconds.
+
+        A task that is waiting to read fails with `closed`. So does a task that is in the middle of a send, or
+        a thread that has borrowed the channel; in those two cases the connection is closed abruptly.
         """
         try:
             if self._closed or self._borrower is not None or _is_pending(self._writer):
                 return
             if self._reader is not None and _is_pending(self._reader):
                 self._reader.set_exception(self._local_close_error())
-                # The event loop has one reader for a socket: that task must have left before this one reads.
+                # The event loop allows one reader per socket, so let that task finish before reading here.
                 await asyncio.sleep(0)
             with contextlib.suppress(Exception):
                 async with asyncio.timeout(linger):
@@ -213,7 +239,7 @@ class Channel(ABC):
             self.close()
 
     def close(self) -> None:
-        """Drop the connection at once. Tasks that wait on it get the typed error `closed`. Repeatable."""
+        """Close the connection immediately; waiting tasks fail with `closed`. Safe to call more than once."""
         if self._closed:
             return
         self._closed = True
@@ -226,18 +252,21 @@ class Channel(ABC):
         if self._borrower is None:
             self._sock.close()
             return
-        # The thread knows the socket by its number, which a closed socket leaves to the next one that is
-        # opened. So this only wakes the thread; `_given_back` closes the socket when the thread has ended.
+        # The thread still uses the file descriptor, which would be reused for another file once it is closed.
+        # So only wake the thread here; `_on_thread_done` closes the socket after the thread has finished.
         with contextlib.suppress(OSError):
             self._sock.shutdown(socket.SHUT_RDWR)
 
     @abstractmethod
     async def _send_close_notify(self) -> None:
-        """Send what the protocol says at the end of a stream, before TCP's own end."""
+        """Send the protocol's end-of-stream message, if it has one, before the TCP shutdown."""
 
     async def _receive(self, view: memoryview) -> int:
-        """Bytes as they come from TCP into `view`; 0 at the end. It waits also when bytes are there, so that
-        a peer that sends without end keeps no other task from its turn."""
+        """Read raw TCP bytes into `view`. Return the count, or 0 at the end of the stream.
+
+        This yields to the event loop even if data is available, so that a peer that never stops sending
+        cannot starve other tasks.
+        """
         while True:
             self._set_low_watermark(1)
             await self._wait_readable()
@@ -245,7 +274,7 @@ class Channel(ABC):
                 return count
 
     def _try_recv(self, view: memoryview) -> int | None:
-        """Bytes that are there, into `view`; None when there are none."""
+        """Read raw TCP bytes into `view` without blocking. Return the count, or None if none arrived."""
         if self._closed:
             raise self._local_close_error()
         try:
@@ -255,21 +284,22 @@ class Channel(ABC):
         except OSError as error:
             raise closed_error(self.peer, f"failed while reading: {describe_os_error(error)}") from error
         if not count and self._closed:
-            # Closed from the event loop while a thread was reading: that is no end that the peer sent.
+            # The event loop closed the channel while a thread was reading. The peer did not end the stream.
             raise self._local_close_error()
         self.bytes_in += count
         return count
 
     def _set_low_watermark(self, min_bytes: int) -> None:
-        """Let the kernel call the socket readable when `least` bytes are there, or `WAKE_BYTES`, or no more
-        will come."""
+        """Make the socket readable only once `min_bytes` (at most `WAKE_BYTES`) have arrived or the stream
+        ends.
+        """
         min_bytes = min(min_bytes, WAKE_BYTES)
         if min_bytes != self._low_watermark and not self._closed:
             self._sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, min_bytes)
             self._low_watermark = min_bytes
 
     async def _transmit(self, buffers: list[memoryview]) -> None:
-        """All bytes of `buffers`, none of them empty, to TCP. Uses up the list."""
+        """Write all `buffers` to the socket, emptying the list. No buffer may be empty."""
         while buffers:
             count = self._try_send(buffers)
             if buffers:
@@ -282,7 +312,7 @@ class Channel(ABC):
                 await asyncio.sleep(0)
 
     def _try_send(self, buffers: list[memoryview]) -> int:
-        """As much of `buffers` as the kernel takes now; drops it from the list, and says how much."""
+        """Send as much as the kernel accepts now, remove it from `buffers`, and return the byte count."""
         if self._closed:
             raise self._local_close_error()
         try:
@@ -296,7 +326,9 @@ class Channel(ABC):
         return count
 
     def _poll(self, event: int, milliseconds: int | None) -> bool:
-        """Wait in a thread for what `select.poll` calls `event`, or for the end; False when neither came."""
+        """Block the thread until the `select.poll` event occurs or the connection ends. Return False on
+        timeout.
+        """
         poll = self._polls.get(event)
         if poll is None:
             poll = self._polls[event] = select.poll()
@@ -321,7 +353,7 @@ class Channel(ABC):
         try:
             await waiter
         finally:
-            # A closed socket's number may already belong to another one, whose watch must stay.
+            # A closed socket's descriptor may already belong to another socket, whose watcher must stay.
             if not self._closed:
                 unwatch(descriptor)
 
@@ -330,31 +362,32 @@ class Channel(ABC):
 
 
 class PlainChannel(Channel):
-    """Without TLS: what is sent is what TCP carries. For loopback and for networks that are protected by
-    other means. Nothing says who the peer is."""
+    """An unencrypted channel with an unauthenticated peer, for loopback and for networks that are secured by
+    other means.
+    """
 
     @property
     def peer_names(self) -> frozenset[str]:
         return frozenset()
 
     def _try_read(self, view: memoryview, waited: bool) -> int | None:
-        # What is large is waited for also when bytes are there: what arrives meanwhile comes with the same
-        # call. Over loopback that doubles the rate, and no stream can keep the others from their turn.
+        # A large read waits even if data is available, so that one system call also picks up what arrives in
+        # the meantime. That doubles the throughput over loopback, and no stream can starve the others.
         return self._try_recv(view) if waited or len(view) <= SMALL_READ_BYTES else None
 
     def _min_expected_bytes(self, view: memoryview) -> int:
-        # A small frame may come byte by byte, and each byte shows that the peer is alive.
+        # A small frame may arrive byte by byte, and each byte shows that the peer is alive.
         return len(view) if len(view) > SMALL_READ_BYTES else 1
 
     def _wire_chunks(self, buffers: tuple[Bytes, ...]) -> Iterable[list[memoryview]]:
         return [as_byte_views(buffers)]
 
     async def _send_close_notify(self) -> None:
-        """Nothing: the end of the TCP stream is enough."""
+        """Send nothing: the TCP shutdown is enough."""
 
 
 def closed_error(peer: str, detail: str) -> DwcpError:
-    """`peer` is host and port, `why` completes the sentence."""
+    """Return a `closed` error that reads "the connection with <peer> <detail>". `peer` is `host:port`."""
     return DwcpError(ErrorCode.CLOSED, f"the connection with {peer} {detail}")
 
 
@@ -363,19 +396,20 @@ def timeout_error(operation: str, seconds: float, advice: str) -> DwcpError:
 
 
 def as_byte_views(buffers: tuple[Bytes, ...]) -> list[memoryview]:
-    """The buffers that hold anything, as views of single bytes."""
+    """Return the non-empty buffers as flat views of bytes."""
     return [memoryview(buffer).cast("B") for buffer in buffers if len(buffer)]
 
 
 def describe_os_error(error: OSError) -> str:
-    """What the system says of an error, without the name of a Python class."""
+    """Return the system's description of an error in lowercase, without the exception's class name."""
     if isinstance(error, socket.gaierror):
-        # Its numbers are those of the name service, not of the system.
+        # Its error numbers come from the resolver and are not errno values.
         return (error.strerror or "unknown name").lower()
     return (os.strerror(error.errno) if error.errno else str(error) or "unknown error").lower()
 
 
 def _consume(buffers: list[memoryview], count: int) -> None:
+    """Remove the first `count` bytes from `buffers`, in place."""
     done = 0
     for buffer in buffers:
         if count < len(buffer):
@@ -397,7 +431,7 @@ def _wake(waiter: asyncio.Future[None]) -> None:
 
 
 def format_endpoint(host: str, port: int) -> str:
-    """Host and port as people write them: an IPv6 address in brackets."""
+    """Return `host:port`, with an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 

@@ -46,7 +46,7 @@ def threads():
 
 
 def read_all(channel, view):
-    """In a thread: how much came before a pause."""
+    """Read in a thread until `view` is full or the data pauses. Return the byte count."""
     filled = 0
     while filled < len(view) and (count := channel.read_blocking(view[filled:], 0.5)):
         filled += count
@@ -121,7 +121,7 @@ async def test_read_never_waits_for_more_bytes_than_requested(pair):
             await asyncio.sleep(0.002)
             await left.send(bytes(size - split_at))
             await reading
-    # More buffers than one system call takes.
+    # More buffers than one system call accepts.
     received = bytearray(2000)
     await left.send(*[bytes([number % 256]) for number in range(2000)])
     await right.read_into(memoryview(received))
@@ -147,7 +147,7 @@ async def test_close_wakes_the_borrowing_thread_and_then_closes_the_socket(pair,
         if work == "read":
             left.read_blocking(memoryview(bytearray(10)), 60.0)
         else:
-            # More than the peer's kernel takes.
+            # More than the peer's kernel buffers.
             left.send_blocking(bytes(64 << 20))
 
     thread_task = asyncio.ensure_future(left.lend_to_thread(threads, wait))
@@ -163,7 +163,7 @@ async def test_close_wakes_the_borrowing_thread_and_then_closes_the_socket(pair,
 
 async def test_local_close_during_a_read_is_an_error_not_end_of_stream(plain_pair, threads, monkeypatch):
     class ClosedWhileReading:
-        """A socket that its channel closes just after the reader saw it open."""
+        """A socket whose channel closes right after the reader has checked that it is open."""
 
         def __init__(self, channel):
             self.channel, self.real = channel, channel.sock
@@ -275,7 +275,7 @@ async def test_connection_reset_raises_closed_error(plain_pair):
 
 async def test_graceful_close_delivers_sent_data_despite_unread_input(plain_pair):
     left, right = plain_pair
-    # More than the peer's window takes: the rest lies in this end's kernel when it shuts.
+    # More than the peer's receive window, so the rest is still in the send buffer when this side closes.
     payload = os.urandom(300_000)
     left.sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
     right.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -328,7 +328,7 @@ async def test_send_that_never_blocks_still_yields_to_other_tasks(plain_pair):
     task = asyncio.create_task(other())
     await asyncio.sleep(0)
     before = turns
-    # Small enough that the kernel takes each at once.
+    # Small enough that the kernel accepts each send immediately.
     for _ in range(40):
         await left.send(bytes(1 << 16))
     assert turns > before
@@ -337,7 +337,7 @@ async def test_send_that_never_blocks_still_yields_to_other_tasks(plain_pair):
 
 async def test_graceful_close_yields_to_other_tasks_while_the_peer_keeps_sending(plain_pair, monkeypatch):
     class AlwaysReadableSocket:
-        """A socket by which more has always come, for a while."""
+        """A socket that has more data for each of its first 99 reads."""
 
         def __init__(self, real):
             self.real, self.turns = real, []

@@ -1,5 +1,4 @@
-"""What is told of connections that were refused or failed: of each kind, and never so much that it fills a
-log."""
+"""Report rejected and failed connections, with rate limits so that they cannot flood the log."""
 
 from __future__ import annotations
 
@@ -13,15 +12,18 @@ from typing import Final
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 _REJECTION_REPORT_INTERVAL_SECONDS: Final = 10.0
-"""Seconds between two reports of who was turned away."""
+"""Connections that were rejected because of a limit are reported at most this often."""
 
 ReportCallback = Callable[[str, DwcpError, int], None]
-"""Gets an address, what ended its connection, and for how many the report stands."""
+"""Called with the peer's address, the error, and the number of connections that the report covers."""
 
 
 class EventThrottle:
-    """Counts equal events, and says when to tell of them: of the first at once, of later ones once in `every`
-    seconds. Of more than `most` kinds the one told of longest ago is forgotten."""
+    """Rate-limits reports of repeated events.
+
+    The first occurrence of an event is reported immediately, and repeats at most once per `interval` seconds.
+    Beyond `max_events` distinct events, the least recently reported one is forgotten.
+    """
 
     def __init__(self, *, interval: float = 1.0, max_events: int = 1024) -> None:
         self._interval = interval
@@ -29,7 +31,9 @@ class EventThrottle:
         self._last_reports: OrderedDict[Hashable, tuple[float, int]] = OrderedDict()
 
     def count(self, event: Hashable, now: float) -> int:
-        """How many of these to tell of now: this one and those not told of before; 0 is to say nothing."""
+        """Record an occurrence. Return how many to report now, including suppressed ones, or 0 to stay
+        silent.
+        """
         reported_at, suppressed = self._last_reports.get(event, (float("-inf"), 0))
         if now - reported_at < self._interval:
             self._last_reports[event] = reported_at, suppressed + 1
@@ -42,23 +46,24 @@ class EventThrottle:
 
 
 class ConnectionReporter:
-    """Tells `report`. `most` says how many connections there may be."""
+    """Passes connection failures to `report`. `limit_description` names the connection limits in messages."""
 
     def __init__(self, report: ReportCallback | None, *, limit_description: str) -> None:
         self.rejected_count = 0
-        """Connections closed unheard because there was no room."""
+        """Connections that were closed unread because a limit was reached."""
         self._report = report
         self._limit_description = limit_description
         self._throttle = EventThrottle()
         self._unreported_rejections = Counter[str]()
-        """Who was turned away and not reported yet, by source."""
+        """The number of rejected connections since the last report, by source address."""
         self._timer: asyncio.TimerHandle | None = None
 
     def record_failure(self, peer: str, error: DwcpError, *, established: bool = False) -> None:
+        """Report the error that ended a connection. Repeats are throttled unless it was `established`."""
         count = 1
         if not established:
-            # A refused peer may try again at once and for ever: its reports are counted together. Each try
-            # comes from another port, so the port is left out.
+            # A refused peer may retry immediately and indefinitely, so its failures are aggregated. Each
+            # attempt has a different source port, so the port is ignored.
             host = peer.rpartition(":")[0] or peer
             event = host, error.code, error.message.replace(peer, host)
             count = self._throttle.count(event, time.monotonic())
@@ -66,7 +71,7 @@ class ConnectionReporter:
             self._emit(peer, error, count)
 
     def record_rejection(self, source: str) -> None:
-        """The first one is told at once, and then all that came since, as long as more come."""
+        """Count a connection over the limit. The first is reported immediately, later ones in batches."""
         self.rejected_count += 1
         self._unreported_rejections[source] += 1
         if self._timer is None:
@@ -93,13 +98,13 @@ class ConnectionReporter:
         self._emit(source, DwcpError(ErrorCode.LIMIT, message), count)
 
     def _emit(self, peer: str, error: DwcpError, count: int) -> None:
-        # A report that cannot be written must not end the listening.
+        # A failure to write the report must not stop the listener.
         if self._report is not None:
             with contextlib.suppress(Exception):
                 self._report(peer, error, count)
 
     def close(self) -> None:
-        """Tell what is left to tell."""
+        """Stop the timer and report any remaining rejections."""
         if self._timer is not None:
             self._timer.cancel()
         if self._unreported_rejections:

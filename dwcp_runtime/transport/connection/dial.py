@@ -1,4 +1,4 @@
-"""Connect to an agent."""
+"""Open a TCP connection to an agent, run the TLS handshake and verify the agent's name."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from dwcp_runtime.transport.connection.tls_identity import require_expected_name
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 DIAL_TIMEOUT_SECONDS: Final = 10.0
-"""Seconds for the name's addresses, the connection and the handshake together."""
+"""Covers name resolution, the TCP connection and the TLS handshake together."""
 
 Dial = Callable[[SocketOptions], Awaitable[Channel]]
-"""Connects to the peer, authenticated, with a socket as planned; DwcpError when it cannot."""
+"""Opens an authenticated channel to a peer with the given socket options, or raises `DwcpError`."""
 
 
 async def dial(
@@ -38,12 +38,18 @@ async def dial(
     plan: SocketOptions = SocketOptions(),  # noqa: B008 - frozen
     timeout: float = DIAL_TIMEOUT_SECONDS,
 ) -> Channel:
-    """A channel to the agent at `host` and `port`, under TLS with `contexts` and plain without.
+    """Connect to the agent at `host` and `port`.
 
-    `expected` is the DNS name that the agent's certificate must have, or several of which it must have one;
-    None takes any agent whose certificate is valid. The addresses of a host are tried in turn, each with an
-    equal part of the time that is left.
-    Raises `unauthorised` for the wrong peer or certificate, `timeout`, and `closed` if nobody answers.
+    The host's addresses are tried in order, each with an equal share of the remaining time.
+
+    Args:
+        contexts: The TLS contexts, or None for an unencrypted connection.
+        expected: The DNS name that the agent's certificate must contain, or several names of which it must
+            contain one. None accepts any valid certificate.
+
+    Raises:
+        DwcpError: `unauthorised` for the wrong peer or certificate, `closed` if the agent is unreachable, or
+            `timeout`.
     """
     target = format_endpoint(host, port)
     try:
@@ -73,7 +79,7 @@ async def _connect(host: str, port: int, plan: SocketOptions, deadline: asyncio.
         try:
             sock = socket.socket(family, kind, protocol)
         except OSError as error:
-            # No file descriptor is left, or this machine does not speak what the address is of.
+            # Out of file descriptors, or this host does not support the address family.
             failure = error
             continue
         try:
@@ -83,7 +89,7 @@ async def _connect(host: str, port: int, plan: SocketOptions, deadline: asyncio.
                 await loop.sock_connect(sock, address)
             return sock
         except OSError as error:
-            # Also a TimeoutError: the time of this address is over, and the next one is tried.
+            # This includes TimeoutError: this address has used up its share, so try the next one.
             sock.close()
             failure = error
         except BaseException:
@@ -111,7 +117,7 @@ async def _open_channel(
             names = [expected] if isinstance(expected, str) else expected
             require_expected_name(channel.peer_names, names, channel.peer)
     except DwcpError:
-        # Not at once: the TLS alert that tells the peer why is still on its way.
+        # Linger, so that the peer receives the TLS alert with the reason.
         await channel.close_gracefully(linger=0.2)
         raise
     except BaseException:

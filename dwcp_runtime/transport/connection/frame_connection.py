@@ -1,4 +1,4 @@
-"""A connection as the wire protocol knows it: frames over a channel."""
+"""Send and receive DWCP frames over a channel, including the HELLO exchange, keepalive and ERROR frames."""
 
 from __future__ import annotations
 
@@ -23,17 +23,17 @@ FrameT = TypeVar("FrameT", bound=Frame)
 T = TypeVar("T")
 
 HANDSHAKE_TIMEOUT_SECONDS: Final = 10.0
-"""Seconds for preamble, HELLO and the first frame: enough for several round trips around the world."""
+"""Covers the preamble, HELLO and the first frame. It allows for several round trips around the world."""
 
 IDLE_TIMEOUT_SECONDS: Final = 30.0
-"""Seconds in which a peer has sent nothing, not even PONG, or has read nothing: then it is taken for dead."""
+"""A peer counts as dead if it sends nothing, not even PONG, or reads nothing for this long."""
 
 PING_INTERVAL_SECONDS: Final = 5.0
-"""Seconds between two PINGs while this side waits for the peer."""
+"""The time between two PINGs while this side is waiting."""
 
 
 class FrameConnection:
-    """Frames of one stream over one channel."""
+    """A channel that has completed the handshake and carries the frames of one stream."""
 
     def __init__(
         self, channel: Channel, agreement: Agreement, role: ConnectionRole, *, stream: int = 0
@@ -48,15 +48,23 @@ class FrameConnection:
         self._send_lock = asyncio.Lock()
         self._loop = asyncio.get_running_loop()
         self.last_received = self._loop.time()
-        """When the last byte came, on the loop's clock."""
+        """The event loop time at which the last byte arrived."""
 
     async def send(self, frame: Frame) -> None:
-        """Send one frame; several tasks may. A frame that was begun is written to its end also when the task
-        is cancelled, so that others can follow it. DwcpError `timeout` when the peer does not read it."""
+        """Send one frame. Several tasks may call this concurrently.
+
+        A frame that has been started is completed even if the task is cancelled, so that other frames can
+        follow it.
+
+        Raises:
+            DwcpError: `timeout` if the peer does not read the frame.
+        """
         await self.send_encoded(encode(frame, self.stream))
 
     async def send_encoded(self, *buffers: Bytes) -> None:
-        """The same for a frame as it goes over the wire, in parts that must not change any more."""
+        """Like `send`, for a frame that is already encoded. The caller must not modify the buffers
+        afterwards.
+        """
         try:
             async with asyncio.timeout(IDLE_TIMEOUT_SECONDS):
                 await self._send_lock.acquire()
@@ -73,7 +81,11 @@ class FrameConnection:
         discard_exception(writing)
 
     async def receive(self) -> Event | None:
-        """The next event; None at the end of the stream. DwcpError, also the peer's own."""
+        """Return the next event, or None at the end of the stream.
+
+        Raises:
+            DwcpError: The connection or the decoder failed, or the peer sent ERROR.
+        """
         while True:
             count = await self.channel.read_some(self.decoder.get_buffer())
             if not count:
@@ -85,17 +97,19 @@ class FrameConnection:
                 return event
 
     def record_received(self, event: Event | None) -> None:
-        """Something came, perhaps a whole event. Raises the DwcpError that the peer says."""
+        """Record that bytes arrived. If they completed an ERROR frame, raise the peer's error."""
         self.last_received = self._loop.time()
         if isinstance(event, FrameArrived) and isinstance(event.frame, Error):
             raise event.frame.to_error()
 
     async def receive_with_pings(self) -> Event | None:
-        """Like `receive`, with PINGs while nothing comes. DwcpError `timeout` when no PONG comes either."""
+        """Like `receive`, but send PINGs while waiting, and raise `timeout` if the peer stays silent."""
         return await self.with_pings(self.receive(), require_response=True)
 
     async def next_frame(self) -> Frame | None:
-        """The same where no blocks come: a frame. A PING of the peer is answered, too."""
+        """Like `receive_with_pings`, for a connection without blocks. Return the frame, after answering it if
+        it is a PING.
+        """
         event = await self.receive_with_pings()
         if event is None:
             return None
@@ -105,14 +119,17 @@ class FrameConnection:
         return event.frame
 
     async def with_pings(self, work: Awaitable[T], *, require_response: bool = False) -> T:
-        """The result of `work`. Meanwhile the peer gets PINGs, so that it knows that this side is alive;
-        DwcpError `timeout` when it `must_answer` them and does not."""
+        """Await `work` while sending PINGs, so that the peer knows that this side is alive.
+
+        Raises:
+            DwcpError: `timeout` if `require_response` is set and the peer stays silent.
+        """
         task = asyncio.ensure_future(work)
         last_seen, silent_seconds = self.last_received, 0.0
         try:
             while not (await asyncio.wait({task}, timeout=PING_INTERVAL_SECONDS))[0]:
-                # PINGs are counted, not the time: if this process was stopped for a minute (SIGSTOP), the
-                # peer was not asked during that minute, and may be alive.
+                # Count PINGs rather than elapsed time. If this process was suspended for a minute (SIGSTOP),
+                # it sent no PING during that minute, and the peer may well be alive.
                 silent_seconds = (
                     0.0 if self.last_received > last_seen else silent_seconds + PING_INTERVAL_SECONDS
                 )
@@ -129,7 +146,11 @@ class FrameConnection:
                 discard_exception(task)
 
     async def expect(self, frame_class: type[FrameT]) -> FrameT:
-        """The next frame, which must be of one kind; `closed` if the peer went instead."""
+        """Return the next frame, which must be an instance of `frame_class`.
+
+        Raises:
+            DwcpError: `closed` if the peer disconnected, or `malformed` for any other frame.
+        """
         event = await self.receive()
         if event is None:
             raise DwcpError(
@@ -163,7 +184,7 @@ class FrameConnection:
 async def dial_and_negotiate(
     dial: Dial, offer: Offer, options: SocketOptions | None = None, *, first: Frame | None = None
 ) -> tuple[Channel, Agreement]:
-    """A new connection after HELLO. See `greet`."""
+    """Open a connection and run the handshake as its initiator. See `negotiate`."""
     channel = await dial(options or SocketOptions())
     try:
         return channel, await negotiate(channel, offer, initiator=True, first=first)
@@ -180,9 +201,15 @@ async def negotiate(
     refusal: DwcpError | None = None,
     first: Frame | None = None,
 ) -> Agreement:
-    """Preamble and HELLO both ways; an acceptor with a `refusal` says that instead. An initiator's `first`
-    frame, of stream 0, goes right behind its HELLO, without a round trip to wait for. DwcpError `not-dwcp`,
-    `version`, `malformed`, `timeout`, `closed`, what the peer says, or the refusal."""
+    """Exchange the preamble and HELLO, and return the negotiated parameters.
+
+    Args:
+        refusal: An error that the acceptor sends instead of HELLO, and then raises.
+        first: A frame on stream 0 that the initiator pipelines after its HELLO, which saves a round trip.
+
+    Raises:
+        DwcpError: `not-dwcp`, `version`, `malformed`, `timeout`, `closed`, the peer's error, or `refusal`.
+    """
     handshake = Handshake(initiator=initiator, offer=offer, refusal=refusal)
     pipelined = encode(first, 0) if first is not None else b""
     try:

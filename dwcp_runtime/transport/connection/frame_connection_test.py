@@ -16,7 +16,7 @@ from dwcp_runtime.transport.wire.limits import MAX_BLOCK
 
 @pytest.fixture
 def short_timeouts(monkeypatch):
-    # Fractions whose sums are exact.
+    # Powers of two, so that their floating-point sums are exact.
     monkeypatch.setattr(frame_connection, "PING_INTERVAL_SECONDS", 1 / 32)
     monkeypatch.setattr(frame_connection, "IDLE_TIMEOUT_SECONDS", 4 / 32)
 
@@ -39,7 +39,7 @@ async def test_silent_peer_is_pinged_and_then_times_out(pair, short_timeouts):
     connection.channel.close()
     pings = bytearray(100)
     count = await peer.read_some(memoryview(pings))
-    # The last question would be asked when the time is over.
+    # The timeout expires just when the fourth PING would be sent.
     assert pings[:count] == 3 * encode(Ping(nonce=0))
 
 
@@ -47,7 +47,7 @@ async def test_partial_frame_bytes_reset_the_idle_timeout(pair, short_timeouts):
     connection, peer = pair
 
     async def trickle():
-        # Half a frame is no event, but its bytes are a sign of life.
+        # A partial frame produces no event, but its bytes show that the peer is alive.
         for byte in encode(Cancel()):
             await asyncio.sleep(0.05)
             await peer.send(bytes([byte]))

@@ -1,7 +1,7 @@
-"""Work for another thread and back, in fewer steps than `loop.run_in_executor` takes.
+"""Run a function in a worker thread with less overhead than `loop.run_in_executor`.
 
-That chains asyncio's future to the executor's by callbacks both ways: 20 to 30 us of CPU time for each block
-at each end, of which this leaves half.
+`run_in_executor` chains the asyncio future and the executor's future with callbacks in both directions. That
+costs 20 to 30 microseconds of CPU time per block on each side of a transfer. This module halves the cost.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ T = TypeVar("T")
 
 
 def in_thread(threads: Executor, work: Callable[..., T], *arguments: Any) -> asyncio.Future[T]:
-    """The result of `work(*arguments)`, or what it raises; the running loop waits for it.
+    """Submit `work(*arguments)` and return a future of the running loop for its result or exception.
 
-    Cancelled before it began, the work is not done; later it goes on and its result is dropped.
+    Cancelling the future skips work that has not started. Work that has started continues, and its result is
+    discarded.
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[T] = loop.create_future()
@@ -27,8 +28,10 @@ def in_thread(threads: Executor, work: Callable[..., T], *arguments: Any) -> asy
 
 
 def discard_exception(future: asyncio.Future[Any]) -> None:
-    """Fetch the exception of a future that has ended, if it has one, and whose caller was cancelled: nobody
-    else will, and asyncio logs every exception that was never fetched."""
+    """Retrieve and ignore the exception of a finished future whose caller was cancelled.
+
+    Otherwise asyncio would log that the exception was never retrieved.
+    """
     if not future.cancelled():
         future.exception()
 

@@ -1,4 +1,9 @@
-"""Accept connections from agents, with limits for those that have not yet said who they are."""
+"""Accept and authenticate connections from agents, with limits on those that are not yet authenticated.
+
+A connection is *pending* until its peer is identified: by an allowed certificate or, without TLS, by its
+first request. It is *established* once the handler has confirmed that the peer speaks DWCP. Until then it has
+a deadline.
+"""
 
 from __future__ import annotations
 
@@ -36,31 +41,36 @@ _TLS_REQUIRED_ERROR: Final = DwcpError(
 
 @dataclass(frozen=True, kw_only=True)
 class ConnectionLimits:
-    """How many connections there may be, and how much time those have that are not welcomed yet."""
+    """Limits on the number of connections, and timeouts for those that are not yet established."""
 
     max_pending: int = 256
-    """Most connections whose peers are not known yet: by a certificate, or without TLS by what they want.
-    `PendingConnectionLimiter` shares them among the addresses that they come from."""
+    """The limit on connections whose peer is not yet identified by a certificate or, without TLS, by its
+    first request. `PendingConnectionLimiter` shares these slots among the source addresses.
+    """
     evict_after_seconds: float = 2.0
-    """Seconds after which a stranger may have to go for another one of the same address. A certificate takes
-    three round trips, and 0.3 s is a long one."""
+    """After this long, a pending connection can be evicted for a new one from the same address. Presenting a
+    certificate takes three round trips, and a slow round trip takes 0.3 s.
+    """
     max_total: int = 4096
     handshake_timeout_seconds: float = 10.0
-    """Seconds until a stranger has shown a valid certificate, and as many again until it is welcomed."""
+    """The time allowed to present a valid certificate. The same time is then allowed to become
+    established.
+    """
     error_grace_seconds: float = 5.0
-    """Seconds more in which a handler may tell a stranger that it took too long."""
+    """Extra time in which the handler can send the peer a timeout error."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class AcceptedConnection:
-    """A connection whose peer may come in, by its certificate or because there is no TLS."""
+    """A connection whose peer has an allowed certificate, or any connection if TLS is disabled."""
 
     channel: Channel
     name: str | None
-    """The allowed name in the peer's certificate; None without TLS."""
+    """The allowed name in the peer's certificate, or None without TLS."""
     mark_established: Callable[[], None]
-    """Say that the peer speaks the protocol: it is no stranger any more and has all the time it wants.
-    Until then the connection counts among the strangers, and is ended when their time is over."""
+    """Call this once the peer has shown that it speaks the protocol. It frees the connection's pending slot,
+    if it still has one, and cancels the deadline at which the connection would be closed.
+    """
 
 
 Handler = Callable[[AcceptedConnection], Awaitable[None]]
@@ -69,6 +79,8 @@ RefuseCallback = Callable[[Channel, DwcpError], Awaitable[None]]
 
 @dataclass(eq=False, kw_only=True)
 class _ConnectionState:
+    """The listener's bookkeeping for one accepted socket."""
+
     sock: socket.socket
     source: str
     task: asyncio.Task[None] | None = None
@@ -78,7 +90,7 @@ class _ConnectionState:
 
 
 class Listener:
-    """A listening socket and the connections that came by it. Made by `listen`."""
+    """A listening socket and the connections that it has accepted. Created by `listen`."""
 
     def __init__(
         self,
@@ -111,12 +123,12 @@ class Listener:
 
     @property
     def port(self) -> int:
-        """Where it listens, also when any free port was asked for."""
+        """The bound port, which the kernel chooses if port 0 was requested."""
         return int(self._sock.getsockname()[1])
 
     @property
     def rejected_count(self) -> int:
-        """Connections closed unheard because there were too many."""
+        """The number of connections that were closed unread because a limit was reached."""
         return self._reporter.rejected_count
 
     @property
@@ -128,7 +140,7 @@ class Listener:
         return len(self._connections)
 
     async def close(self, *, grace: float = 0.0) -> None:
-        """Accept nothing more, give the connections `grace` seconds to end, then end them."""
+        """Stop accepting, give open connections `grace` seconds to finish, and then cancel them."""
         self._accepting.cancel()
         await asyncio.gather(self._accepting, return_exceptions=True)
         self._sock.close()
@@ -159,12 +171,14 @@ class Listener:
                 sock.close()
 
     def _report_accept_failure(self, error: OSError) -> None:
-        """Out of file descriptors or of kernel memory: another connection has to end first."""
+        """Report a lack of file descriptors or kernel memory, which lasts until another connection closes."""
         message = f"cannot accept connections: {describe_os_error(error)}; retrying"
         self._reporter.record_failure("the listener", DwcpError(ErrorCode.LIMIT, message))
 
     def _reserve_slot(self, state: _ConnectionState) -> bool:
-        """Whether this one may stay. Another one may have to go for it."""
+        """Return whether the new connection fits within the limits. This may evict another pending
+        connection.
+        """
         if self.connection_count >= self._limits.max_total:
             evicted: _ConnectionState | None = state
         else:
@@ -187,7 +201,11 @@ class Listener:
         state.task.add_done_callback(forget)
 
     async def _proxy(self, state: _ConnectionState, upstream: str) -> None:
-        """Who it is is judged there. Only one that speaks gets so far: there all come from this agent."""
+        """Forward a connection to `upstream`, which authenticates it.
+
+        Silent connections are not forwarded. The upstream sees this agent as the source of all connections,
+        so it could not limit them by address.
+        """
         try:
             try:
                 async with asyncio.timeout(self._limits.handshake_timeout_seconds):
@@ -258,16 +276,17 @@ class Listener:
         return TlsChannel(sock, self._contexts().server, server_side=True)
 
     async def _authenticate(self, channel: Channel) -> str | None:
+        """Run the TLS handshake and return the peer's allowed name, or None without TLS."""
         if not isinstance(channel, TlsChannel):
             return None
         try:
             await channel.handshake()
         except DwcpError as error:
             if error.code is ErrorCode.NOT_DWCP and preamble.could_be_dwcp(channel.first_bytes):
-                # It speaks DWCP without TLS: it would not understand a TLS alert.
+                # The peer speaks DWCP without TLS and would not understand a TLS alert.
                 with contextlib.suppress(DwcpError):
                     await PlainChannel(channel.sock).send(error_without_handshake(_TLS_REQUIRED_ERROR))
-            # Not closed at once: the TLS alert that tells the peer why is still on its way.
+            # Linger, so that the peer receives the TLS alert with the reason.
             await channel.close_gracefully(linger=1.0)
             raise
         try:
@@ -292,25 +311,29 @@ async def listen(
     proxy_to: str | None = None,
     limits: ConnectionLimits = ConnectionLimits(),
 ) -> Listener:
-    """Listen on the address `host` (empty for all) and `port` (0 for a free one).
+    """Listen on `host` (empty for all addresses) and `port` (0 for any free port).
 
-    Every connection gets a task that runs `handler`; when it returns, the connection is closed. `contexts`
-    is asked for every connection, as `TlsFolder.contexts` is meant to be; None is no TLS. `allowed` are the
-    names of which a certificate must have one; it too is asked every time. A peer whose valid certificate has
-    none of them is given to `refuse`, which may say so in the protocol's words. `report` gets the address and
-    what ended a connection, of refused ones as of those that the handler raised for, but not of those that
-    left before they were welcomed: they probed the port, or were dialled ahead by a sender that was refused
-    by another connection or has no use for them any more. Of strangers of one host that are refused for one
-    reason, one a second is reported; the third argument is how many it stands for. To
-    `elsewhere`, a `host:port`, connections are passed on, unopened.
+    A connection that exceeds `limits` is closed unread; `PendingConnectionLimiter` chooses which one.
+    `report` then receives the most frequent source, at most every ten seconds.
 
-    Beyond the limits a connection is closed unheard: see `PendingConnectionLimiter` for which one. `report` gets the
-    source that most of them came from, at most every ten seconds. Raises the typed error `io` if the address
-    cannot be had.
+    Args:
+        handler: Runs in a task for each connection. The connection is closed when it returns.
+        contexts: Returns the current TLS contexts, and is called for every connection. None disables TLS.
+        allowed: Returns the names of which a certificate must contain one, and is called for every
+            connection.
+        refuse: Can send a protocol error to a peer whose certificate is valid but has no allowed name.
+        report: Receives the address, the error and a count when a connection is refused or its handler
+            raises. Identical failures of one host's connections that were not yet established are reported
+            once per second. Peers that simply disconnect before that are not reported: they are port probes,
+            or senders that opened a spare connection and then were refused on another one or did not need it.
+        proxy_to: A `host:port` to which connections are forwarded, still encrypted, instead of being handled.
+
+    Raises:
+        DwcpError: `io` if the address cannot be bound.
     """
     try:
         addresses = await resolve(host, port, flags=socket.AI_PASSIVE | socket.AI_ADDRCONFIG)
-        # An IPv6 socket for every address takes IPv4 too, so one socket is enough.
+        # An IPv6 wildcard socket also accepts IPv4, so one socket is enough.
         addresses.sort(key=lambda each: each.family != socket.AF_INET6)
         sock = _bind(addresses[0])
     except OSError as error:
@@ -328,7 +351,7 @@ async def listen(
 
 
 def listen_error(host: str, port: int, error: OSError) -> DwcpError:
-    """The typed error `io` for an address that cannot be had. `host` is empty for all of them."""
+    """Return the `io` error for an address that cannot be bound. An empty `host` means all addresses."""
     advice = {
         errno.EADDRINUSE: "use another port, or stop the process that is using this one",
         errno.EACCES: "use a port that this user can bind, such as one above 1023",
@@ -341,7 +364,7 @@ def listen_error(host: str, port: int, error: OSError) -> DwcpError:
 
 
 def _is_plain_disconnect(error: DwcpError) -> bool:
-    """Whether the peer only went away, and TLS found nothing wrong with it."""
+    """Return whether the peer simply disconnected, without a TLS error."""
     return error.code is ErrorCode.CLOSED and not isinstance(error.__cause__, ssl.SSLError)
 
 
@@ -353,7 +376,7 @@ def _bind(resolved: ResolvedAddress) -> socket.socket:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family == socket.AF_INET6:
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-        # What has to be known before the handshake of TCP is inherited from here.
+        # Accepted sockets inherit the options that must be set before the TCP handshake.
         socket_options.apply(sock, SocketOptions())
         sock.bind(address)
         sock.listen(BACKLOG_CONNECTIONS)

@@ -38,7 +38,9 @@ async def until(condition):
 
 
 class ListeningAgent:
-    """An agent that listens and lets HERE in. `reports` has what it told, and `connect` is the way to it."""
+    """A listener that allows the name `LOCAL_NAME`. `reports` collects its reports, and `connect` dials
+    it.
+    """
 
     def __init__(self, tls_folder, stack, *, tls):
         self.stack = stack
@@ -69,7 +71,7 @@ class ListeningAgent:
         return channel
 
     def open_idle_connections(self, count, *, per_address=1):
-        """Connections that say nothing, from `each` ports of so many loopback addresses."""
+        """Open `per_address` silent connections from each of `count` loopback addresses."""
         for number in range(count * per_address):
             source = f"127.77.0.{number // per_address + 1}", 0
             self.stack.enter_context(
@@ -79,7 +81,7 @@ class ListeningAgent:
 
 @pytest.fixture
 def start_agent(tls_dir):
-    """Opens places, which end with the test."""
+    """Return a factory for listening agents, which are closed at the end of the test."""
 
     @asynccontextmanager
     async def factory():
@@ -235,7 +237,7 @@ async def test_repeated_refusals_of_one_host_are_reported_once(start_agent):
     agent = await start_agent(refuse, tls=False)
     agent.listener._reporter._throttle = EventThrottle(interval=60.0)
     for _ in range(5):
-        # It is closed after it was reported, or not.
+        # The listener closes the connection only after it has made or suppressed the report.
         with contextlib.suppress(DwcpError):
             assert await (await agent.connect()).read_some(memoryview(bytearray(1))) == 0
     assert agent.codes == [ErrorCode.UNAUTHORISED]
@@ -253,7 +255,7 @@ async def test_failing_report_callback_does_not_stop_the_listener(start_agent):
     not_listening.setblocking(False)
     agent.listener._sock = not_listening
     await until(lambda: codes)
-    # From now on it listens like the other one.
+    # Turn the replacement into a duplicate of the listening socket.
     os.dup2(listening.fileno(), not_listening.fileno())
     listening.close()
     assert await round_trip(await agent.connect()) == b"?"
@@ -286,7 +288,7 @@ async def test_disconnect_is_reported_only_for_established_connections(start_age
 async def test_tls_handshake_failure_is_reported(start_agent):
     agent = await start_agent()
     with socket.create_connection((LOOPBACK, agent.port)) as sock:
-        # A greeting of TLS without anything in it.
+        # An empty TLS ClientHello.
         sock.sendall(b"\x16\x03\x03\x00\x04\x01\x00\x00\x00")
         await until(lambda: bool(agent.reports))
     assert "failed with a TLS error" in agent.reports[0][1].message

@@ -1,4 +1,4 @@
-"""Pass a connection on to another agent as it is: under TLS only its two ends can read it."""
+"""TCP passthrough to another agent. With TLS, only the two endpoints can read the forwarded traffic."""
 
 from __future__ import annotations
 
@@ -11,11 +11,13 @@ from dwcp_runtime.transport.connection.dial import dial
 from dwcp_runtime.transport.connection.splice import splice_bytes, wait_readable
 
 CLIENT_CLOSE_TIMEOUT_SECONDS: Final = 5.0
-"""How long a peer that was answered has to leave: longer than another agent reads on, see `Channel.shut`."""
+"""How long a client has to disconnect after the upstream has finished sending. This is longer than an agent
+lingers in a graceful close (`LINGER_SECONDS`).
+"""
 
 
 async def wait_for_first_byte(sock: socket.socket) -> bool:
-    """Wait until the peer has said something, which stays to be read. False where it left without a word."""
+    """Wait until the peer sends a byte, without consuming it. Return False if it disconnects first."""
     await wait_readable(sock)
     try:
         return bool(sock.recv(1, socket.MSG_PEEK))
@@ -24,13 +26,17 @@ async def wait_for_first_byte(sock: socket.socket) -> bool:
 
 
 async def forward_connection(sock: socket.socket, upstream: str) -> None:
-    """Join `sock` with a new connection to `place`, a `host:port`, until both directions have ended.
+    """Relay data between `sock` and a new connection to `upstream` (`host:port`) until both directions end.
 
-    The kernel moves the bytes; none is copied here. Raises DwcpError where nobody answers. A connection that
-    breaks ends both, so that each end sees what it would see without this one between them. Where that place
-    has ended its direction, nobody waits long for the peer: it was answered, and may never leave.
+    The kernel moves the bytes, so this process copies nothing. If either connection breaks, both are closed,
+    so each endpoint sees the same as it would without the proxy. Once the upstream has finished sending, the
+    client gets only a short time to disconnect: it has its response and might otherwise stay forever.
+
+    Raises:
+        DwcpError: The upstream is unreachable.
     """
-    # The sender may be far away: without this its first bytes wait for a window that grows by round trips.
+    # The sender may be far away. Otherwise its first bytes would wait for a window that grows once per round
+    # trip.
     socket_options.widen_receive_window(sock, socket_options.RECEIVE_WINDOW_BYTES)
     host, _, port = upstream.rpartition(":")
     upstream_channel = await dial(host, int(port), contexts=None)

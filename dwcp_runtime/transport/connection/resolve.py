@@ -1,4 +1,4 @@
-"""The addresses of a host."""
+"""Resolve a host name to TCP addresses, preserving the interface of IPv6 link-local addresses."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 
 class ResolvedAddress(NamedTuple):
-    """What a socket is made of, and its address."""
+    """The arguments for creating a socket, and the address to bind or connect it to."""
 
     family: int
     kind: int
@@ -17,10 +17,15 @@ class ResolvedAddress(NamedTuple):
 
 
 async def resolve(host: str, port: int, *, flags: int = 0) -> list[ResolvedAddress]:
-    """All of them; without a host those of this machine. OSError, UnicodeError."""
+    """Return all addresses of `host`, or local addresses if `host` is empty.
+
+    Raises:
+        OSError: The name cannot be resolved.
+        UnicodeError: The name is not valid.
+    """
     if "%" in host:
-        # No name, so this asks nobody. uvloop forgets the interface of a link-local address, unless that is
-        # written into it.
+        # This is a numeric address, so the call makes no DNS query. uvloop drops the interface of a
+        # link-local address unless it is part of the address string.
         flags |= socket.AI_NUMERICHOST
         numeric_results: list[Any] = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=flags)
         return [

@@ -1,4 +1,4 @@
-"""What is asked of the kernel for a connection."""
+"""Set the TCP options of a connection: congestion control, buffer sizes, pacing and the receive window."""
 
 from __future__ import annotations
 
@@ -9,42 +9,45 @@ from pathlib import Path
 from typing import Final
 
 SO_MAX_PACING_RATE: Final = 47
-"""From Linux's asm-generic/socket.h; Python has no name for it."""
+"""From Linux's asm-generic/socket.h. Python's `socket` module does not define it."""
 
 _UNLIMITED_RATE: Final = (1 << 64) - 1
-"""The pacing rate that the kernel takes for none."""
+"""The pacing rate that the kernel treats as no limit."""
 
 MAX_UNSENT_BYTES: Final = 1 << 20
-"""Bytes that the kernel may hold before they are sent (TCP_NOTSENT_LOWAT). It asks for more when half is
-left: 4 ms of a gigabit per second, which covers the event loop's own delays, while a block is still taken
-late."""
+"""The unsent bytes that the kernel may buffer (TCP_NOTSENT_LOWAT). The socket becomes writable when half is
+left. That lasts 4 ms at 1 Gbit/s, which covers event loop delays and still lets a stream pick its next block
+late.
+"""
 
 RECEIVE_WINDOW_BYTES: Final = 1 << 20
-"""Bytes that a data connection over a longer path may receive from its beginning: eight of them carry
-450 Mbit/s over 150 ms. The kernel holds as many for a receiver that does not read."""
+"""The initial receive window of a data connection on a long path. Eight such connections carry 450 Mbit/s at
+150 ms RTT. The kernel also buffers this much for a receiver that does not read.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SocketOptions:
     nodelay: bool = True
     congestion: str = "bbr"
-    """The congestion control. A kernel that lacks it keeps its own."""
+    """The congestion control algorithm. A kernel that lacks it keeps its default."""
     send_buffer: int | None = None
-    """Bytes; None leaves them to the kernel's own tuning."""
+    """The size in bytes, or None to let the kernel autotune it."""
 
 
 def required_buffer_size(bytes_per_second: float, rtt: float, ceiling: int) -> int | None:
-    """The size to ask for so that one stream can carry `bytes_per_second` over `rtt` seconds, or None.
+    """Return the buffer size with which one stream can carry `bytes_per_second` at an RTT of `rtt` seconds.
 
-    Twice the bandwidth-delay product: lost bytes stay in the buffer for another round trip. Asking for a
-    size ends the kernel's own tuning, so there is none to ask for as long as tuning may reach it.
+    The size is twice the bandwidth-delay product, because lost bytes stay in the buffer for another round
+    trip. Setting a size disables autotuning, so the result is None if autotuning, which goes up to `ceiling`,
+    is enough.
     """
     product = int(2 * bytes_per_second * rtt)
     return product if product > ceiling else None
 
 
 def max_autotuned_send_buffer(file: Path = Path("/proc/sys/net/ipv4/tcp_wmem")) -> int:
-    """The most bytes that the kernel's own tuning gives to a socket; 0 where that cannot be read."""
+    """Return the largest send buffer in bytes that autotuning gives a socket, or 0 if that cannot be read."""
     try:
         return int(file.read_text(encoding="ascii").split()[-1])
     except (OSError, ValueError, IndexError):
@@ -52,9 +55,9 @@ def max_autotuned_send_buffer(file: Path = Path("/proc/sys/net/ipv4/tcp_wmem")) 
 
 
 def apply(sock: socket.socket, options: SocketOptions) -> None:
-    """Ask for everything in `plan`. Never fails for what the kernel does not have.
+    """Set `options` on a socket, ignoring those that the kernel does not support.
 
-    Buffers count only when asked for before the connection is made: the window's scale is agreed then.
+    Call this before connecting: buffer sizes determine the window scale, which the TCP handshake negotiates.
     """
     _try_set(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, int(options.nodelay))
     if hasattr(socket, "TCP_CONGESTION"):
@@ -65,27 +68,28 @@ def apply(sock: socket.socket, options: SocketOptions) -> None:
 
 
 def set_pacing_rate(sock: socket.socket, bytes_per_second: int | None) -> None:
-    """Limit what the kernel sends on a socket, at any time; None lifts it."""
+    """Limit a socket's send rate, or remove the limit with None. The rate can be changed at any time."""
     rate = _UNLIMITED_RATE if bytes_per_second is None else bytes_per_second
-    # Kernels before 4.20 take 32 bits, of which the highest value means no limit.
+    # Kernels before 4.20 take a 32-bit value, whose maximum means no limit.
     if not _try_set(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=Q", rate)):
         _try_set(sock, socket.SOL_SOCKET, SO_MAX_PACING_RATE, struct.pack("=I", min(rate, 0xFFFFFFFF)))
 
 
 def widen_receive_window(sock: socket.socket, size: int) -> None:
-    """Have the receive window of a connection start at up to `size` bytes, within the kernel's own tuning,
-    which goes on from there. Tuning alone doubles the window once in a round trip that it measures itself,
-    and a sender that doubles its rate as often waits for it.
+    """Raise the initial receive window to up to `size` bytes, without disabling autotuning.
 
-    Wanting so many bytes at once is how to ask for it (tcp_set_rcvlowat of Linux's net/ipv4/tcp.c makes the
-    buffer large enough, and does not shrink it). Asking for a buffer's size would end the tuning.
+    Autotuning alone doubles the window once per round trip, as measured by the receiver, which stalls a
+    sender that doubles its rate just as often.
+
+    Setting SO_RCVLOWAT briefly has this effect: tcp_set_rcvlowat in Linux's net/ipv4/tcp.c grows the buffer
+    to fit and never shrinks it. Setting the buffer size directly would disable autotuning.
     """
     _try_set(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, size)
     _try_set(sock, socket.SOL_SOCKET, socket.SO_RCVLOWAT, 1)
 
 
 def congestion_control(sock: socket.socket) -> str:
-    """The congestion control that the socket really has; empty where it is unknown."""
+    """Return the congestion control algorithm that the socket actually uses, or "" if it is unknown."""
     if not hasattr(socket, "TCP_CONGESTION"):
         return ""
     try:

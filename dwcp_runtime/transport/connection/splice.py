@@ -1,4 +1,4 @@
-"""Bytes from one socket to another, moved by the kernel: none is copied here."""
+"""Move bytes from one socket to another with splice(2), without copying them into this process."""
 
 from __future__ import annotations
 
@@ -11,21 +11,31 @@ from collections.abc import Callable
 from typing import Any, Final
 
 _PIPE_BYTES: Final = 1 << 18
-"""Room of a pipe, and so what is moved at once. With Linux's own 64 KiB it took 1.6 times the processor time.
-A user who isn't root gets 256 such pipes (pipe-user-pages-soft), and smaller ones after that."""
+"""The capacity of a pipe, and so the most that one call moves. Linux's default of 64 KiB took 1.6 times the
+CPU time. An unprivileged user gets 256 pipes of this size (pipe-user-pages-soft), and smaller ones after
+that.
+"""
 
 _idle_pipes: Final[list[tuple[int, int]]] = []
-"""Empty pipes. A direction takes one while it moves bytes, and keeps it only where the receiver is slow."""
+"""A pool of empty pipes. A connection takes one while it moves bytes, and holds on to it only if the target
+is slow.
+"""
 
 
 async def wait_readable(sock: socket.socket) -> None:
-    """Until something has come from the peer, or its end."""
+    """Wait until the peer sends data or ends the stream."""
     loop = asyncio.get_running_loop()
     await _wait(sock, loop.add_reader, loop.remove_reader)
 
 
 async def splice_bytes(source: socket.socket, target: socket.socket, max_bytes: int | None = None) -> int:
-    """Everything from `source` to its end, or `most` bytes. How many. Neither may block. OSError."""
+    """Move bytes from `source` to `target` until the stream ends or `max_bytes` are moved. Return the count.
+
+    Both sockets must be non-blocking.
+
+    Raises:
+        OSError: Either connection failed.
+    """
     moved = 0
     while max_bytes is None or moved < max_bytes:
         await wait_readable(source)
@@ -51,7 +61,7 @@ async def splice_bytes(source: socket.socket, target: socket.socket, max_bytes: 
 
 
 def _new_pipe() -> tuple[int, int]:
-    """A new one: the end to read from, and the end to write to."""
+    """Create a pipe and return its read end and its write end."""
     ends = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     with contextlib.suppress(OSError):
         fcntl.fcntl(ends[1], fcntl.F_SETPIPE_SZ, _PIPE_BYTES)

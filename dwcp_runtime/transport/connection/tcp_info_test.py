@@ -6,7 +6,7 @@ from dwcp_runtime.transport.conftest import tcp_pair
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.tcp_info import parse
 
-# Counted by hand from include/uapi/linux/tcp.h.
+# Offsets derived independently from include/uapi/linux/tcp.h.
 OFFSETS = {
     "mss": (16, "I"),
     "unacked": (24, "I"),

@@ -1,7 +1,7 @@
-"""A channel under TLS, by OpenSSL over memory.
+"""A TLS channel that drives OpenSSL through memory buffers.
 
-`ssl.SSLSocket` reads each record of 16 KiB by two system calls and writes it by one. Here many records are
-read or written at once, and only what OpenSSL needs is copied.
+`ssl.SSLSocket` needs two system calls to read each 16 KiB record and one to write it. This module reads and
+writes many records per call, and copies only what OpenSSL requires.
 """
 
 from __future__ import annotations
@@ -22,40 +22,44 @@ from dwcp_runtime.transport.connection.tls_identity import dns_names
 from dwcp_runtime.transport.wire.limits import PREAMBLE
 
 SEND_CHUNK_BYTES: Final = 1 << 18
-"""Bytes encrypted before they are handed to the kernel."""
+"""Bytes that are encrypted at a time before they are passed to the kernel."""
 
 RECEIVE_CHUNK_BYTES: Final = 1 << 19
-"""Bytes read from the kernel before they are decrypted: half a block, so that few wakeups are needed for one,
-and little enough to stay in the cache of a core."""
+"""Bytes that are read from the kernel at a time before they are decrypted. Half a block needs few wakeups per
+block and still fits in the cache of one core.
+"""
 
 MAX_RECORD_BYTES: Final = (1 << 14) + 256
-"""Bytes of the longest record on the wire, without its header (RFC 8446, section 5.2)."""
+"""The size of the longest record on the wire, without its header (RFC 8446, section 5.2)."""
 
 
 class TlsChannel(Channel):
-    """A TLS stream over a connected socket. `handshake` comes first."""
+    """A TLS stream over a connected socket. Call `handshake` before reading or writing."""
 
     def __init__(self, sock: socket.socket, context: ssl.SSLContext, *, server_side: bool) -> None:
         super().__init__(sock)
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=server_side)
-        # OpenSSL's state is for one thread at a time, and a task may read while a thread sends.
+        # OpenSSL's state is not thread-safe, and a task may read while a thread sends.
         self._tls_lock = threading.Lock()
         self._write_lock = asyncio.Lock()
         self._names: frozenset[str] = frozenset()
         self.first_bytes = b""
-        """The first bytes that came in the handshake."""
+        """The first bytes received during the handshake, to recognize a peer that does not use TLS."""
 
     @property
     def peer_names(self) -> frozenset[str]:
         return self._names
 
     async def handshake(self) -> None:
-        """Agree on keys and verify the peer's certificate against the context's authorities.
+        """Run the TLS handshake and verify the peer's certificate against the context's CAs.
 
-        Raises a typed error that says what is wrong with whose certificate. In TLS 1.3 the dialler is done
-        before its own certificate is judged: it learns of a refusal when it first reads.
+        In TLS 1.3, the client finishes before the server has verified the client certificate. The client
+        therefore learns of a rejection on its first read.
+
+        Raises:
+            DwcpError: The handshake failed. The message states which certificate is at fault, and why.
         """
         while True:
             try:
@@ -75,8 +79,9 @@ class TlsChannel(Channel):
     async def read_some(self, view: memoryview) -> int:
         filled = await super().read_some(view)
         if self._outgoing.pending and self._borrower is None and not self._write_lock.locked():
-            # Such as that OpenSSL has new keys. While somebody sends, that goes with the next record: between
-            # two parts of one it would break it. Nothing of what arrives waits for it.
+            # OpenSSL has output of its own, such as a key update. While a send is in progress, it goes out
+            # with the next record instead, because it would corrupt a partly written record. Reading does not
+            # depend on it.
             async with self._write_lock:
                 await self._flush()
         return filled
@@ -100,9 +105,9 @@ class TlsChannel(Channel):
                 yield [self._encrypt(buffer[start : start + SEND_CHUNK_BYTES])]
 
     def _try_decrypt(self, view: memoryview) -> int | None:
-        """What can be decrypted now, 0 at the end; None when OpenSSL needs more first."""
+        """Decrypt into `view`. Return the byte count, 0 at the end, or None if OpenSSL needs more input."""
         if self._closed:
-            # What is left would go into memory that may have another use by now.
+            # The remaining data would be written to memory that may have been reused by now.
             raise self._local_close_error()
         try:
             with self._tls_lock:
@@ -113,11 +118,13 @@ class TlsChannel(Channel):
             raise from_ssl_error(error, self.peer) from error
 
     def _min_expected_bytes(self, view: memoryview) -> int:
-        """Bytes that are on their way for sure. OpenSSL may have taken a part of a record already."""
+        """Return how many more bytes are certain to arrive. OpenSSL may already have consumed part of a
+        record.
+        """
         return max(1, len(view) - MAX_RECORD_BYTES - self._incoming.pending)
 
     def _decrypt(self, view: memoryview) -> int:
-        """As much as is there: OpenSSL gives a record of 16 KiB at a time."""
+        """Decrypt all available data that fits in `view`. OpenSSL returns one 16 KiB record per call."""
         read = cast(Callable[[int, memoryview], int], self._tls.read)
         filled, size = 0, len(view)
         while filled < size:
@@ -133,7 +140,7 @@ class TlsChannel(Channel):
         return filled
 
     def _encrypt(self, view: memoryview) -> memoryview:
-        """`view` as records, behind what OpenSSL itself had to say."""
+        """Return `view` as TLS records, preceded by any pending output of OpenSSL."""
         try:
             with self._tls_lock:
                 while view:
@@ -152,8 +159,8 @@ class TlsChannel(Channel):
             await self._transmit([memoryview(self._outgoing.read())])
 
     async def _send_close_notify(self) -> None:
-        # `unwrap` says close_notify. After a failed handshake it cannot, but the alert that tells the peer
-        # why must still be sent.
+        # `unwrap` produces close_notify. It fails after a failed handshake, but the alert with the reason
+        # must still be sent.
         with contextlib.suppress(ssl.SSLError):
             self._tls.unwrap()
         await self._flush()
@@ -163,8 +170,10 @@ _local = threading.local()
 
 
 def _scratch_buffer() -> memoryview:
-    """Where bytes from the kernel lie until OpenSSL has copied them, before anything else is waited for: one
-    for all channels of a thread."""
+    """Return this thread's buffer for ciphertext from the kernel.
+
+    All channels of a thread share it, so its content must be passed to OpenSSL before the next `await`.
+    """
     if not hasattr(_local, "scratch"):
         _local.scratch = page_buffer(RECEIVE_CHUNK_BYTES)
     return cast(memoryview, _local.scratch)

@@ -15,7 +15,9 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 async def handshake_or_error(channel):
-    """A handshake, and the first read, in which a dialler learns what the other end thinks of it."""
+    """Run the handshake and the first read, which tells a client whether it was accepted. Return the channel
+    or the error.
+    """
     try:
         await channel.handshake()
         await channel.send(b"!")
@@ -27,7 +29,7 @@ async def handshake_or_error(channel):
 
 
 async def connect_pair(client, server_dir):
-    """What both ends find; `client` is the dialler's context, or the folder that it comes from."""
+    """Return the channel or the error of each side. `client` is a TLS context or a certificate directory."""
     left, right = tcp_pair()
     context = client if isinstance(client, ssl.SSLContext) else load(client).client
     return await asyncio.gather(

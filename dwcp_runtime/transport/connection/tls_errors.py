@@ -1,4 +1,4 @@
-"""What OpenSSL's errors mean for two agents, as typed errors that say what to do."""
+"""Translate OpenSSL errors into DWCP errors that name the cause and the remedy."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _VERIFY_ERRORS: Final[dict[int, tuple[str, str]]] = {
     23: ("has been revoked", "issue a new one"),
     26: ("has the wrong extended key usage", "issue it for both server and client authentication"),
 }
-"""By the verify codes of OpenSSL's x509_vfy.h."""
+"""The problem with the peer's certificate and its remedy, by verify code (OpenSSL's x509_vfy.h)."""
 
 _ALERTS: Final[dict[str, tuple[str, str]]] = {
     "CERTIFICATE_EXPIRED": ("because it has expired", "renew it, and check the clocks on both sides"),
@@ -36,7 +36,7 @@ _ALERTS: Final[dict[str, tuple[str, str]]] = {
     ),
     "ACCESS_DENIED": ("", "see the peer's log for the reason"),
 }
-"""By the alert's name in RFC 8446, section 6.2: what the peer holds against this side's certificate."""
+"""Why the peer rejected this side's certificate and the remedy, by alert name (RFC 8446, section 6.2)."""
 
 _VERSION_REASONS: Final = ("UNSUPPORTED_PROTOCOL", "ALERT_PROTOCOL_VERSION", "NO_PROTOCOLS_AVAILABLE")
 _NO_TLS_REASONS: Final = (

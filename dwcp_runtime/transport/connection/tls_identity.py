@@ -1,7 +1,7 @@
-"""Who a peer is: the DNS names in its certificate, compared exactly, whatever address it has.
+"""Identify and authorize a peer by the DNS names in its certificate, regardless of its address.
 
-Agents are known by `agent_name(environment, region)` of the contract. A wildcard in a certificate is a name
-like any other here: it matches nothing but itself, so that a certificate stands for one agent.
+An agent's name is `agent_name(environment, region)` from the contract. Names are compared exactly. A wildcard
+matches only itself, so that one certificate identifies one agent.
 """
 
 from __future__ import annotations
@@ -12,20 +12,26 @@ from typing import Any
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 _MAX_NAMES_SHOWN = 4
-"""Names that a message lists before it says how many more there are."""
+"""An error message lists this many names, followed by the number of remaining ones."""
 
 
 def dns_names(certificate: Mapping[str, Any] | None) -> frozenset[str]:
-    """The DNS names of a certificate as `SSLObject.getpeercert` gives it, in lower case; none without one."""
+    """Return the lowercase DNS names in a result of `SSLObject.getpeercert`, or none if there is no
+    certificate.
+    """
     entries = (certificate or {}).get("subjectAltName", ())
     return frozenset(value.lower() for kind, value in entries if kind == "DNS")
 
 
 def authorise(names: frozenset[str], allowed: Iterable[str], peer: str) -> str:
-    """The name by which a peer with a verified certificate may come in.
+    """Return the first name in `allowed` that the peer's verified certificate contains.
 
-    `names` are those of its certificate, `allowed` the names that may, `peer` its address for the message.
-    Raises `unauthorised` for a stranger. If several names are allowed, the first in order of `allowed`.
+    Args:
+        names: The DNS names in the certificate.
+        peer: The peer's address, for the error message.
+
+    Raises:
+        DwcpError: `unauthorised` if the certificate contains no allowed name.
     """
     allowed_names = [name.lower() for name in allowed]
     for name in allowed_names:
@@ -35,7 +41,7 @@ def authorise(names: frozenset[str], allowed: Iterable[str], peer: str) -> str:
 
 
 def refusal_error(names: frozenset[str], peer: str) -> DwcpError:
-    """The error to send to a peer that `authorise` rejected. It does not disclose the allowed names."""
+    """Return the error for a peer that `authorise` rejected. It does not disclose the allowed names."""
     return _not_allowed_error(names, peer, "only other names")
 
 
@@ -49,7 +55,7 @@ def _not_allowed_error(names: frozenset[str], peer: str, allowed: str) -> DwcpEr
 
 
 def require_expected_name(names: frozenset[str], expected: Collection[str], peer: str) -> None:
-    """Raise `unauthorised` unless a peer with these names is one of `expected`."""
+    """Raise `unauthorised` unless `names` contains one of the `expected` names."""
     if names.isdisjoint(name.lower() for name in expected):
         raise DwcpError(
             ErrorCode.UNAUTHORISED,

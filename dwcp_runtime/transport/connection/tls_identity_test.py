@@ -29,7 +29,7 @@ def test_authorise_accepts_a_certificate_with_one_allowed_name():
         (f"x.{EAST}",),
         (EAST.removesuffix(".io"),),
         (EAST.replace("production", "staging"),),
-        # A message does not grow with them.
+        # The message must stay short however many names there are.
         tuple(f"n{number}.example" for number in range(1000)),
     ],
 )

@@ -1,24 +1,27 @@
-"""A transfer on the receiver's side: `Receiver` for a folder, `IncomingTransfer` for one file of it.
+"""The receiving side of a transfer. Start with `receiver.py` (one directory), then `incoming.py` (one file).
 
     connection ── Receiver ─┬─ OPEN:    IncomingTransfer ── Staging ── TargetFile
-                            └─ ATTACH:  ReceiveStreams of the transfer that its token names
+                            └─ ATTACH:  ReceiveStreams of the transfer that the token belongs to
 
-    a block:   socket ──> BlockIntake ──> BlockSink ──────────────> stage ──> journal ──> Durable
-               stream     a buffer        a thread: decode, verify  disk      synced      to the sender
+    a block:   socket ──> BlockIntake ──> BlockSink ──────────> stage ──> journal ──> DURABLE
+               stream     buffer          decode and verify     disk      synced      to the sender
 
-1. `Receiver` hears what a connection is for, and gives each transfer its share of memory and threads.
-2. `Staging` opens the stage, a file of the receiver's own folder. What an earlier run left of the same
-   transfer is read again as far as its journal says that it is true (`earlier_run`). Whoever keeps copies
-   of machines has the say of those (`keeper`): a further one of a disk begins as a clone of the last.
-3. Blocks come in any order by any stream. `BlockSink` restores each in a worker thread, from images that are
-   here already where the sender says so, and compares its digest before it is written. `BlockMap` knows who
-   writes what.
-4. Some times a second the stage is synced; then the journal gets the new blocks, and the sender hears that
-   they are durable. So a crash loses nothing that was said to be there.
-5. FINISH brings the digest of the whole. When every block is there and it is right, the stage is renamed to
-   its name (`target_file`), with its attributes, and the folder is synced. Only then comes FINISHED.
+1. `Receiver` dispatches each connection by its first frame, and gives each transfer a share of memory and
+   threads.
+2. `Staging` opens the *stage*: a partial file and its journal in the receiver's internal directory. Blocks
+   from an earlier attempt are kept if they match the journal (`resume.py`). Recovery points are delegated to
+   a `PointHandler`, which starts an incremental sync of a VM disk from a clone of the previous one.
+3. Blocks arrive in any order on any stream. `BlockSink` decodes each one in a worker thread, resolves
+   references to local disk images, and verifies the digest before writing. `BlockMap` tracks the state of
+   every block.
+4. Several times per second, the stage is synced, the new blocks are appended to the journal, and the sender
+   receives DURABLE. A crash therefore loses no confirmed block.
+5. FINISH carries the root digest of the file. When all blocks are stored and the root matches, the file is
+   *published*: it gets its attributes, is renamed to its destination (`target_file.py`), and the directory is
+   synced. Only then does the receiver send FINISHED. A partial file is never visible, unless it is written in
+   place.
 
-A bundle of small files arrives the same way, and is unpacked at the end instead of renamed (`unpack`).
-`ImageIndexer` keeps the list of pages that the folder's images have. Nothing is ever visible half, and what
-nobody goes on with is removed (`earlier_run`).
+A bundle of small files arrives in the same way, but is unpacked instead of renamed (`unpack.py`).
+`ImageIndexer` maintains the page index of the disk images in the directory. Abandoned stages are eventually
+removed (`resume.py`).
 """

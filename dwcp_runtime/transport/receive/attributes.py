@@ -1,6 +1,6 @@
-"""The attributes of an archive's files, as far as this process may set them: as rsync does it.
+"""Apply the owner, mode, timestamp and extended attributes of an archive entry, as far as permitted.
 
-Owners and groups go by their names, and by their numbers where this machine has no such name.
+As in rsync, users and groups are mapped by name, or by numeric ID if the name does not exist on this host.
 """
 
 from __future__ import annotations
@@ -21,27 +21,29 @@ _CREATE_FLAGS: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
 
 
 class _InitialAttributes(NamedTuple):
-    """What a new file has by itself."""
+    """The attributes that a file has right after it is created."""
 
     mode: int
     user: int
     group: int
     has_extended: bool
-    """Such as an access control list that its folder gives to all files."""
+    """Whether it has extended attributes, such as an ACL inherited from its directory."""
 
 
 class AttributeSetter:
-    """Sets what an `Entry` says. With `super_user` a sender is trusted like this machine's root."""
+    """Applies the attributes of an `Entry` to files. With `super_user`, the sender is trusted like local
+    root.
+    """
 
     def __init__(self, *, super_user: bool) -> None:
         self.super_user = super_user
         self._is_root = os.geteuid() == 0
         self._groups = {os.getegid(), *os.getgroups()}
         self._initial_by_mode: dict[int, _InitialAttributes] = {}
-        """By the permissions that are wanted."""
+        """The initial attributes of new files, by requested mode."""
 
     def loss_warning(self, entry: Entry) -> str:
-        """What the file will not have, in words for people; empty if nothing."""
+        """Return a message about attributes that the file will not get, or "" if there are none."""
         if entry.is_file and entry.mode & _SET_ID_BITS and not self.super_user:
             return (
                 "stored without its set-user-ID or set-group-ID bit; only `dwcp receive --super` preserves "
@@ -50,7 +52,11 @@ class AttributeSetter:
         return ""
 
     def owner_labeler(self, entry: Entry) -> directory_digest.OwnerLabel:
-        """What owners are called in a folder: where they can't be set, any is as that of the folder."""
+        """Return the function that labels owners in the digest of the directory `entry`.
+
+        A user or group that this process cannot set is labeled as that of `entry`, so that it does not count
+        as a difference.
+        """
         target_user, target_group = self._owner(entry)
 
         @cache
@@ -66,6 +72,7 @@ class AttributeSetter:
         return label_owner
 
     def matches(self, status: os.stat_result, entry: Entry) -> bool:
+        """Return whether a file already has the mode, modification time and owner that `apply` would set."""
         user, group = self._owner(entry)
         return (
             stat.S_IMODE(status.st_mode) == self._mode(entry)
@@ -75,33 +82,44 @@ class AttributeSetter:
         )
 
     def create_file(self, name: str, dir_fd: int, entry: Entry) -> int:
-        """A new file, open for writing, to which `apply` is to give the rest. All are made in the same open
-        folder. OSError."""
+        """Create a file and return its descriptor, open for writing. `apply` sets the remaining attributes.
+
+        All files must be created in the same directory, because `apply` assumes that they start out alike.
+        """
         return os.open(name, _CREATE_FLAGS, self._mode(entry) & 0o777, dir_fd=dir_fd)
 
     def apply(self, file: int | str, entry: Entry, *, extended: bool, is_new: bool = False) -> list[str]:
-        """By a path or a descriptor. The names of those that the file can't have here. What a new one has
-        since `make` is not set again: there may be millions of files. OSError, ValueError."""
+        """Set the attributes on a path or descriptor. Return the names of extended attributes that cannot be
+        set.
+
+        With `is_new`, attributes that the file has had since `create_file` are skipped, as there may be
+        millions of files.
+
+        Raises:
+            OSError: A system call failed.
+            ValueError: The entry has an invalid value.
+        """
         is_link = stat.S_ISLNK(entry.mode)
         user, group = self._owner(entry)
         mode = self._mode(entry)
         initial = self._initial_attributes(file, mode) if is_new else None
         if initial is None or user not in (-1, initial.user) or group not in (-1, initial.group):
-            # Owners that can't be set stay as they are, such as in a container that has few of them.
+            # Keep the current owner if the new one cannot be set, for example in a container with few mapped
+            # IDs.
             with suppress(PermissionError):
                 os.chown(file, user, group, follow_symlinks=not is_link)
         if not is_link and (initial is None or mode != initial.mode):
-            # After the owner: a change of that takes bits away.
+            # Set the mode after the owner, because chown clears some mode bits.
             set_mode(file, mode)
         lost: list[str] = []
         if extended and not is_link and (initial is None or initial.has_extended or entry.extended):
-            # After the mode: that would change an access control list.
+            # Set these after the mode, because chmod would modify an ACL.
             lost = extended_attributes.apply(file, entry.extended, super_user=self.super_user)
         os.utime(file, ns=(time.time_ns(), entry.modified), follow_symlinks=not is_link)
         return lost
 
     def _initial_attributes(self, file: int | str, mode: int) -> _InitialAttributes:
-        """What `make` gave to a file. The first with that mode is looked at, and stands for all others."""
+        """Return the attributes that `create_file` produces. Only one file per mode is inspected."""
         initial = self._initial_by_mode.get(mode)
         if initial is None:
             status = os.stat(file)  # noqa: PTH116 - a descriptor is no Path
@@ -117,7 +135,7 @@ class AttributeSetter:
         return stat.S_IMODE(entry.mode) & ~dropped
 
     def _owner(self, entry: Entry) -> tuple[int, int]:
-        """User and group on this machine; -1 for what stays."""
+        """Return the local user and group IDs for an entry, with -1 for an ID that must stay unchanged."""
         group = owners.id_of(entry.group, entry.group_name, is_user=False)
         if self._is_root:
             return owners.id_of(entry.user, entry.user_name, is_user=True), group

@@ -1,7 +1,7 @@
-"""The blocks of a stage: which are stored and which durable, what they contain, who writes them now.
-Memory only: 2 bytes a block, and 16 more for a block that is not a hole.
+"""Track the state of each block of a stage: whether it is stored, durable or being written, and its digest.
 
-Worker threads call it at once; its numbers change under one lock.
+The map is held in memory and needs 2 bytes per block, plus 16 for each block that is not a hole. Worker
+threads use it concurrently, and one lock guards its counters.
 """
 
 from __future__ import annotations
@@ -17,20 +17,22 @@ from dwcp_runtime.transport.receive.journal import Record
 from dwcp_runtime.transport.wire.runs import Run, filter_run, merge_runs, split_run
 
 BATCH_BLOCKS: Final = 4096
-"""Blocks of a run that are looked at together. The copies that this takes are small beside the map."""
+"""A long run is processed in batches of this many blocks, so that temporary copies stay small compared with
+the map.
+"""
 
 _MAX_BYTES_PER_BLOCK: Final = 18
 
 
 class BlockMap:
-    """What is known of the blocks of one file, of which the last may be short."""
+    """The state of all blocks of one file. The last block may be shorter than the others."""
 
     def __init__(self, *, size: int, block_size: int) -> None:
         self.size = size
         self.block_size = block_size
         self.blocks = -(-size // block_size)
         self.final_size: int | None = None
-        """Bytes of a file whose last block was filled up."""
+        """The actual size of a file that was opened with an unknown size, and whose last block is padded."""
         self.missing = self.blocks
         self.durable_blocks = 0
         self.unsynced_bytes = 0
@@ -41,8 +43,8 @@ class BlockMap:
         self._durable = bytearray(self.blocks)
         self._records: list[Record] = []
         self._lock = threading.Lock()
-        # What threads write now. Two threads that wrote one block at once could leave the bytes of one and
-        # the digest of the other.
+        # Two threads that wrote the same block concurrently could leave the bytes of one with the digest of
+        # the other.
         self._runs_being_written: list[Run] = []
         self._write_finished = threading.Condition(self._lock)
 
@@ -55,6 +57,7 @@ class BlockMap:
         return self.durable_blocks * self.block_size - (padding if self._durable.endswith(b"\x01") else 0)
 
     def durable(self) -> Iterator[tuple[int, bytes]]:
+        """Return the index and digest of each durable block, based on a snapshot of the durable flags."""
         return self._entries(bytes(self._durable))
 
     def _entries(self, durable_flags: bytes) -> Iterator[tuple[int, bytes]]:
@@ -67,7 +70,9 @@ class BlockMap:
         return self._digests.root(self.size if self.final_size is None else self.final_size, self.block_size)
 
     def restore(self, start: int, valid: bytes, digest: bytes) -> None:
-        """An earlier run left those of the blocks from `start` on that have a 1 in `good`."""
+        """Restore blocks from an earlier attempt. `valid` has one byte per block from `start`: 1 if it is
+        intact.
+        """
         end = start + len(valid)
         added = valid.count(1) - self._stored.count(1, start, end)
         self.missing -= added
@@ -76,7 +81,7 @@ class BlockMap:
         self._digests.fill(start, len(valid), digest)
 
     def set_final_size(self, size: int) -> None:
-        """The file has only `size` bytes, the last block is filled up, and none after it ever came."""
+        """Shrink the map to `size` bytes. The last block is padded, and no later block has arrived."""
         with self._lock:
             self.final_size, self.blocks = size, -(-size // self.block_size)
             self.size = self.blocks * self.block_size
@@ -86,8 +91,10 @@ class BlockMap:
             self.missing = self._stored.count(0)
 
     def inherit(self, digests: DigestTable, *, size: int) -> None:
-        """Note that the file begins as another one of `size` bytes, whose blocks have these digests.
-        Blocks whose digest is `UNKNOWN` stay missing."""
+        """Start from the content of another file of `size` bytes, whose blocks have these digests.
+
+        Blocks whose digest is `UNKNOWN` stay missing.
+        """
         inherited = self.blocks if size == self.size else min(size, self.size) // self.block_size
         self._digests = digests.copy()
         self._digests.resize(inherited)
@@ -99,7 +106,7 @@ class BlockMap:
             self.mark_missing(*run)
 
     def mark_missing(self, start: int, count: int) -> None:
-        """Other content of these blocks will come."""
+        """Mark a run of blocks as missing, because new content will arrive for them."""
         with self._lock:
             self.missing += self._stored.count(1, start, start + count)
             self.durable_blocks -= self._durable.count(1, start, start + count)
@@ -111,7 +118,7 @@ class BlockMap:
 
     @contextmanager
     def writing(self, start: int, count: int) -> Iterator[None]:
-        """No other thread writes these blocks meanwhile."""
+        """Lock a run of blocks against other writing threads."""
         with self._lock:
             while any(
                 start < other_start + other_count and other_start < start + count
@@ -127,13 +134,13 @@ class BlockMap:
                 self._write_finished.notify_all()
 
     def has(self, start: int, count: int, digest: bytes) -> bool:
-        """Whether each block of a run is stored with this digest, and not being written over."""
+        """Return whether every block of a run is stored with this digest and is not being overwritten."""
         if self._stored.find(0, start, start + count) >= 0:
             return False
         return self._digests.all_are(start, count, digest)
 
     def differing_runs(self, start: int, count: int, digest: bytes) -> Iterator[Run]:
-        """The parts of a run that are not stored with this digest, looked for while they are taken."""
+        """Lazily yield the parts of a run that are not stored with this digest."""
 
         def differs(first: int, length: int) -> bool | None:
             if self.has(first, length, digest):
@@ -145,12 +152,12 @@ class BlockMap:
         )
 
     def next_stored(self, index: int, end: int) -> int:
-        """The first block from `index` on that is stored; `end` if none before is."""
+        """Return the index of the first stored block from `index` up to `end`, or `end` if there is none."""
         stored_index = self._stored.find(1, index, end)
         return end if stored_index < 0 else stored_index
 
     def begin_overwrite(self, index: int) -> None:
-        """Before a block is written: it is missing until all of it was."""
+        """Mark a block as missing before it is written, in case the write does not complete."""
         if self._stored[index]:
             with self._lock:
                 self.missing += 1
@@ -158,7 +165,9 @@ class BlockMap:
                 self._stored[index] = self._durable[index] = 0
 
     def mark_stored(self, start: int, count: int, digest: bytes, written: int) -> None:
-        """Each block of a run is stored now, with this digest; `written` bytes of it went to the file."""
+        """Record that every block of a run is stored with this digest, and that `written` bytes went to the
+        file.
+        """
         with self._lock:
             self._records.append(Record(start=start, count=count, digest=digest))
             self.unsynced_bytes += written
@@ -168,20 +177,19 @@ class BlockMap:
             self._digests.fill(start, count, digest)
 
     def take_unsynced(self) -> list[Record]:
-        """What was stored since this was last called: to be synced, then given to `mark_durable`."""
+        """Return the records added since the last call. Sync them, then pass them to `mark_durable`."""
         with self._lock:
             records, self._records, self.unsynced_bytes = self._records, [], 0
         return records
 
     def mark_durable(self, records: Iterable[Record]) -> list[Run]:
-        """What of a synced batch is still the content that was synced is durable now. The blocks that were
-        not before."""
+        """Mark synced blocks as durable, unless overwritten since. Return the newly durable runs."""
         with self._lock:
             newly_durable: list[Run] = []
             for record in records:
                 if record.count > 1:
                     newly_durable += self._mark_run_durable(record)
-                # Nearly all are single blocks: those cost as little as can be.
+                # Fast path: nearly all records are single blocks.
                 elif not self._durable[record.start] and self.has(record.start, 1, record.digest):
                     self._durable[record.start] = 1
                     self.durable_blocks += 1

@@ -1,4 +1,4 @@
-"""What a worker thread does with a block that has arrived: judge its header, verify, decode, write."""
+"""Validate, decode, verify and write received blocks. This is the work that runs in worker threads."""
 
 from __future__ import annotations
 
@@ -26,23 +26,24 @@ _scratch: Final = ThreadBuffer()
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class StoreResult:
-    """What became of `count` blocks from `index` on."""
+    """The result of storing `count` blocks from `index`."""
 
     index: int
     count: int
     codec: str
     """The label of their codec, such as `zstd`."""
     file_bytes: int
-    """Their bytes in the file."""
     wire_bytes: int
-    """Their bytes on the wire."""
     resend_reason: ResendReason | None = None
-    """Why the block was not stored and must come again; None when it was stored."""
+    """Why the block was rejected and must be sent again, or None if it was stored."""
 
 
 class BlockSink:
-    """The way of blocks into a stage. `store` and `store_zeros` belong in a worker thread, several at once;
-    `remember` and `forget` are the event loop's."""
+    """Writes received blocks to a stage.
+
+    Call `store` and `store_zeros` from worker threads, which may run concurrently. Call `add_page_reader` and
+    `remove_page_reader` from the event loop.
+    """
 
     def __init__(self, staging: Staging, *, baseline: BaselineFile | None = None) -> None:
         self.decode_seconds = 0.0
@@ -51,10 +52,10 @@ class BlockSink:
         self._request = staging.request
         self._baseline = baseline
         self._page_readers: OrderedDict[int, ResolveKnown] = OrderedDict()
-        """By block: how to read the pages that the sender was told are known."""
+        """By block index, the function that reads the pages that were reported to the sender as known."""
 
     def check(self, header: BlockHeader) -> None:
-        """DwcpError `malformed` when the file has no such block."""
+        """Raise `malformed` unless the file has a block with this index and length."""
         if header.index >= self._staging.blocks:
             raise DwcpError(
                 ErrorCode.MALFORMED,
@@ -76,6 +77,7 @@ class BlockSink:
             )
 
     def store(self, header: BlockHeader, body: memoryview) -> StoreResult:
+        """Decode and verify a block, and write it if it is intact."""
         started = time.perf_counter()
         resend_reason: ResendReason | None = None
         content = body
@@ -110,7 +112,11 @@ class BlockSink:
         )
 
     def store_zeros(self, zeros: Zeros) -> StoreResult:
-        """Note a run of zeros, and write it where something else was. DwcpError `no-space` or `io`."""
+        """Record a run of zero blocks, and overwrite any other data there.
+
+        Raises:
+            DwcpError: `no-space` or `io`.
+        """
         self._staging.store_zeros(zeros.start, zeros.count)
         request = self._request
         size = min(request.size - zeros.start * request.block_size, zeros.count * request.block_size)
@@ -119,7 +125,9 @@ class BlockSink:
         )
 
     def add_page_reader(self, index: int, read: ResolveKnown) -> None:
-        """How to read the pages that the sender was told are known, until their block has come."""
+        """Keep the reader for a block's known pages until the block arrives. Evict the oldest beyond the
+        limit.
+        """
         self._page_readers[index] = read
         pages = -(-self._request.block_size // PAGE)
         while len(self._page_readers) * pages > MAX_ANSWERED_PAGES:

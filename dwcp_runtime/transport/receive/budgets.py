@@ -1,4 +1,4 @@
-"""What all transfers of a receiver may take together: of memory for their buffers, and of the disk."""
+"""Limit the buffer memory and the disk space that all transfers of a receiver use together."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 class MemoryBudget:
-    """Bytes of buffers. `total` is asked at every grant, so that it may change.
+    """Shares buffer memory among transfers. `total` returns the limit in bytes, which may change at any time.
 
-    A transfer that begins gets one buffer, or is refused. It may have more as long as enough is left for
-    `transfers` others to begin, with one buffer each, but at most half of `total` is kept for them. So the
-    transfers that begin first cannot keep the others out.
+    A new transfer gets one buffer or is refused. It can get more as long as enough remains for `transfers`
+    other transfers to start with one buffer each; at most half of `total` is reserved for that. Early
+    transfers therefore cannot starve later ones.
     """
 
     def __init__(self, total: Callable[[], int], *, transfers: int) -> None:
@@ -28,7 +28,9 @@ class MemoryBudget:
         return self._allocated
 
     def admit(self, size: int) -> BufferQuota | None:
-        """The share of a transfer whose buffers have `size` bytes; None when there is not even one."""
+        """Return the quota for a new transfer with buffers of `size` bytes, or None if not even one buffer
+        fits.
+        """
         if self._allocated + size > self._total():
             return None
         self._allocated += size
@@ -45,13 +47,15 @@ class MemoryBudget:
 
 
 class BufferQuota:
+    """The number of buffers that one transfer may use."""
+
     def __init__(self, budget: MemoryBudget, size: int) -> None:
         self._budget = budget
         self._size = size
         self.count = 1
 
     def grow(self, count: int) -> int:
-        """Have up to `count` buffers from now on; how many there are."""
+        """Try to raise the quota to `count` buffers, and return the resulting quota."""
         if count > self.count:
             self.count += self._budget._grant(self._size, count - self.count)
         return self.count
@@ -62,15 +66,18 @@ class BufferQuota:
 
 
 class DiskSpace:
-    """The free space of the file system that `folder` lies on, and what running transfers will take of it."""
+    """Tracks the disk space that running transfers still need on the file system of `directory`."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._reservations: dict[bytes, Callable[[], int]] = {}
 
     def reserve(self, transfer: bytes, name: str, remaining: Callable[[], int]) -> None:
-        """`left` tells the bytes that a transfer still needs, until `release`. DwcpError `no-space` if they
-        don't fit beside those of the others."""
+        """Reserve space for a transfer until `release`. `remaining` returns the bytes that it still needs.
+
+        Raises:
+            DwcpError: `no-space` if they do not fit in addition to the other reservations.
+        """
         needed = remaining()
         reserved = sum(
             other_remaining() for key, other_remaining in self._reservations.items() if key != transfer

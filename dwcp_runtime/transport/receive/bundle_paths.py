@@ -1,4 +1,4 @@
-"""Where the names of a bundle lead below the folder that is served, and never out of it."""
+"""Resolve the names in a bundle to paths that cannot escape the served directory."""
 
 from __future__ import annotations
 
@@ -14,18 +14,27 @@ from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 
 
 class BundlePaths:
-    """One folder is open at a time, until `close`: entries of one folder follow each other."""
+    """Resolves and opens paths below the served directory.
+
+    The most recent parent directory stays open until `close`, because the entries of a directory are
+    consecutive.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._mount = mount_id(directory)
         self._open_parent: tuple[Place, int] | None = None
         self.is_read_only = False
-        """Whether a folder that is missing stays so: asking for it is then a FileNotFoundError."""
+        """If set, a missing directory raises `FileNotFoundError` instead of being created."""
 
     def resolve(self, name: bytes) -> Place:
-        """The place of a name, links to folders followed that stay in the folder: only the last part may be
-        one. Raises RefusedError."""
+        """Return the path components for a name. Only the last one can be a symlink.
+
+        Symlinks to directories are followed if they stay within the served directory.
+
+        Raises:
+            RefusedError: The name is invalid, reserved or leads outside.
+        """
         parts = tuple(os.fsdecode(name).split("/"))
         if "" in parts or "." in parts or ".." in parts or b"\0" in name:
             raise PathRefusedError("the destination name is not valid")
@@ -47,15 +56,20 @@ class BundlePaths:
         return resolved
 
     def follow_links(self, parts: Place) -> Place:
-        """The same without links. Raises RefusedError."""
+        """Resolve all symlinks in `parts`. Raise `PathRefusedError` if that leads to a forbidden path."""
         return path_confinement.resolve_within(self._directory, parts)
 
     def _is_link(self, parts: Place) -> bool:
         return self._directory.joinpath(*parts).is_symlink()
 
     def parent(self, parts: Place) -> int:
-        """The folder that a place lies in, made if it is missing, and open until the next one is asked for.
-        RefusedError, OSError."""
+        """Return a descriptor of the parent directory, creating it if needed. It is valid until another
+        parent is requested.
+
+        Raises:
+            RefusedError: The directory is on another mount.
+            OSError: The directory cannot be opened or created.
+        """
         parent = parts[:-1]
         if self._open_parent is None or self._open_parent[0] != parent:
             self.close()
@@ -77,7 +91,9 @@ class BundlePaths:
 
     @contextmanager
     def pin(self, parts: Place) -> Iterator[int]:
-        """A descriptor of what is there, whatever its name means by then; good for a path in /proc only."""
+        """Yield an O_PATH descriptor, for use through /proc. It refers to the same file even if the name
+        changes.
+        """
         flags = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
         file = os.open(parts[-1], flags, dir_fd=self.parent(parts))
         try:

@@ -1,4 +1,4 @@
-"""What tests of blocks share."""
+"""Fixtures for tests that store blocks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
 @pytest.fixture
 def stage(tmp_path: Path) -> Iterator[Staging]:
-    """That of a file of three blocks and 100 bytes."""
+    """Yield the stage of a file of three full blocks plus 100 bytes."""
     size = 3 * MIN_BLOCK + 100
     request = Open(transfer=b"t" * 16, name="f", size=size, block_size=MIN_BLOCK, mode=0o600)
     with closing(Staging.open(tmp_path, request)) as opened:

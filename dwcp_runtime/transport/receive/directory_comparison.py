@@ -1,4 +1,4 @@
-"""What a receiver says of its folders, so that a sender tells nothing of those that are the same."""
+"""Compare local directories with the digests in a bundle, so that the sender can skip identical ones."""
 
 from __future__ import annotations
 
@@ -21,16 +21,18 @@ def _is_internal(name: str, is_directory: bool) -> bool:
 
 
 class DirectoryComparer:
+    """Answers the bundle entries that ask about a directory or its members."""
+
     def __init__(self, directory: Path, paths: BundlePaths, attributes: AttributeSetter) -> None:
         self._directory = directory
         self._paths = paths
         self._attributes = attributes
         self._cached_directory: bytes | None = None
         self._cached_members: frozenset[bytes] = frozenset()
-        """Digests of what is in the folder of that name, which was asked about last."""
+        """The member digests of `_cached_directory`, the directory that was queried last."""
 
     def compare(self, entry: Entry) -> tuple[Outcome, bytes] | None:
-        """None where it is there as the sender has it, or nothing was asked."""
+        """Return the outcome and its detail, or None if the directory matches or the entry is not a query."""
         if entry.content is ContentMode.MEMBERS:
             return self._find_missing_members(entry)
         return self._compare_digest(entry) if entry.content is ContentMode.PRESENT else None
@@ -58,7 +60,9 @@ class DirectoryComparer:
         return (Outcome.MISSING, missing) if missing else None
 
     def _locate(self, entry: Entry) -> tuple[Place, os.stat_result | None]:
-        """The place of a folder that is asked about, and what lies there. None if that is no folder."""
+        """Return the path components of the queried directory and its status, which is None if it is not a
+        directory.
+        """
         parts = self._paths.resolve(entry.name) if entry.name else ()
         existing = self._paths.lstat(parts)
         if existing is not None and stat.S_ISLNK(existing.st_mode) and not entry.replaces:
@@ -68,7 +72,9 @@ class DirectoryComparer:
 
     @contextmanager
     def _open_for_digest(self, parts: Place) -> Iterator[tuple[str, Callable[[str, bool], bool] | None]]:
-        """Where `directory_digest` finds a folder, and what it leaves out there."""
+        """Yield the path under which `directory_digest` can read a directory, and the filter for names to
+        exclude.
+        """
         if not parts:
             yield str(self._directory), _is_internal
             return

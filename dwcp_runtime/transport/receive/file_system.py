@@ -1,4 +1,4 @@
-"""What a receiver asks of a file system that Python has no call for, and what it tells of one that fails."""
+"""Low-level file system operations for the receiver, and the translation of disk errors into DWCP errors."""
 
 from __future__ import annotations
 
@@ -29,21 +29,20 @@ _old_content: Final = ThreadBuffer()
 
 
 def write_all(file: int, data: bytes | memoryview, offset: int) -> None:
-    """Write all of `data` from offset `at` on, also where the disk takes a part at a time."""
+    """Write all of `data` at `offset`, continuing after partial writes."""
     written = 0
     while written < len(data):
         written += os.pwrite(file, data[written:], offset + written)
 
 
 def write_sparse(file: int, data: memoryview, offset: int) -> None:
-    """Where the file has a hole, pages of zeros stay one: an image takes no more room than where it came
-    from."""
+    """Write `data` into a hole, skipping zero pages so that a disk image stays as sparse as its source."""
     if not may_have_zero_pages(data):
         write_all(file, data, offset)
         return
     import numpy as np
 
-    # What is left of the last page counts as content. The ends make each run begin and end.
+    # A partial last page counts as content. The False at each end gives every run a start and an end.
     content = np.concatenate(([False], ~zero_pages(data), [len(data) % PAGE > 0, False]))
     edges = np.flatnonzero(content[1:] != content[:-1]) * PAGE
     for begin, end in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
@@ -78,9 +77,10 @@ def write_changed_pages(file: int, data: memoryview, file_offset: int) -> None:
 
 
 def punch_hole(file: int, offset: int, length: int) -> bool:
-    """Deallocate a range, which then reads as zeros. Returns False if the file system cannot.
+    """Deallocate a range, which then reads as zeros. Return False if the file system does not support that.
 
-    Raises OSError for any other failure.
+    Raises:
+        OSError: Any other failure.
     """
     while _LIBC.fallocate(file, _PUNCH_HOLE, ctypes.c_int64(offset), ctypes.c_int64(length)):
         error_number = ctypes.get_errno()
@@ -92,7 +92,7 @@ def punch_hole(file: int, offset: int, length: int) -> bool:
 
 
 def sync_file_system(path: Path) -> None:
-    """syncfs(2): one by one, many files take as many writes of the journal. OSError."""
+    """Sync the file system of `path` with syncfs(2). Syncing files one by one costs a journal write each."""
     file = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         if _LIBC.syncfs(file):
@@ -109,8 +109,11 @@ def set_mode(file: int | str, mode: int) -> None:
 def set_owner_and_mode(
     file: int | str, replaced: os.stat_result | None, mode: int, dir_fd: int, name: str
 ) -> None:
-    """What takes the place of `name` in an open folder gets the owner and the permissions of the file that
-    was there `before`. A new one gets `mode`."""
+    """Give `file` the owner, permissions and ACL of the file that it replaces: `name` in `dir_fd`.
+
+    `replaced` is the status of that file. If it is None, `file` gets `mode`, and the group of a setgid
+    directory.
+    """
     if replaced is None:
         parent = os.fstat(dir_fd)
         if parent.st_mode & stat.S_ISGID:
@@ -118,13 +121,15 @@ def set_owner_and_mode(
         set_mode(file, mode & 0o777)
         return
     os.chown(file, replaced.st_uid, replaced.st_gid)
-    # Without the bits that let a program run as its owner: the content is a stranger's.
+    # Drop the set-user-ID and set-group-ID bits, because the content comes from another host.
     set_mode(file, replaced.st_mode & 0o777)
     copy_acl(f"/proc/self/fd/{dir_fd}/{name}", file)
 
 
 def mount_id(path: Path | int) -> int:
-    """Two mounts of one file system have the same device, so that doesn't tell: proc_pid_fdinfo(5)."""
+    """Return the mount ID from proc_pid_fdinfo(5). Unlike the device, it distinguishes mounts of one file
+    system.
+    """
     descriptor = os.open(path, os.O_PATH | os.O_CLOEXEC) if isinstance(path, Path) else os.dup(path)
     try:
         match = re.search(
@@ -136,18 +141,20 @@ def mount_id(path: Path | int) -> int:
 
 
 def process_umask() -> int:
-    """The process's, read without changing it, as other threads make files: proc_pid_status(5)."""
+    """Read the umask from proc_pid_status(5). `os.umask` would change it for other threads."""
     match = re.search(r"^Umask:\s*([0-7]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
     return int(match[1], 8) if match else 0o022
 
 
 def open_directory(base: Path, components: Iterable[str], *, create: bool = True) -> int:
-    """For the caller to close, and made if it is missing. Links are not followed: those that may be are
-    resolved by now."""
+    """Open a directory below `base`, creating it if `create` is set. The caller must close the descriptor.
+
+    Symlinks are not followed. The caller has already resolved those that are allowed.
+    """
     current = os.open(base, _DIRECTORY_FLAGS)
     for component in components:
         parent = current
-        # A name may have hundreds of folders: one is open at a time.
+        # A path may have hundreds of components, so keep only one directory open at a time.
         try:
             if create:
                 with suppress(FileExistsError):
@@ -160,7 +167,7 @@ def open_directory(base: Path, components: Iterable[str], *, create: bool = True
 
 
 def disk_error(error: OSError, name: str) -> DwcpError:
-    """What a disk that cannot take a file is to the peer that sends it."""
+    """Translate a failure to store the file `name` into the error for its sender."""
     match error.errno:
         case errno.ENOSPC | errno.EDQUOT:
             return DwcpError(

@@ -21,7 +21,7 @@ only counts: see Documentation/filesystems/fiemap.rst in Linux."""
 
 
 def is_too_fragmented(block_extents: int, *, block_bytes: int, file_bytes: int) -> bool:
-    """Whether a block has twice its share of the budget in a file that stores `file_bytes`.
+    """Return whether a block has at least twice its share of the budget in a file that stores `file_bytes`.
 
     Blocks that are rewritten at that point have about their share on average.
     """
@@ -29,7 +29,7 @@ def is_too_fragmented(block_extents: int, *, block_bytes: int, file_bytes: int) 
 
 
 def count_extents(file: int, offset: int, length: int) -> int:
-    """The number of extents in a range of an open file, or 0 if the file system does not report them."""
+    """Return the number of extents in a range of a file, or 0 if the file system does not report them."""
     try:
         extents: int = _FIEMAP.unpack(
             fcntl.ioctl(file, FS_IOC_FIEMAP, _FIEMAP.pack(offset, length, 0, 0, 0, 0))

@@ -1,5 +1,8 @@
-"""Keeps a receiver's inventory true while it runs: images come by transfers, but are also copied into the
-folder and written to by the VMs that use them."""
+"""Keep the receiver's page inventory up to date in the background.
+
+Disk images arrive through transfers, but users also copy them into the directory, and running VMs modify
+them.
+"""
 
 from __future__ import annotations
 
@@ -19,39 +22,46 @@ from dwcp_runtime.encoding.page_index import FileVersion
 from dwcp_runtime.transport.target_name import INVENTORY_DIR, RECOVERY_POINTS_DIR
 
 MIN_SCAN_INTERVAL_SECONDS: Final = 5.0
-"""Fewest seconds from one look at the folder to the next."""
+"""The minimum time between two scans of the directory."""
 
 _SCAN_INTERVAL_FACTOR: Final = 200.0
-"""And so many times as long as a look takes: a folder of very many files costs no more than 0.5% of a
-processor."""
+"""The interval is also at least this multiple of the scan's duration, so that a directory with very many
+files costs at most 0.5% of one CPU.
+"""
 
 _THROTTLE_FACTOR: Final = 3.0
-"""While transfers run, reading pauses for so many times as long as it reads."""
+"""While transfers are running, indexing pauses for this multiple of the time that it spends reading."""
 
 _MAX_PAUSE_SECONDS: Final = 0.5
-"""But no longer than that at a time: a receiver that is closed waits for it."""
+"""The limit for a single pause, because closing the receiver has to wait for it."""
 
 CATCH_UP_TIMEOUT_SECONDS: Final = 2.0
-"""How long a transfer waits at its begin for images that it may refer to."""
+"""How long a new transfer waits for the indexing of images that it could refer to."""
 
 _MAX_CATCH_UP_BYTES: Final = 1 << 30
-"""Images that store more are not tried in that time."""
+"""A transfer does not wait for images with a larger allocated size."""
 
 _MAX_SIZE_RATIO: Final = 4
-"""Nor those that are so many times larger or smaller than the file that is sent: it is no version of them."""
+"""A transfer does not wait for images that are this many times larger or smaller than its file, since they
+are unlikely to be versions of it.
+"""
 
 _MIN_IMAGE_BYTES: Final = 1 << 16
-"""Smaller files that no transfer has brought are not read until one may refer to them: each index is a file
-that is synced, and saves no more than this."""
+"""Smaller files are indexed only if a transfer delivered them or could refer to them. Each index is a file
+that must be synced, and would save no more than this many bytes.
+"""
 
 _COOLDOWN_FACTOR: Final = 50.0
-"""After an image was read it rests for so many times as long: one that is written to all the time keeps the
-disk busy for no more than 2% of it."""
+"""An image is not indexed again for this multiple of the time that indexing took. An image that changes
+constantly thus keeps the disk busy at most 2% of the time.
+"""
 
 
 class ImageIndexer:
-    """`inventory` is None until the indexes of an earlier run are loaded; one that is given stays as it is.
-    While `busy` says that transfers run, they go first."""
+    """Indexes the disk images in a directory, and yields to transfers while `busy` returns True.
+
+    `inventory` is None until the saved indexes are loaded. An inventory that is passed in is not updated.
+    """
 
     def __init__(
         self, directory: Path, *, max_pages: int, busy: Callable[[], bool], inventory: Inventory | None = None
@@ -65,16 +75,21 @@ class ImageIndexer:
         self._loaded = threading.Event()
         self._closed = False
         self._awaited: set[Path] = set()
-        """Targets whose transfers wait for what is read now: nobody is to give way to them."""
+        """The destinations of transfers that are waiting for an index. Indexing is not throttled while there
+        are any.
+        """
         self._task = asyncio.get_running_loop().create_task(self._run()) if inventory is None else None
 
     def enqueue_received(self, path: Path) -> None:
-        """A transfer has brought this image: its next version is what comes soonest."""
+        """Index a received image before others, since its next version is likely to be sent soonest."""
         self._received.put_nowait(path)
 
     def catch_up(self, target: Path, size: int, baseline: bytes | None) -> None:
-        """Before a file of `size` bytes comes for `target`: know what is there, and the image whose root is
-        `baseline`, as far as that is quick. Blocks."""
+        """Index the images that a new transfer of `size` bytes could refer to, as far as that is quick.
+
+        These are the existing file at `target` and the image whose root digest is `baseline`. This call
+        blocks.
+        """
         has_target = _is_worth_waiting_for(target, size)
         if self._task is None or (not has_target and baseline is None):
             return
@@ -107,7 +122,7 @@ class ImageIndexer:
                 inventory.ensure_indexed(path, on_progress=check_deadline)
 
     async def _run(self) -> None:
-        """One image at a time: one that is not known yet costs bytes, never correctness."""
+        """Index one image at a time. A missing index costs bandwidth, but never correctness."""
         loop = asyncio.get_running_loop()
         state_dir = self._directory / INVENTORY_DIR
         inventory = self.inventory = await loop.run_in_executor(
@@ -134,7 +149,8 @@ class ImageIndexer:
                 except TimeoutError:
                     tidy = partial(inventory.prune, on_progress=self._raise_if_closed)
                     await loop.run_in_executor(None, tidy)
-                    # That may have waited for hours, which must not put off the next look.
+                    # Start timing only now: tidying may have waited for hours, which must not delay the next
+                    # scan.
                     begin = loop.time()
                     search = partial(
                         inventory.unindexed, min_size=_MIN_IMAGE_BYTES, on_progress=self._make_throttle()
@@ -155,13 +171,12 @@ class ImageIndexer:
             self._schedule.record_indexed(path, version, begin=begin, end=time.monotonic())
 
     def _raise_if_closed(self, bytes_read: int) -> None:
-        """Else the process would wait for a large image."""
+        """Abort indexing after `close`, so that a large image does not delay the process's exit."""
         if self._closed:
             raise InterruptedError(f"the receiver closed after indexing {bytes_read} bytes of a disk image")
 
     def _make_throttle(self) -> Callable[[int], None]:
-        """Called before each block that is read: leaves disk and processor to transfers for most
-        of the time."""
+        """Return a per-block callback that leaves the disk and CPU to transfers most of the time."""
         began = time.monotonic()
 
         def throttle(bytes_read: int) -> None:
@@ -180,28 +195,31 @@ class ImageIndexer:
 
 
 def _is_worth_waiting_for(path: Path, size: int) -> bool:
-    """Whether a file is there that is worth the wait for one of `size` bytes."""
+    """Return whether a transfer of `size` bytes should wait for the file at `path` to be indexed."""
     try:
         status = path.lstat()
     except OSError:
         return False
     similar_size = size // _MAX_SIZE_RATIO <= status.st_size <= size * _MAX_SIZE_RATIO
-    # Where a bundle goes there is a folder.
+    # The target of a bundle is a directory.
     return stat.S_ISREG(status.st_mode) and similar_size and status.st_blocks * 512 <= _MAX_CATCH_UP_BYTES
 
 
 class IndexSchedule:
-    """Which images are read to know their pages, and when. One that is known as it was before still gives
-    most of its pages, so there is no hurry to read it again. Times are in seconds."""
+    """Decides which images to index, and when. Times are in seconds.
+
+    An outdated index still matches most pages of an image, so indexing it again is not urgent.
+    """
 
     def __init__(self) -> None:
         self._previous_scan: Mapping[Path, FileVersion] | None = None
         self._indexed: dict[Path, tuple[FileVersion, float]] = {}
-        """The version that was read, and until when the image rests."""
+        """The version that was indexed, and the time at which the image's cooldown ends."""
 
     def due(self, missing: Mapping[Path, FileVersion], now: float) -> list[Path]:
-        """What of `missing` is to be read now. At the first look all is; later not what is still being
-        copied."""
+        """Return the images in `missing` to index now. After the first scan, skip those that may still be
+        growing.
+        """
         before, self._previous_scan = self._previous_scan, missing
         self._indexed = {
             path: (version, until)
@@ -216,5 +234,5 @@ class IndexSchedule:
         ]
 
     def record_indexed(self, path: Path, version: FileVersion, *, begin: float, end: float) -> None:
-        """An image was read, or could not be: then the same version is not tried again."""
+        """Record an attempt to index an image. Even if it failed, the same version is not tried again."""
         self._indexed[path] = version, end + _COOLDOWN_FACTOR * (end - begin)

@@ -1,4 +1,4 @@
-"""What a receiver knows of images that came into its folder, or changed there, while it runs."""
+"""Tests for indexing disk images that appear or change while the receiver is running."""
 
 import asyncio
 import os
@@ -20,11 +20,11 @@ from tests.fakes.transfer_ends import image, receiving, until
 
 SIZE = 32 * MIN_BLOCK
 MAX_DELTA_BYTES = 3 * PAGE
-"""Bytes that a version takes that differs in one page."""
+"""An upper bound for the bytes on the wire when a version differs in one page."""
 
 
 def copy_with_changed_page(path, page, old):
-    """A copy of `old` at `path` whose page `at` is another one."""
+    """Copy `old` to `path`, and replace one page with random data."""
     shutil.copyfile(old, path)
     with path.open("r+b") as file:
         file.seek(page * PAGE)
@@ -33,7 +33,7 @@ def copy_with_changed_page(path, page, old):
 
 
 async def wait_for_first_scan(ends):
-    """Until the receiver has looked at its folder for the first time, and waits for the next look."""
+    """Wait until the receiver has scanned its directory once."""
     await until(lambda: ends.receiver._images.inventory is not None)
     await until(lambda: ends.receiver._images._schedule._previous_scan is not None)
 
@@ -75,7 +75,7 @@ async def test_outdated_index_is_used_without_reading_the_modified_image_again(e
     await ends.send(old, "disk.img")
     await until(lambda: ends.receiver._images.inventory.pages == SIZE // PAGE)
     copy_with_changed_page(ends.directory / "disk.img", 300, old)
-    # As if it were large.
+    # Treat the image as too large to wait for.
     monkeypatch.setattr(image_indexer, "_MAX_CATCH_UP_BYTES", 0)
     monkeypatch.setattr(page_index, "build", lambda *args, **kwargs: pytest.fail("it was read"))
     assert (await ends.send(new, "disk.img")).wire < 2 * MAX_DELTA_BYTES
@@ -99,7 +99,7 @@ async def test_indexing_is_not_throttled_while_a_transfer_waits_for_it(ends, tmp
     old = image(tmp_path / "old.img", 8 << 20)
     new = copy_with_changed_page(tmp_path / "new.img", 77, old)
     await wait_for_first_scan(ends)
-    # As if another transfer ran all the time: each block that is read is followed by a pause.
+    # Simulate a transfer that is always running, so that indexing pauses after every block.
     monkeypatch.setattr(ends.receiver._images, "_busy", lambda: True)
     monkeypatch.setattr(image_indexer, "_THROTTLE_FACTOR", 1e9)
     await ends.send(old, "disk.img")

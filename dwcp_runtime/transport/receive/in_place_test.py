@@ -1,4 +1,4 @@
-"""--in-place and --preallocate."""
+"""Tests for transfers with `--in-place` and `--preallocate`."""
 
 import asyncio
 import shutil
@@ -46,7 +46,7 @@ async def test_preallocate_allocates_disk_space_for_zeros(ends, tmp_path):
         return (tmp_path / "there/zeros").stat().st_blocks * 512
 
     assert await allocated_bytes() == 0
-    # Also if it is there already, with holes or without.
+    # This also applies if the file already exists, whether it is sparse or not.
     for _ in range(2):
         assert (
             await allocated_bytes(store_flags=StoreFlags.PREALLOCATE, required_capability=Capability.PUT)

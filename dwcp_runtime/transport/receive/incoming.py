@@ -1,8 +1,8 @@
-"""One file on its way in: the control connection, the syncs, and the end.
+"""Receive one file: serve its control connection, sync the stage, and publish the file when it is complete.
 
-Memory: one buffer of a block for each stream, two for each processor and two more, as far as the budget of
-all transfers has them; a stream without one waits. Up to 18 bytes a block of the file, one more while HAVE is
-said, and 16 for each page of `MAX_ANSWERED_PAGES`.
+Memory use is one block buffer per stream, plus two per CPU, plus two, as far as the shared budget allows; a
+stream without a buffer waits. In addition, each block of the file needs up to 18 bytes (one more while HAVE
+is sent), and each of the `MAX_ANSWERED_PAGES` pages needs 16.
 """
 
 from __future__ import annotations
@@ -37,17 +37,17 @@ from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.limits import MAX_ENTRIES, MAX_OUTCOMES
 
 SYNC_THRESHOLD_BYTES: Final = 64 << 20
-"""Bytes written after which a sync begins without waiting for its time."""
+"""Sync early once this many bytes have been written."""
 
 SYNC_INTERVAL_SECONDS: Final = 0.25
-"""Seconds after which whatever was written is synced: how long a sender waits for DURABLE."""
+"""Written blocks are synced after this long, which determines how long a sender waits for DURABLE."""
 
 REPORT_INTERVAL_SECONDS: Final = 0.5
 
 
 @dataclass(frozen=True, kw_only=True)
 class SharedResources:
-    """What all transfers of a receiver use."""
+    """The resources and settings that all transfers of a receiver share."""
 
     directory: Path
     threads: Executor
@@ -59,7 +59,7 @@ class SharedResources:
 
 
 class IncomingTransfer:
-    """A transfer that is being received. `token` is the secret by which data streams join it."""
+    """A transfer that is being received. `token` is the secret with which data connections attach to it."""
 
     def __init__(
         self,
@@ -77,7 +77,7 @@ class IncomingTransfer:
         self.ended = asyncio.Event()
         self.published: Path | None = None
         self.trace_context: bytes | None = None
-        """Its place in a trace, if it told that."""
+        """The sender's trace context, if it sent TRACE."""
         self._shared = shared
         self._connection = connection
         self._request = request
@@ -94,8 +94,7 @@ class IncomingTransfer:
         self._work = StageWork()
         self._intake: BlockIntake | None = None
         self._opening: asyncio.Future[Staging] | None = None
-        # Both are set with each block that was stored; `_sync` waits for the first, `_publish` for the
-        # second.
+        # Both are set for each stored block. `_sync_loop` waits for the first, and `_publish` for the second.
         self._unsynced_blocks = asyncio.Event()
         self._more_stored = asyncio.Event()
         self._expected_root: asyncio.Future[bytes] = self._loop.create_future()
@@ -103,15 +102,18 @@ class IncomingTransfer:
         self._started_at = time.time()
         self._resumed_bytes = 0
         self._fit_at_start = True
-        """Whether the disk had room for it when it began."""
+        """Whether the disk had enough space for the file when the transfer started."""
         self._tally = BlockTally()
         self._sync_seconds = 0.0
         self._refused_entries = 0
-        """Files of a bundle that could not be stored as they were sent."""
+        """The number of files in a bundle that could not be stored as they were sent."""
 
     def supersede(self) -> None:
-        """The sender has come back by another connection. If it did not, another process sends the same file,
-        and must not be superseded in turn."""
+        """Stop this session because another connection has opened the same transfer.
+
+        Usually the sender has reconnected. The error is not retryable, because otherwise two processes that
+        send the same file would keep superseding each other.
+        """
         self._work.stop(
             DwcpError(
                 ErrorCode.BUSY,
@@ -122,14 +124,14 @@ class IncomingTransfer:
         )
 
     async def interrupt(self) -> None:
-        """Ask the sender to come back later, and end."""
+        """Ask the sender to retry later, and wait until the transfer has stopped."""
         self._work.stop(
             DwcpError(ErrorCode.DRAINING, "this receiver is shutting down; the transfer can resume later")
         )
         await self.ended.wait()
 
     async def run(self) -> None:
-        """To the end. DwcpError."""
+        """Run the transfer to completion and release its resources. Raise `DwcpError` if it failed."""
         try:
             await self._lifetime.run(self._run())
             error = self._lifetime.error
@@ -160,9 +162,9 @@ class IncomingTransfer:
             await self._connection.send(frames.Finished(root=expected))
 
     async def _open_stage(self) -> Staging:
-        """Open the stage in a thread, with a sign of life for the sender while an earlier run is verified."""
-        # In a thread of its own: verifying a large file takes long, and the event loop's few threads sync and
-        # publish for all transfers.
+        """Open the stage in a thread, and send PINGs while the blocks of an earlier attempt are verified."""
+        # Use a dedicated thread. Verifying a large file is slow, and all transfers need the event loop's few
+        # default threads to sync and publish.
         thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="open")
         self._opening = self._loop.run_in_executor(thread, self._open_stage_blocking)
         thread.shutdown(wait=False)
@@ -174,7 +176,7 @@ class IncomingTransfer:
             self._request,
             changes=self._changes,
             point_handler=self._point_handler,
-            # Ends it when the transfer ends.
+            # Abort the verification if the transfer stops.
             on_progress=lambda done: self._work.raise_if_stopped(),
             write_devices=self._shared.write_devices,
             super_user=self._shared.super_user,
@@ -184,6 +186,7 @@ class IncomingTransfer:
         return staging
 
     async def _send_opened(self, staging: Staging) -> BlockIntake:
+        """Prepare to store blocks, then send OPENED and the HAVE frames."""
         have, entries = staging.block_map.durable_blocks, staging.block_map.durable()
         if staging.has_baseline:
             have, entries = 0, iter(())
@@ -214,7 +217,7 @@ class IncomingTransfer:
         return intake
 
     async def _read_control_frames(self, staging: Staging, intake: BlockIntake) -> None:
-        """The control connection, until cancelled."""
+        """Handle frames from the control connection until cancelled."""
         blocks = BlockReader(self._connection, intake)
         while True:
             event = await self._connection.with_pings(blocks.next(), require_response=True)
@@ -257,7 +260,7 @@ class IncomingTransfer:
         await self._work.run(staging.set_origin, origin, self._peer)
 
     async def _answer_query(self, sink: BlockSink, query: frames.Query) -> None:
-        """Which pages are known; where they lie is remembered until the block has come."""
+        """Report which of the queried pages are known, and keep their locations until the block arrives."""
         assert self._pages is not None
         known, read = await self._loop.run_in_executor(self._shared.threads, self._pages.look_up, query)
         if read is not None:
@@ -265,7 +268,7 @@ class IncomingTransfer:
         await self._connection.send(frames.Answer(index=query.index, known=known))
 
     async def _publish(self, staging: Staging, intake: BlockIntake, root: bytes) -> None:
-        """Give the file its name as soon as it is whole: FINISH overtakes the last blocks on their way."""
+        """Publish the file once all blocks are stored. FINISH can overtake the last blocks."""
         while staging.block_map.missing:
             self._more_stored.clear()
             await self._more_stored.wait()
@@ -280,8 +283,10 @@ class IncomingTransfer:
         self.published = path if staging.target.is_image else None
 
     async def serve_stream(self, connection: FrameConnection) -> None:
-        """Until the sender ends it. An error of the connection ends only that; one of the disk ends the
-        transfer."""
+        """Receive blocks on a data connection until the sender closes it.
+
+        A connection error ends only this connection, while a disk error ends the transfer.
+        """
         if self._intake is None or self._work.stopped:
             raise DwcpError(
                 ErrorCode.UNKNOWN_TRANSFER, "the transfer has not started or has already finished"
@@ -298,7 +303,9 @@ class IncomingTransfer:
         self._more_stored.set()
 
     async def _sync_loop(self, staging: Staging) -> None:
-        """Make what was stored durable, and say so: soon after it was written, sooner if it is much."""
+        """Sync stored blocks and confirm them with DURABLE, after a short delay or once enough data is
+        written.
+        """
         while True:
             await self._unsynced_blocks.wait()
             self._unsynced_blocks.clear()
@@ -317,7 +324,7 @@ class IncomingTransfer:
                 await self._connection.send(frames.Durable(runs=runs[first : first + MAX_ENTRIES]))
 
     async def _report_loop(self, staging: Staging, sink: BlockSink) -> None:
-        """What this end spends its time on, for the sender's answer to what limits it."""
+        """Periodically report how this side spends its time, so that the sender can find the bottleneck."""
         before = (self._loop.time(), 0.0, 0.0)
         while True:
             await asyncio.sleep(REPORT_INTERVAL_SECONDS)
@@ -327,7 +334,7 @@ class IncomingTransfer:
             before = now
             await self._connection.send(
                 frames.Report(
-                    # Threads add to these without a lock, so that a sum may seem to shrink.
+                    # Threads update these totals without a lock, so a total can appear to decrease.
                     disk_sink=max(0, int(disk * 1e6)),
                     decode=max(0, int(decoding * 1e6)),
                     idle=int(max(0.0, elapsed - disk - decoding) * 1e6),
@@ -346,12 +353,12 @@ class IncomingTransfer:
                     )
 
     async def _close(self) -> None:
-        """Wait for the workers, keep what they stored, let go of streams and files."""
+        """Wait for the workers, sync or discard the stage, and close the streams and files."""
         self._work.stop(DwcpError(ErrorCode.CLOSED, "the transfer has finished"))
         self._streams.close()
         await self._work.wait_idle()
         if self._staging is None and self._opening is not None:
-            # What it failed with, if it did, has ended the transfer already.
+            # If opening failed, that error has already ended the transfer.
             with suppress(Exception):
                 self._staging = await self._opening
         if self._staging is None:
@@ -362,8 +369,9 @@ class IncomingTransfer:
             error = self._lifetime.error
             is_disk_full = error is not None and error.code is ErrorCode.NO_SPACE
             if not staging.is_resumable or (is_disk_full and (self._fit_at_start or not self._resumed_bytes)):
-                # Else a full disk would stay full, and nobody could send anything. What an earlier run has
-                # brought stays if the rest doesn't fit at the start: others may need the room only for now.
+                # Otherwise a full disk would stay full and block all senders. The data of an earlier attempt
+                # is kept if the rest did not fit at the start, because other transfers may need the space
+                # only temporarily.
                 await self._loop.run_in_executor(None, staging.discard)
             elif not staging.published:
                 await self._loop.run_in_executor(None, staging.sync)

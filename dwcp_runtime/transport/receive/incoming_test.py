@@ -30,7 +30,7 @@ _, ROOT = blocks_and_root(CONTENT)
 
 
 async def start_transfer(ends, size=MIN_BLOCK):
-    """The control connection of a transfer, and one for its blocks."""
+    """Open a transfer and return its control connection and one data connection."""
     connection, token = await control(ends, size)
     return connection, await data(ends, token)
 
@@ -78,7 +78,7 @@ async def test_publish_waits_for_zeros_that_a_thread_is_still_writing(ends, bloc
     await asyncio.sleep(0.1)
     assert not publishing
     resume.set()
-    # The zeros came last, so it is the root of another file.
+    # The zeros were written last, so the root no longer matches.
     with pytest.raises(DwcpError, match="root-mismatch: "):
         await finished(connection)
     assert ends.published() == {}
@@ -92,7 +92,7 @@ async def test_cancel_after_the_file_is_complete_is_ignored(ends, block_calls):
     await until(lambda: bool(publishing))
     await connection.send(Cancel())
     await connection.send(Ping(nonce=9))
-    # It has been read when the answer comes.
+    # The PONG proves that the receiver has read the CANCEL.
     await next_frame(connection, Pong)
     resume.set()
     await finished(connection)

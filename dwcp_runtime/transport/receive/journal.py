@@ -1,7 +1,7 @@
-"""The journal of a stage: which blocks are on disk, and what they contain.
+"""The journal of a stage, which records the blocks that are on disk and their digests.
 
-A header says what is being received; records are appended after the blocks' bytes were synced. A record that
-a crash cut short, and all that follows it, counts for nothing.
+A header identifies the transfer. Records are appended after the blocks have been synced. A record that a
+crash truncated is ignored, along with everything after it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _MAGIC: Final = b"DWCPJRN1"
 _HEADER: Final = struct.Struct(">8s16sQI32s")
 _RECORD: Final = struct.Struct(">QQ16s")
 _CHECKSUM_BYTES: Final = 8
-"""Bytes of the hash behind each."""
+"""The size of the checksum that follows the header and each record."""
 HEADER_SIZE: Final = _HEADER.size + _CHECKSUM_BYTES
 RECORD_SIZE: Final = _RECORD.size + _CHECKSUM_BYTES
 
@@ -34,12 +34,12 @@ class StageIdentity(NamedTuple):
     size: int
     block_size: int
     name_hash: bytes
-    """BLAKE3 of the file's name."""
+    """The BLAKE3 hash of the file name."""
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """`count` blocks from `start` on that are durable, all with the content of `digest`."""
+    """A run of `count` durable blocks from `start`, which all have the same `digest`."""
 
     start: int
     count: int
@@ -59,7 +59,7 @@ def _with_checksum(body: bytes) -> bytes:
 
 
 def read_header(data: bytes) -> StageIdentity | None:
-    """What a journal is of; None if it was never completely written or is damaged."""
+    """Return the identity in a journal's header, or None if the header is incomplete or corrupt."""
     header = data[:HEADER_SIZE]
     if (
         len(header) < HEADER_SIZE
@@ -71,7 +71,7 @@ def read_header(data: bytes) -> StageIdentity | None:
 
 
 def read_records(data: bytes, *, blocks: int) -> Iterator[Record]:
-    """The records after the header, up to the first that is cut, damaged or not within `blocks`."""
+    """Yield the records up to the first one that is truncated, corrupt or beyond the file's `blocks`."""
     for offset in range(HEADER_SIZE, len(data) - RECORD_SIZE + 1, RECORD_SIZE):
         encoded = data[offset : offset + RECORD_SIZE]
         if encoded != _with_checksum(encoded[:-_CHECKSUM_BYTES]):
@@ -83,8 +83,12 @@ def read_records(data: bytes, *, blocks: int) -> Iterator[Record]:
 
 
 class Journal:
-    """Made if it is missing, and held until `close`. DwcpError `busy` while another receiver holds it;
-    whatever else fails is an OSError."""
+    """A journal file, created if it is missing and locked until `close`.
+
+    Raises:
+        DwcpError: `busy` if another receiver holds the lock.
+        OSError: Any other failure.
+    """
 
     def __init__(self, path: Path, name: str) -> None:
         self._path = path
@@ -94,7 +98,7 @@ class Journal:
             cleanup.callback(self.close)
             try:
                 fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                # Whoever held it before may have removed it on leaving.
+                # The previous holder of the lock may have deleted the file before releasing it.
                 acquired = os.fstat(self._file).st_nlink > 0
             except BlockingIOError:
                 acquired = False
@@ -106,16 +110,16 @@ class Journal:
         return self._path.read_bytes()
 
     def write_header(self, header: bytes) -> None:
-        """Put another header in the place of the one that is there."""
+        """Overwrite the header and keep the records."""
         write_all(self._file, header, 0)
 
     def truncate(self, length: int) -> None:
-        """Keep the first `length` bytes; what is appended follows them."""
+        """Keep the first `length` bytes, and append after them from now on."""
         os.ftruncate(self._file, length)
         self._end = length
 
     def append(self, data: bytes) -> None:
-        """Write at the end. Not durable before `sync`."""
+        """Append `data`, which is not durable until `sync`."""
         write_all(self._file, data, self._end)
         self._end += len(data)
 
@@ -123,13 +127,13 @@ class Journal:
         os.fdatasync(self._file)
 
     def copy_to(self, destination: Path) -> None:
-        """Have the same in another file, whole or not at all."""
+        """Copy the journal to another file atomically."""
         temporary = destination.with_suffix(".new")
         temporary.write_bytes(os.pread(self._file, self._end, 0))
         temporary.replace(destination)
 
     def remove(self) -> None:
-        """Leave nothing for the next run. It is held until `close` all the same."""
+        """Delete the file, so that no later attempt resumes from it. The lock is still held until `close`."""
         self._path.unlink(missing_ok=True)
 
     def close(self) -> None:

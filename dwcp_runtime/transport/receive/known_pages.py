@@ -1,4 +1,4 @@
-"""What need not come, since the receiver has it: pages of the stage itself, of its images, or a baseline."""
+"""Find data that need not be sent because it is already in the stage, a local image or a baseline."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from dwcp_runtime.transport.wire.frames import Query
 
 
 class KnownPages:
-    """Those that the sender of one file may refer to. What blocks is for threads."""
+    """The pages that the sender of one file may refer to. Call the blocking methods from a worker thread."""
 
     def __init__(self, staging: Staging, inventory: Inventory | None) -> None:
         self.baseline: BaselineFile | None = None
@@ -23,7 +23,11 @@ class KnownPages:
         self._inventory = inventory
 
     def open_baseline(self, root: bytes | None) -> None:
-        """Blocks. The open file is kept here: the task that waits for the thread may be cancelled."""
+        """Open the image with this root digest, if there is one. This call blocks.
+
+        The file is stored in `baseline` rather than returned, because the task that waits for the thread may
+        be cancelled.
+        """
         if self._inventory is None or root is None:
             return
         path = self._inventory.find(root)
@@ -32,14 +36,17 @@ class KnownPages:
 
     @property
     def count(self) -> int:
-        """How many pages questions could find."""
+        """The number of pages that a query can match."""
         if self._staging.inherited_pages(0) is not None:
             return self._staging.block_map.durable_bytes // PAGE
         return self._inventory.pages if self._inventory else 0
 
     def look_up(self, query: Query) -> tuple[bytes, ResolveKnown | None]:
-        """The answer, and how to read the pages that are known. Blocks. DwcpError `malformed` for pages that
-        the file does not have."""
+        """Return the bitmap of known pages, and a function that reads them. This call blocks.
+
+        Raises:
+            DwcpError: `malformed` if the query is for pages beyond the file.
+        """
         queried, pages = query.fingerprints, -(-self._staging.request.block_size // PAGE)
         if query.index >= self._staging.blocks or len(queried) > pages:
             raise DwcpError(

@@ -1,5 +1,8 @@
-"""What a receiver asks whoever keeps the recovery points of machines. They have a folder of their own, in
-which nothing else is put; transfers know no more of them."""
+"""The interface through which a receiver delegates the storage of VM recovery points.
+
+Recovery points have a reserved directory that accepts no other files. The transport knows nothing else about
+them. A *part* is one file of a recovery point: a disk or the record.
+"""
 
 from __future__ import annotations
 
@@ -13,20 +16,22 @@ from dwcp_runtime.transport.wire.frames import Open, Unpack
 
 
 class PointHandler(Protocol):
-    """Keeps what one peer brings to `folder`, which a receiver serves. What isn't his is a DwcpError
-    `bad-name`."""
+    """Stores the recovery points that one peer sends to the receiver's `directory`.
+
+    Methods raise `DwcpError` with `bad-name` for a name that does not belong to that peer.
+    """
 
     def check_size(self, sent_name: str, size: int) -> None:
-        """Raise DwcpError `limit` if the part is too large. Called before any of its content is received."""
+        """Raise `limit` if the part is too large. Called before any of its content is received."""
 
     def name(self, directory: Path, sent_name: str) -> str:
-        """The name here of a part that was `sent` under another one. Blocks. OSError."""
+        """Return the local name for the part sent as `sent_name`. Blocks, and may raise `OSError`."""
 
     def stage(self, directory: Path, name: str) -> Path:
-        """Where the part grows: the path of its files without their suffixes."""
+        """Return the path of the part's stage files, without their suffixes."""
 
     def target(self, directory: Path, name: str, done: Path) -> TargetFile:
-        """What it begins with, and what happens when it is whole."""
+        """Return the target that provides the part's initial content and publishes it when it is complete."""
 
     def apply_retention(self, directory: Path, name: str) -> None:
         """Remove expired recovery points before anything is written for the part. Blocks."""
@@ -36,8 +41,13 @@ class PointHandler(Protocol):
 
 
 def handler_for(request: Open, handler: PointHandler | None) -> PointHandler | None:
-    """The `keeper` if he has the say of what is opened. DwcpError `bad-name` if he would have it and there is
-    none. The names of a bundle are looked at one by one."""
+    """Return `handler` if the request is for a recovery point, and None otherwise.
+
+    A bundle always gives None, because the names of its entries are checked individually.
+
+    Raises:
+        DwcpError: `bad-name` if the request is for a recovery point and there is no handler.
+    """
     if isinstance(request, Unpack) or request.name.partition("/")[0] != RECOVERY_POINTS_DIR:
         return None
     if handler is None:

@@ -1,4 +1,4 @@
-"""The parts of a recovery point, which may come one after the other by one control connection."""
+"""Receive the parts of a recovery point (disks and record) in sequence over one control connection."""
 
 from __future__ import annotations
 
@@ -15,13 +15,15 @@ from dwcp_runtime.transport.wire.frames import Changes, Open, Ping, Pong
 
 
 def is_part(connection: FrameConnection, request: Open) -> bool:
-    """Whether a part of a recovery point is opened."""
+    """Return whether `request` opens a part of a recovery point."""
     is_supported = Capability.POINTS in connection.agreement.capabilities
     return is_supported and type(request) is Open and request.name.startswith(f"{RECOVERY_POINTS_DIR}/")
 
 
 async def begin(connection: FrameConnection, request: Open) -> BaselineChanges | None:
-    """Read the connection as that of a part from now on. What the sender knows of the disk, if it does."""
+    """Switch the connection to the recovery point role. If the part has a baseline, read and return its
+    changes.
+    """
     connection.decoder.set_role(ConnectionRole.POINT_FROM_SENDER)
     connection.decoder.max_block = connection.agreement.max_block
     if request.baseline is None:
@@ -37,7 +39,7 @@ async def begin(connection: FrameConnection, request: Open) -> BaselineChanges |
 
 
 async def wait_for_next(connection: FrameConnection) -> Open | None:
-    """What opens the next part; None when none comes."""
+    """Return the OPEN of the next part, or None if none arrives."""
     try:
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
             while (event := await connection.receive()) is not None:
@@ -47,7 +49,7 @@ async def wait_for_next(connection: FrameConnection) -> Open | None:
                     case FrameArrived(frame=Ping(nonce=nonce)):
                         await connection.send(Pong(nonce=nonce))
                     case FrameArrived(frame=frame) if not isinstance(frame, Open):
-                        # It was on its way when the last part was complete.
+                        # This frame was in flight when the previous part completed.
                         pass
                     case _:
                         raise DwcpError(
@@ -57,7 +59,7 @@ async def wait_for_next(connection: FrameConnection) -> Open | None:
     except TimeoutError:
         pass
     except DwcpError as error:
-        # Nothing is lost with a connection that has nothing under way.
+        # Losing an idle connection loses no data.
         if error.code is not ErrorCode.CLOSED:
             raise
     return None

@@ -34,7 +34,7 @@ def root_of(*blocks):
 
 
 async def send_blocks_and_finish(connection, *blocks):
-    """All blocks by the control connection."""
+    """Send all blocks over the control connection, and wait for FINISHED."""
     for index, content in enumerate(blocks):
         await send(connection, index, content)
     await connection.send(Finish(root=root_of(*blocks)))
@@ -46,7 +46,7 @@ async def test_disks_and_their_blocks_are_received_in_sequence_over_one_connecti
     connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, part("vda", 2))
     await next_frame(connection, Opened)
     await send_blocks_and_finish(connection, one, two)
-    # What was on its way is no harm.
+    # A frame that was still in flight is harmless.
     await connection.send(Ping(nonce=1))
     await connection.send(part("vdb", 1))
     await next_frame(connection, Opened)
@@ -55,7 +55,7 @@ async def test_disks_and_their_blocks_are_received_in_sequence_over_one_connecti
     assert stored_disk.read_bytes() == one + two
     assert stored_disk.with_name("vdb.raw").read_bytes() == three
 
-    # Only what the sender names is to come, where the receiver has the rest.
+    # If the receiver has the baseline, it expects only the blocks in CHANGES.
     await connection.send(part("vda", 2, baseline=root_of(one, two)))
     await connection.send(Changes(runs=((1, 1),)))
     opened = await next_frame(connection, Opened)

@@ -1,5 +1,4 @@
-"""The receiving end: takes authorised channels, finds out what they are for, and keeps the transfers
-apart."""
+"""Serve authorized connections: dispatch each one by its first frame, and manage the running transfers."""
 
 from __future__ import annotations
 
@@ -44,19 +43,19 @@ from dwcp_runtime.transport.wire.frames import Ask, Attach, Call, Drain, Frame, 
 from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 
 MAX_TRANSFERS: Final = 64
-"""Transfers that one receiver runs at a time; more are told to come back."""
+"""The limit on concurrent transfers. Further senders get a retryable `busy` error."""
 
 _MAX_FINISHED_TRANSFERS: Final = 256
-"""Ended transfers whose progress can still be asked for."""
+"""The number of finished transfers whose progress can still be queried."""
 
 _CLEANUP_INTERVAL_SECONDS: Final = 3600.0
 
 OnGet = Callable[[FrameConnection, Get | Call, str], Awaitable[None]]
-"""Serves a connection, to its end, by which the peer of that name wants to get a file."""
+"""Serves a download connection until it ends. The third argument is the peer's name."""
 
 
 OnAsk = Callable[[FrameConnection, Ask, str], Awaitable[None]]
-"""Answers a question by which a connection begins."""
+"""Responds to the ASK request that starts a connection."""
 
 _READ_DISABLED_MESSAGE: Final = (
     "read access is disabled; enable it with `dwcp receive --readable` (node agents never allow it)"
@@ -82,12 +81,15 @@ def _is_recovery_point_frame(frame: Frame) -> bool:
 
 
 class Receiver:
-    """Stores what senders send below `folder`, with `store_as` all under that name. `streams` is what a
-    transfer that begins may have at most; may be changed at any time. Without an `inventory` it learns what
-    is in `folder`.
+    """Receives files into `directory`.
 
-    Memory: one block for each of `streams` and `WORKING_BUFFERS` more for all transfers together, and one for
-    each worker thread.
+    All transfers together use one block of memory for each of `streams`, plus `WORKING_BUFFERS` blocks, plus
+    one per worker thread.
+
+    Args:
+        store_as: Store every file under this name instead of the sender's.
+        inventory: A fixed page inventory. By default, the receiver indexes the images in `directory`.
+        streams: The stream limit for a new transfer. The attribute can be changed at any time.
     """
 
     def __init__(
@@ -103,18 +105,20 @@ class Receiver:
         write_devices: bool = False,
         super_user: bool = False,
     ) -> None:
-        # Below it no link is followed; the folder itself may be one.
+        # The directory itself may be a symlink. Files below it are opened without following symlinks.
         directory = directory.resolve()
         self._offer = offer or Offer()
         self._store_as = store_as
         self.streams = streams
         self._on_ended = on_ended
         self.on_get: OnGet = _refuse_get
-        """Serves those who want to get files; may be changed at any time."""
+        """Serves downloads (GET). Can be replaced at any time."""
         self.on_ask: OnAsk = _refuse_ask
-        """Answers those who ask what is here; may be changed at any time."""
+        """Serves remote operations (ASK). Can be replaced at any time."""
         self.on_renewal: OnAsk | None = None
-        """Answers hosts that ask for their next certificate, with `only_points`; set before anybody comes."""
+        """Serves certificate renewal requests on connections with `only_points`. Set it before serving
+        any.
+        """
         self._running: dict[bytes, IncomingTransfer] = {}
         self._ended: deque[Progress] = deque(maxlen=_MAX_FINISHED_TRANSFERS)
         self._draining = False
@@ -130,7 +134,7 @@ class Receiver:
         self._shared = SharedResources(
             directory=directory,
             threads=self._threads,
-            # There are more threads than bursts: the others store what comes by other streams.
+            # There are more threads than burst slots, so that some remain to store blocks from other streams.
             bursts=asyncio.Semaphore(processors.usable()),
             images=self._images,
             space=DiskSpace(directory),
@@ -151,9 +155,16 @@ class Receiver:
         only_points: bool = False,
         point_handler: PointHandler | None = None,
     ) -> None:
-        """One connection to its end. With `only_points` it may bring recovery points of machines and nothing
-        else. `keeper` keeps those; without one none may come. Raises the DwcpError that ended it, after
-        the peer was told."""
+        """Serve one connection until it ends.
+
+        Args:
+            on_established: Called when the peer's first request has arrived.
+            only_points: Allow the peer to send only recovery points of VMs.
+            point_handler: Stores recovery points. Without it, they are refused.
+
+        Raises:
+            DwcpError: The error that ended the connection, after it was sent to the peer.
+        """
         connection: FrameConnection | None = None
         deadline = asyncio.get_running_loop().time() + HANDSHAKE_TIMEOUT_SECONDS
         try:
@@ -173,8 +184,8 @@ class Receiver:
             if connection is not None:
                 await connection.fail(error)
             else:
-                # Not closed at once: for bytes that nobody has read the kernel would reset the connection,
-                # and the peer would not read why it ended.
+                # Linger. With unread bytes, the kernel would reset the connection before the peer could read
+                # the error.
                 await channel.close_gracefully()
             raise error from error.__cause__
         finally:
@@ -186,7 +197,7 @@ class Receiver:
         return replace(self._offer, capabilities=self._offer.capabilities & ~Capability.RENEWAL)
 
     async def refuse(self, channel: Channel, error: DwcpError) -> None:
-        """Tell a peer that may not come in why, in the protocol's words, and nothing else."""
+        """Send an unauthorized peer an ERROR frame with the reason, and nothing else."""
         with suppress(DwcpError):
             await negotiate(channel, self._offer, initiator=False, refusal=error)
         await channel.close_gracefully()
@@ -251,7 +262,8 @@ class Receiver:
     ) -> None:
         if self._store_as is not None:
             request = replace(request, name=self._store_as)
-        # Before it is in any list: a name may be made to do harm where it is shown.
+        # Validate the name before it appears in any list, because it could be crafted to do harm when
+        # displayed.
         components(request.name)
         if handler := handler_for(request, point_handler):
             handler.check_size(request.name, request.size)
@@ -261,11 +273,11 @@ class Receiver:
                 raise disk_error(error, request.name) from error
             request = replace(request, name=name)
         while (old := self._running.get(request.transfer)) is not None:
-            # The sender has come back by a new connection, before this side has noticed that the old one is
-            # lost. If several connections wait here, the one that came last gets the transfer.
+            # The sender has reconnected before this side noticed that the old connection is lost. If several
+            # connections wait here, the last one gets the transfer.
             old.supersede()
             await connection.with_pings(old.ended.wait())
-        # From here to its entry in `_running` nothing is waited for: two would believe that they are alone.
+        # Do not await anything until the transfer is in `_running`, or two connections could both start it.
         if self._draining:
             await connection.send(Drain())
             return
@@ -301,7 +313,7 @@ class Receiver:
             spans.record_received(final, incoming.trace_context)
             if not self._running:
                 self._idle.set()
-            # The transfer has ended as it has, also where `on_ended` fails, as with a full disk.
+            # A failure of `on_ended`, such as on a full disk, must not change the result of the transfer.
             with suppress(Exception):
                 self._on_ended(final)
 
@@ -312,20 +324,20 @@ class Receiver:
         await incoming.serve_stream(connection)
 
     def drain(self) -> None:
-        """Begin nothing new; what runs goes on to its end."""
+        """Refuse new transfers, and let the running ones finish."""
         self._draining = True
 
     async def wait_idle(self) -> None:
         await self._idle.wait()
 
     async def interrupt(self) -> None:
-        """Tell the senders of what still runs to come back later, and keep what they sent."""
+        """Stop all running transfers, keep their staged data, and ask their senders to retry later."""
         for incoming in list(self._running.values()):
             await incoming.interrupt()
         await self._idle.wait()
 
     async def _cleanup_loop(self) -> None:
-        """Now and every hour, remove what nobody goes on with."""
+        """Remove abandoned stages now and every hour."""
         while True:
             with suppress(OSError):
                 await asyncio.to_thread(remove_stale, self._shared.directory / INCOMING, time.time())

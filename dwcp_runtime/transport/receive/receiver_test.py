@@ -153,7 +153,7 @@ async def test_stalled_handshake_gets_a_timeout_error_frame(tmp_path, monkeypatc
     monkeypatch.setattr(receiver_module, "HANDSHAKE_TIMEOUT_SECONDS", 0.3)
     async with receiving(tmp_path / "there", limits=ConnectionLimits(handshake_timeout_seconds=0.3)) as ends:
         channel = await ends.dial()
-        # Neither half of its time is too long.
+        # Neither phase on its own exceeds the timeout.
         await asyncio.sleep(0.2)
         await channel.send(preamble.LOCAL_PREAMBLE + hello)
         received = bytearray()
@@ -178,7 +178,7 @@ async def test_second_sender_of_the_same_file_supersedes_the_first_with_busy(end
     superseded = await running
     assert (superseded.state, superseded.code) == (State.FAILED, "busy")
     assert "two commands" in superseded.error
-    # The receiver can't know: one sender that lost its connection looks the same.
+    # The receiver cannot distinguish this from one sender that reconnected.
     assert "the sender reconnected, or" in ends.ended[0].error
 
 
@@ -237,7 +237,7 @@ async def test_stage_verification_does_not_block_other_transfers(tmp_path, monke
         return open_stage(directory, request, **options)
 
     monkeypatch.setattr(Staging, "open", slow_open)
-    # However many threads the loop has, as many stages may be verified.
+    # Even with one default thread, verifying a stage must leave that thread free.
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(max_workers=1))
     async with receiving(tmp_path / "there") as ends:
         connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(MIN_BLOCK))

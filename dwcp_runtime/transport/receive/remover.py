@@ -1,5 +1,7 @@
-"""The one way by which something in a receiver's folder goes, or another thing gets its name. What may go is
-decided in `removal`."""
+"""Delete and replace files in a receiver's directory. All such changes go through this module.
+
+`removal` decides what may be deleted.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ _DIRECTORY_FLAGS: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CL
 
 
 def remove_single(paths: BundlePaths, parts: Place, existing: os.stat_result) -> None:
-    """Remove a single thing: a folder only if it is empty. OSError."""
+    """Remove one file or one empty directory."""
     remove = os.rmdir if stat.S_ISDIR(existing.st_mode) else os.unlink
     parent = paths.parent(parts)
     with RENAME_LOCK:
@@ -29,8 +31,10 @@ def remove_single(paths: BundlePaths, parts: Place, existing: os.stat_result) ->
 def rename_into_place(
     source: str | os.PathLike[str], name: str, dir_fd: int, *, source_dir_fd: int | None = None
 ) -> None:
-    """Let `new`, a path or a name in the open folder `of`, have a name in an open folder. A file, link or
-    device that has it goes, a folder never does: rename(2). OSError."""
+    """Rename `source`, a path or a name in `source_dir_fd`, to `name` in `dir_fd`.
+
+    This replaces an existing file, symlink or device, but never a directory; see rename(2).
+    """
     with RENAME_LOCK:
         os.rename(source, name, src_dir_fd=source_dir_fd, dst_dir_fd=dir_fd)
 
@@ -38,9 +42,12 @@ def rename_into_place(
 def remove(
     paths: BundlePaths, parts: Place, existing: os.stat_result, *, expected_digest: str | None = None
 ) -> int:
-    """Remove what is there with all in it. How many files and folders. With `only` a folder goes if that is
-    the digest of what is in it. RefusedError, OSError; where something is mounted in it, before anything is
-    removed."""
+    """Remove a file or a directory tree. Return the number of files and directories removed.
+
+    Raises:
+        RefusedError: The digest of the directory's listing differs from `expected_digest`.
+        OSError: Removal failed. A mount point in the tree is detected before anything is removed.
+    """
     parent, name = paths.parent(parts), parts[-1]
     if not stat.S_ISDIR(existing.st_mode):
         os.unlink(name, dir_fd=parent)
@@ -53,7 +60,7 @@ def remove(
 
 
 def list_names(paths: BundlePaths, parts: Place) -> list[str]:
-    """The names in a folder. OSError."""
+    """Return the sorted names in a directory."""
     dir_fd = os.open(parts[-1], _DIRECTORY_FLAGS, dir_fd=paths.parent(parts))
     try:
         return sorted(entry.name for entry in _scan(dir_fd))
@@ -62,7 +69,7 @@ def list_names(paths: BundlePaths, parts: Place) -> list[str]:
 
 
 def _walk(parent_fd: int, name: str, mount: int, prefix: str = "") -> Iterator[str]:
-    """What is in a folder and in those below, relative to the first."""
+    """Yield the relative paths of everything in a directory tree. Raise `OSError` at a mount point."""
     dir_fd = os.open(name, _DIRECTORY_FLAGS, dir_fd=parent_fd)
     try:
         if mount_id(dir_fd) != mount:
@@ -76,7 +83,9 @@ def _walk(parent_fd: int, name: str, mount: int, prefix: str = "") -> Iterator[s
 
 
 def _remove_listed(parent_fd: int, name: str, prefix: str, names: Container[str]) -> None:
-    """What has come since `names` were read stays, and so do the folders around it: OSError."""
+    """Remove a tree's entries that are in `names`. A newer entry and its parents stay, which raises
+    `OSError`.
+    """
     dir_fd = os.open(name, _DIRECTORY_FLAGS, dir_fd=parent_fd)
     try:
         for entry in _scan(dir_fd):

@@ -1,5 +1,4 @@
-"""The name that a file of a known origin gets: guarded as its sender asked, and with a note of where the file
-came from."""
+"""Enforce the sender's condition for replacing an existing file (ORIGIN), and record file provenance."""
 
 from __future__ import annotations
 
@@ -18,20 +17,24 @@ from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 RENAME_LOCK: Final = threading.RLock()
-"""Held while something gets a name or goes, for a guarded file from the last look at what is there on."""
+"""Held while a file is renamed into place or unlinked to make way. For a guarded file, it also covers the
+last check of the destination.
+"""
 
 ORIGIN_XATTR: Final = "user.dwcp.origin"
-"""The extended attribute of a file that has its origin. A file system without any keeps none."""
+"""The extended attribute that records a file's provenance. It is omitted on file systems without xattrs."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Provenance:
+    """The peer that sent a file, and the file's version at that peer."""
+
     peer: str
     version: Version
 
 
 def read_provenance(path: Path) -> Provenance | None:
-    """That of a file which is as it arrived; None: it was made or changed here, or nobody knows."""
+    """Return where a file came from, or None if it was created or modified locally or has no record."""
     with suppress(OSError, ValueError, KeyError, TypeError):
         fields = json.loads(os.getxattr(path, ORIGIN_XATTR, follow_symlinks=False))
         if fields["arrived"] == path.lstat().st_mtime_ns:
@@ -41,7 +44,10 @@ def read_provenance(path: Path) -> Provenance | None:
 
 @dataclass(frozen=True, kw_only=True)
 class ReplaceGuard:
-    """`path`, for a file from `peer`. `noted` is what the receiver keeps of the last one that it put."""
+    """Decides whether a file from `peer` may replace the file at `path`.
+
+    `done_journal` is the journal of the last file that the receiver published there.
+    """
 
     path: Path
     done_journal: Path
@@ -50,7 +56,7 @@ class ReplaceGuard:
     block_size: int
 
     def write_provenance(self, file: int) -> None:
-        """Write down where `file`, open, comes from. Its content changes no more."""
+        """Record the provenance of the open `file`. Its content must be final."""
         fields = {
             **asdict(self.origin.version),
             "peer": self.peer,
@@ -60,8 +66,15 @@ class ReplaceGuard:
             os.setxattr(file, ORIGIN_XATTR, json.dumps(fields).encode())
 
     def check(self, size: int, digests: DigestTable | None = None) -> str | None:
-        """The tag of the file that may be replaced; None where there is none. Blocks. As long as the
-        `digests` of the new file are not known, its content may be the same. DwcpError `precondition`."""
+        """Check the sender's condition. Return the tag of the file to replace, or None if there is no such
+        file.
+
+        Without the `digests` of the new file, an existing file of the same size is assumed to be identical.
+        This call blocks.
+
+        Raises:
+            DwcpError: `precondition` if the condition is not met.
+        """
         replaces = self.origin.replaces
         try:
             status = self.path.lstat()
@@ -91,10 +104,10 @@ class ReplaceGuard:
             return tag is None
 
     def _is_unmodified_replica(self) -> bool:
-        """Whether the file there is a copy, and as it arrived."""
+        """Return whether the existing file came from a transfer and has not been modified since."""
         if read_provenance(self.path) is not None:
             return True
-        # One that an older sender brought has no note, but for some days there is what the receiver kept.
+        # A file from an older sender has no provenance, but its `.done` journal is kept for several days.
         with suppress(FileNotFoundError):
             return self.done_journal.stat().st_mtime_ns >= self.path.stat().st_mtime_ns
         return False

@@ -20,7 +20,7 @@ def set_mtime(path, seconds):
 
 
 async def send_and_wait(ends, source, replaces=OLDER, **request):
-    """How the transfer of a file ended, as both ends tell it."""
+    """Send a file, check that both sides report the same final state, and return the sender's progress."""
     before = len(ends.ended)
     progress = await ends.send(source, source_name="disk.img", replaces=replaces, **request)
     await until(lambda: len(ends.ended) > before)
@@ -52,7 +52,7 @@ async def test_newer_original_of_the_same_size_is_replaced_only_if_identical(end
 async def test_older_original_and_any_unmodified_replica_are_replaced(ends, source, tmp_path):
     set_mtime(image(ends.directory / "disk.img", SIZE, seed=2), LONG_AGO - 1)
     assert (await send_and_wait(ends, source)).state is State.DONE
-    # A snapshot from before: what lies there now is only a copy.
+    # An even older snapshot may replace the file, which is now only a replica.
     older = set_mtime(image(tmp_path / "before.img", SIZE, seed=3), LONG_AGO - 5)
     assert (await send_and_wait(ends, older, name="disk.img")).state is State.DONE
     assert (ends.directory / "disk.img").read_bytes() == older.read_bytes()
@@ -87,7 +87,7 @@ async def test_failed_precondition_leaves_the_existing_file_unchanged(ends, sour
 async def test_file_is_published_when_its_precondition_is_met(ends, source):
     assert (await send_and_wait(ends, source, ANYTHING)).code == "precondition"
     for _ in range(2):
-        # The second time it finds its own file.
+        # The second attempt finds the file that it published itself.
         assert (await send_and_wait(ends, source, NOTHING)).state is State.DONE
     other = set_mtime(image(ends.directory / "disk.img", 70, seed=2), LATER)
     assert (await send_and_wait(ends, source, tag(other.stat()))).state is State.DONE
@@ -119,7 +119,7 @@ async def test_receiver_without_origin_support_replaces_unless_the_sender_requir
     older = Offer(capabilities=ALL & ~Capability.ORIGIN)
     async with receiving(tmp_path / "there", offer=older) as ends:
         image(ends.directory / "disk.img", 70, seed=2)
-        # It ends before the receiver hears of a transfer.
+        # This fails before the receiver sees a transfer.
         refused = await ends.send(source, source_name="disk.img", replaces=NOTHING, needs=Capability.ORIGIN)
         assert refused.code == "version" and "upgrade it" in refused.error
         assert (await send_and_wait(ends, source)).state is State.DONE

@@ -1,4 +1,4 @@
-"""What earlier runs left: a stage begins with it as far as it is true, and what nobody goes on with ends."""
+"""Open a stage, resuming with the verified blocks of an earlier attempt, and remove abandoned stages."""
 
 from __future__ import annotations
 
@@ -23,27 +23,31 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.runs import split_run
 
 STAGE_RETENTION_SECONDS: Final = 7 * 24 * 3600.0
-"""Seconds that a stage waits for its sender: the longest `--patience` of `dwcp send`. The note of a published
-file is kept for as long, for a sender that has not heard of it."""
+"""How long a stage is kept for its sender: the maximum `--patience` of `dwcp send`. The `.done` journal of a
+published file is kept just as long, for a sender that missed FINISHED.
+"""
 
 _STAGE_SUFFIXES: Final = ("part", "journal")
-"""The files of a stage. A `done` is the note of what was published."""
+"""The files of a stage. A `.done` file is not one of them: it is the journal of a published file."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StageFiles:
+    """The files of a stage, and the options for opening it."""
+
     identity: StageIdentity
     part: Path
     journal: Journal
     has_unknown_size: bool
-    """Whether it grows as its blocks come."""
+    """Whether the partial file grows as blocks arrive."""
     is_synced: bool
-    """Whether it survives a crash of the machine. A bundle need not: its files are synced before the sender
-    hears that they are there, and what is left of a stage counts only where it is as its journal says."""
+    """Whether the stage must survive a host crash. A bundle need not: its files are synced before they are
+    confirmed to the sender, and leftover blocks are used only if they match the journal.
+    """
     is_preallocated: bool
-    """Whether zeros take room on the disk, too."""
+    """Whether zeros also occupy disk space."""
     on_progress: Callable[[int], None]
-    """Told how many blocks were verified so far; what it raises ends the opening."""
+    """Called with the number of blocks verified so far. An exception from it aborts the opening."""
     unchanged_root: bytes | None = None
     """The root of an earlier version of the file, if the sender reports that no block has changed since."""
 
@@ -51,26 +55,28 @@ class StageFiles:
         return BlockMap(size=self.identity.size, block_size=self.identity.block_size)
 
     def reset_journal(self) -> None:
-        """It becomes durable together with the first record."""
+        """Start an empty journal. Its header becomes durable together with the first record."""
         self.journal.truncate(0)
         self.journal.append(journal.encode_header(self.identity))
 
 
 @dataclass(frozen=True, kw_only=True)
 class OpenedStage:
+    """The descriptor of the file that receives the blocks, and the blocks that it already has."""
+
     file: int
     block_map: BlockMap
     fresh: bool = False
-    """Whether the file was empty, and has zeros wherever no block was stored."""
+    """Whether the file started empty, and so has zeros wherever no block was stored."""
     inherits: bool = False
-    """Whether it began as an older version of the same disk."""
+    """Whether the file started as an earlier version of the same VM disk."""
     published: bool = False
-    """Whether it is the file itself, which has its name."""
+    """Whether the file is the destination itself, which was already published."""
 
 
 @contextmanager
 def open_descriptor(path: Path, flags: int) -> Iterator[int]:
-    """A descriptor that is closed if the block fails, and else by whoever gets it."""
+    """Open a file, and close it only if the `with` block raises. Otherwise the caller must close it."""
     file = os.open(path, flags | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
     try:
         yield file
@@ -80,8 +86,11 @@ def open_descriptor(path: Path, flags: int) -> Iterator[int]:
 
 
 def open_published(path: Path, done: Path, stage: StageFiles) -> OpenedStage | None:
-    """If this very transfer was published last, as `done` says, and the file is unchanged: a sender that lost
-    the connection before FINISHED comes back to ask."""
+    """Open the destination if the `done` journal shows that this transfer published it, and it is unchanged.
+
+    This serves a sender that lost the connection before FINISHED and reconnects. Return None in any other
+    case.
+    """
     with suppress(OSError):
         data = done.read_bytes()
         if journal.read_header(data) != stage.identity:
@@ -98,24 +107,25 @@ def open_published(path: Path, done: Path, stage: StageFiles) -> OpenedStage | N
 
 
 def open_part(stage: StageFiles) -> OpenedStage:
-    """The bytes so far, if they are of this name and no larger file; else an empty file. OSError."""
+    """Open the partial file. Keep its content if the transfer can resume from it, and otherwise empty it."""
     resumed = _can_resume(stage.journal.read(), stage.identity)
     with suppress(FileNotFoundError):
-        # A run that ended while it published may have left the permission bits of the sender's file, and
-        # those may forbid writing.
+        # An attempt that was interrupted while publishing may have applied the sender's permission bits,
+        # which may not allow writing.
         stage.part.chmod(0o600)
     with open_descriptor(stage.part, os.O_RDWR | os.O_CREAT | (0 if resumed else os.O_TRUNC)) as file:
         if not stage.has_unknown_size:
             os.ftruncate(file, stage.identity.size)
         if stage.is_synced and not resumed:
-            # The folder of stages, the receiver's own around it, and the one that is served. Before the
-            # header: a stage with a header is one that can be found after a crash of the machine.
+            # Sync the stage directory, the receiver's internal directory and the served directory. Do so
+            # before writing the header, so that a stage with a header can always be found after a host crash.
             for directory in stage.part.parents[:3]:
                 sync_directory(directory)
         return OpenedStage(file=file, block_map=_load_block_map(file, stage), fresh=not resumed)
 
 
 def open_in_place(path: Path, stage: StageFiles) -> OpenedStage:
+    """Lock the existing file for overwriting, and hash its blocks so that only changed ones are sent."""
     with open_descriptor(path, os.O_RDWR) as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -130,14 +140,19 @@ def open_in_place(path: Path, stage: StageFiles) -> OpenedStage:
         block_map = stage.new_map()
         block_map.inherit(DigestTable.from_digests(digests), size=old_size)
         os.ftruncate(file, stage.identity.size)
-        # The next try reads it again: nothing else tells how far this one came.
+        # The next attempt hashes the file again, because nothing else shows how far this one got.
         stage.reset_journal()
         return OpenedStage(file=file, block_map=block_map)
 
 
 def open_device(device: Path, stage: StageFiles) -> OpenedStage:
-    """DwcpError `no-space` if the file is larger, OSError if something uses the device, such as a mount."""
-    # Without O_CREAT, O_EXCL asks for a block device that nothing else in the kernel holds: open(2).
+    """Open a block device as the destination.
+
+    Raises:
+        DwcpError: `no-space` if the file is larger than the device.
+        OSError: The device is in use, for example because it is mounted.
+    """
+    # Without O_CREAT, O_EXCL fails if the kernel is using the block device; see open(2).
     with open_descriptor(device, os.O_RDWR | os.O_EXCL) as file:
         capacity = os.lseek(file, 0, os.SEEK_END)
         if capacity < stage.identity.size:
@@ -150,7 +165,7 @@ def open_device(device: Path, stage: StageFiles) -> OpenedStage:
 
 
 def _load_block_map(file: int, stage: StageFiles) -> BlockMap:
-    """What is known of the blocks in `file`. A journal of another name or of a larger file begins anew."""
+    """Return the verified blocks of `file`. Reset the journal if the transfer cannot resume from it."""
     data, block_map = stage.journal.read(), stage.new_map()
     if _can_resume(data, stage.identity):
         stage.journal.write_header(journal.encode_header(stage.identity))
@@ -161,8 +176,11 @@ def _load_block_map(file: int, stage: StageFiles) -> BlockMap:
 
 
 def _can_resume(data: bytes, identity: StageIdentity) -> bool:
-    """Also by another transfer: its file may be the same, copied or touched meanwhile, or a version that has
-    grown. The sender counts only blocks that its file has."""
+    """Return whether the journal has the same name and block size, and a file that is no larger.
+
+    The transfer ID may differ: the source may be the same file after a copy or a `touch`, or a version that
+    has grown. The sender skips only blocks that match its own file.
+    """
     previous = journal.read_header(data)
     return (
         previous is not None
@@ -172,7 +190,7 @@ def _can_resume(data: bytes, identity: StageIdentity) -> bool:
 
 
 def _replay_journal(block_map: BlockMap, file: int, data: bytes, stage: StageFiles) -> int:
-    """Believe a record only if the bytes on disk are what it says. How long the journal is good."""
+    """Restore the journaled blocks whose data on disk matches. Return the journal's valid length."""
     valid_length = journal.HEADER_SIZE
     verified = 0
     for record in journal.read_records(data, blocks=block_map.blocks):
@@ -189,7 +207,7 @@ def _verify_run(block_map: BlockMap, file: int, start: int, count: int, expected
     length = block_map.length(start)
     is_zero_run = expected == zero_digest(length) and length == block_map.length(end - 1)
     while index < end:
-        # Nobody reads through a hole to see that it is one.
+        # Skip holes, which are zeros without having to be read.
         next_data = (
             min(end, next_data_block(file, index, block_map.size, block_map.block_size))
             if is_zero_run
@@ -204,8 +222,9 @@ def _verify_run(block_map: BlockMap, file: int, start: int, count: int, expected
 
 
 def remove_stale(incoming: Path, now: float) -> int:
-    """What nobody has written to for `STAGE_RETENTION_SECONDS` before `now`, and no receiver holds. How many.
-    OSError."""
+    """Remove unlocked stages and leftovers that are older than `STAGE_RETENTION_SECONDS`. Return their
+    number.
+    """
     stages: dict[str, float] = defaultdict(float)
     removed = 0
     with os.scandir(incoming) as entries:
@@ -217,7 +236,7 @@ def remove_stale(incoming: Path, now: float) -> int:
                     stages[name] = max(stages[name], modified)
                 elif now - modified > STAGE_RETENTION_SECONDS:
                     if entry.is_dir(follow_symlinks=False):
-                        # Files of a bundle, where the receiver ended while it unpacked.
+                        # The files of a bundle, left by a receiver that stopped while unpacking.
                         shutil.rmtree(entry.path)
                     else:
                         (incoming / entry.name).unlink()
@@ -231,7 +250,12 @@ def remove_stale(incoming: Path, now: float) -> int:
 
 
 def remove_stage(stage: Path) -> None:
-    """DwcpError `busy` where a receiver has it. OSError."""
+    """Delete the files of a stage.
+
+    Raises:
+        DwcpError: `busy` if a receiver has the stage locked.
+        OSError: The files cannot be deleted.
+    """
     with closing(Journal(stage.with_suffix(".journal"), stage.name)):
         for suffix in _STAGE_SUFFIXES:
             stage.with_suffix(f".{suffix}").unlink(missing_ok=True)

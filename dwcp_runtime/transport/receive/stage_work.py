@@ -1,4 +1,4 @@
-"""What is under way on a stage, and the error that ends it."""
+"""Track the background work on a stage, and the error that stops its transfer."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ T = TypeVar("T")
 
 
 class StageWork:
-    """Threads and tasks that use a stage. They go on when whoever began them is cancelled, so its files stay
-    open until `idle`."""
+    """The threads and tasks that are using a stage.
+
+    They continue if their caller is cancelled, so the stage's files must stay open until `wait_idle` returns.
+    """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -23,7 +25,9 @@ class StageWork:
         self._stop: asyncio.Future[None] = self._loop.create_future()
 
     async def run(self, work: Callable[..., T], *arguments: Any, threads: Executor | None = None) -> T:
-        """The result of `work(*arguments)` in one of `threads`, else of the loop's own."""
+        """Run `work(*arguments)` in `threads`, or in the event loop's default executor, and return its
+        result.
+        """
         if threads is None:
             running = self._loop.run_in_executor(None, work, *arguments)
         else:
@@ -47,21 +51,22 @@ class StageWork:
             await asyncio.wait(self._running)
 
     def stop(self, error: DwcpError) -> None:
-        """Have the transfer end with `error`, unless it ends already. What is under way is not cut off."""
+        """Fail the transfer with `error`, unless it is already stopping. Running work is not interrupted."""
         if not self.stopped:
             self._stop.set_exception(error)
-            # The transfer may be ending anyway, and then nobody waits for this.
+            # The transfer may be ending anyway, in which case nothing awaits this future.
             discard_exception(self._stop)
 
     @property
     def stopped(self) -> bool:
-        """Whether the transfer ends. For any thread."""
+        """Whether the transfer is stopping. Safe to read from any thread."""
         return self._stop.done()
 
     def raise_if_stopped(self) -> None:
-        """Raise the error that the transfer ends with, if it does. For any thread."""
+        """Raise the error that is stopping the transfer, if any. Safe to call from any thread."""
         if self.stopped:
             self._stop.result()
 
     async def wait_stopped(self) -> None:
+        """Wait until `stop` is called, and raise its error."""
         await asyncio.shield(self._stop)

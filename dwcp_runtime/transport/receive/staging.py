@@ -1,11 +1,12 @@
-"""Where an incoming file grows until it is whole: a stage, its journal, and the rename that makes it visible.
+"""Stage an incoming file: write its blocks, journal them, and publish the file when it is complete.
 
-    ROOT/NAME                          only ever a whole, verified file
-    ROOT/.dwcp/incoming/<id>.part      the bytes so far
-    ROOT/.dwcp/incoming/<id>.journal   which blocks of it are durable
-    ROOT/.dwcp/incoming/<id>.done      the journal of what was last published under that name
+    ROOT/NAME                          the destination, which only ever gets a complete, verified file
+    ROOT/.dwcp/incoming/<id>.part      the data received so far
+    ROOT/.dwcp/incoming/<id>.journal   the blocks of that data that are durable
+    ROOT/.dwcp/incoming/<id>.done      the journal of the last file published under that name
 
-Methods that touch blocks are called from worker threads.
+The `.part` and `.journal` files form the *stage*. Methods that read or write blocks are called from worker
+threads.
 """
 
 from __future__ import annotations
@@ -49,26 +50,29 @@ from dwcp_runtime.transport.wire.runs import Run
 INCOMING: Final = f"{RECEIVER_DIR}/incoming"
 
 STAGED_NAME_XATTR: Final = "user.dwcp.name"
-"""The extended attribute of a journal that has the name of what arrives: else only its hash is known."""
+"""The extended attribute of a journal that holds the incoming file's name. The header has only its hash."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BaselineChanges:
-    """How a disk differs from an older copy of it."""
+    """The runs of blocks in which a VM disk differs from an earlier version."""
 
     root: bytes
-    """That of the copy."""
+    """The root digest of the earlier version."""
     runs: Sequence[Run]
 
 
 def stage_path(directory: Path, name: str) -> Path:
-    """Where the stage of a name lies: the path of its files without their suffixes."""
+    """Return the path of the stage files for a name, without their suffixes."""
     return directory / INCOMING / blake3(os.fsencode(name)).digest(16).hex()
 
 
 def _identity(request: Open, store_flags: StoreFlags) -> StageIdentity:
-    """No file's name ends with a /, so a file and a bundle of one name have a stage each. What came by a pipe
-    is of use to that one only."""
+    """Return the identity for the journal header.
+
+    No file name ends with "/", so that suffix distinguishes a bundle from a file of the same name. Data from
+    a pipe can be resumed only by the same transfer, so its suffix includes the transfer ID.
+    """
     suffix = "/" * isinstance(request, Unpack)
     if StoreFlags.UNKNOWN_SIZE in store_flags:
         suffix = f"//{request.transfer.hex()}"
@@ -84,15 +88,18 @@ def _remove_if_no_space(files: StageFiles, _type: object, error: object, _traceb
 
 
 class InheritedPages:
-    """Pages of a block that the stage has because it began with the last copy of the disk, until the block is
-    written. A small write changes one page; the others need not come again."""
+    """The pages of a block that the stage inherited from the disk's previous recovery point.
+
+    They are available until the block is overwritten. A small write changes one page, and the others need not
+    be sent again.
+    """
 
     def __init__(self, file: int, offset: int) -> None:
         self._file = file
         self._offset = offset
 
     def known(self, queried: Sequence[int]) -> bytes:
-        """The answer to a question: a bit for each page that is in its place, the lowest of a byte first."""
+        """Return a bitmap of the pages that match their queried fingerprints, least significant bit first."""
         import numpy as np
 
         pages = page_buffer(len(queried) * PAGE)
@@ -100,12 +107,12 @@ class InheritedPages:
         return np.packbits(fingerprints(pages) == np.asarray(queried, np.uint64), bitorder="little").tobytes()
 
     def read(self, first: int, into: memoryview) -> bool:
-        """Fill `into` with the pages from number `first` on; False if the file ends before."""
+        """Fill `into` with pages, starting at page `first`. Return False if the file is too short."""
         return os.preadv(self._file, [into], self._offset + first * PAGE) == len(into)
 
 
 class Staging:
-    """One file on its way in. `open` takes up what an earlier run left, if it is of the same transfer."""
+    """The stage of one incoming file. Create it with `open`, which resumes an earlier attempt if possible."""
 
     def __init__(
         self,
@@ -129,10 +136,10 @@ class Staging:
         self._inherits = opened.inherits
         self._fragmentation = Fragmentation(opened.file) if opened.inherits else None
         self.has_baseline = opened.inherits and changes is not None and self._apply_changes(changes)
-        """Whether only the changes are to come that the sender has named."""
+        """Whether the stage matches the sender's baseline, so that only the blocks in CHANGES will arrive."""
         self._sync_lock = threading.Lock()
-        # The kernel lets one thread at a time write to a file, and others that try keep a processor busy with
-        # waiting. Here they sleep.
+        # The kernel allows one writer per file at a time, and other writers spin while they wait. On this
+        # lock they sleep instead.
         self._write_lock = threading.Lock()
         self._sync_error: DwcpError | None = None
 
@@ -148,11 +155,17 @@ class Staging:
         write_devices: bool = False,
         super_user: bool = False,
     ) -> Staging:
-        """Begin or take up a stage; blocks. `keeper` has the say of recovery points. `on_progress`
-        is told how many blocks were verified so far; what it raises ends the opening. `super_user` is for
-        bundles: see `Attributes`.
+        """Create or resume a stage. This call blocks.
 
-        DwcpError: `bad-name`, `limit`, `busy` while another receiver holds the stage, `no-space`, `io`.
+        Args:
+            point_handler: Takes over if the file is part of a recovery point.
+            on_progress: Called with the number of blocks verified so far. An exception from it aborts the
+                call.
+            super_user: Applies to bundles; see `Attributes`.
+
+        Raises:
+            DwcpError: `bad-name`, `limit`, `no-space`, `io`, or `busy` if another receiver has the stage
+                locked.
         """
         parts = components(request.name)
         check_size(request.name, size=request.size, block_size=request.block_size)
@@ -200,7 +213,7 @@ class Staging:
                 opened = target.open(files)
                 cleanup.callback(os.close, opened.file)
                 if not opened.published and not target.in_place:
-                    # Now, and not when all has arrived.
+                    # Fail now if the owner cannot be preserved, rather than after the whole file has arrived.
                     target.preserve_owner(opened.file)
                 if files.is_preallocated and request.size and not (opened.published or target.is_device):
                     os.posix_fallocate(opened.file, 0, request.size)
@@ -211,6 +224,7 @@ class Staging:
             raise disk_error(error, request.name) from error
 
     def _apply_changes(self, changes: BaselineChanges) -> bool:
+        """Mark the changed blocks as missing and return True, if the stage matches the sender's baseline."""
         if self.block_map.missing or self.block_map.root() != changes.root:
             return False
         for start, count in changes.runs:
@@ -228,11 +242,15 @@ class Staging:
         return not self._inherits
 
     def inherited_pages(self, index: int) -> InheritedPages | None:
-        """What a block has before its new content comes; None where the stage began with nothing."""
+        """Return a block's pages before it is overwritten, or None if the stage inherited nothing."""
         return InheritedPages(self._file, index * self.request.block_size) if self._inherits else None
 
     def store(self, index: int, data: memoryview, block_digest: bytes) -> None:
-        """One that is there already is not written again. DwcpError `no-space` or `io`."""
+        """Write a block, unless it is already stored with this digest.
+
+        Raises:
+            DwcpError: `no-space` or `io`.
+        """
         with self._writing_to(index, 1):
             if not self.block_map.has(index, 1, block_digest):
                 self._refuse_if_published()
@@ -240,7 +258,7 @@ class Staging:
                 self.block_map.mark_stored(index, 1, block_digest, len(data))
 
     def store_zeros(self, start: int, count: int) -> None:
-        """Blocks of zeros: nothing is written where the stage has a hole anyway."""
+        """Store a run of zero blocks. Nothing is written where the stage already has a hole."""
         last = self.blocks - 1
         with self._writing_to(start, count):
             if start + count > last and self.block_map.length(last) != self.request.block_size:
@@ -255,7 +273,7 @@ class Staging:
             try:
                 yield
             except OSError as error:
-                # Any part of the write may be in the file.
+                # Any part of the failed write may have reached the file.
                 self._fresh = False
                 raise disk_error(error, self.request.name) from error
 
@@ -273,14 +291,17 @@ class Staging:
             self.block_map.mark_stored(first, run_length, block_digest, 0)
 
     def _deallocate(self, start: int, count: int) -> bool:
-        """Turn a run of blocks into a hole. Returns False if the file system cannot."""
+        """Turn a run of blocks into a hole. Return False if the file system does not support that."""
         self.block_map.mark_missing(start, count)
         with self._write_lock:
             return punch_hole(self._file, start * self.request.block_size, count * self.request.block_size)
 
     def _refuse_if_published(self) -> None:
-        """Others see the file, so nothing is written into it. The sender comes back and begins a new stage.
-        Where the image is known by then, pages that are the same cost no more than references."""
+        """Raise a retryable error instead of modifying a published file, which others can already see.
+
+        The sender reconnects and starts a new stage. If the image is indexed by then, unchanged pages are
+        sent as references.
+        """
         if self.published:
             self.target.forget_published()
             raise DwcpError(
@@ -300,14 +321,17 @@ class Staging:
             write(self._file, data, offset)
 
     def _next_data_block(self, index: int, end: int) -> int:
-        """The first block from `index` on that may hold something else than zeros, else `end`."""
+        """Return the first block from `index` that may contain nonzero data, or `end` if there is none."""
         if self._fresh:
-            # Not every file system tells where its holes are, and there are no other ones here.
+            # Not every file system reports holes, but in a fresh stage every block that was not stored is
+            # one.
             return self.block_map.next_stored(index, end)
         return min(end, next_data_block(self._file, index, self.request.size, self.request.block_size))
 
     def set_final_size(self, size: int) -> None:
-        """A file that was UNENDED has `size` bytes. DwcpError `malformed` for any other."""
+        """Set the actual size of a file that was opened with `UNKNOWN_SIZE`. Raise `malformed` for any other
+        file.
+        """
         if not self._has_unknown_size or self.block_map.final_size is not None or size > self.request.size:
             raise DwcpError(
                 ErrorCode.MALFORMED, "ENDS is valid only for a file of unknown size, and only once"
@@ -316,7 +340,7 @@ class Staging:
 
     @property
     def size(self) -> int:
-        """Bytes of the file, as far as they are known."""
+        """The file's size or, while that is unknown, the number of durable bytes."""
         if not self._has_unknown_size:
             return self.request.size
         return (
@@ -324,13 +348,16 @@ class Staging:
         )
 
     def sync(self) -> list[Run]:
-        """Bytes before records. The blocks that are durable now and were not before. DwcpError `no-space` or
-        `io`."""
+        """Sync the data and then the journal. Return the runs of blocks that became durable.
+
+        Raises:
+            DwcpError: `no-space` or `io`.
+        """
         with self._sync_lock:
             batch = self.block_map.take_unsynced()
             if self._sync_error is not None:
-                # After a failure the kernel forgets which pages it could not write: a success means nothing
-                # now.
+                # After a failed sync, the kernel forgets which pages it could not write, so a later success
+                # would mean nothing.
                 raise self._sync_error
             if not batch:
                 return []
@@ -346,8 +373,13 @@ class Staging:
             return self.block_map.mark_durable(batch)
 
     def publish(self, expected: bytes) -> Path:
-        """Check the root and give the file its name. Whole or not at all, also across a power cut. DwcpError
-        `root-mismatch`, `bad-name` if something else has come to lie there, `io`."""
+        """Verify the root digest and move the file to its destination. This is atomic, even across a power
+        failure.
+
+        Raises:
+            DwcpError: `root-mismatch`, `io`, or `bad-name` if something that cannot be replaced has appeared
+                there.
+        """
         request = self.request
         if self.block_map.missing or self.block_map.root() != expected:
             consequence = (
@@ -373,35 +405,37 @@ class Staging:
         return self.target.path
 
     def set_origin(self, origin: Origin, peer: str) -> None:
-        """Publish it only as its sender wants. DwcpError `precondition` if that can't be as things are."""
+        """Guard the destination with the sender's replacement condition. Raise `precondition` if it already
+        fails.
+        """
         if not self.published and self.target.is_image:
             self.target.set_guard(
                 origin, peer=peer, size=self.request.size, block_size=self.request.block_size
             )
 
     def remaining_space_needed(self, stored: int) -> int:
-        """Bytes of the disk that are still needed for a file of which `stored` bytes are no holes."""
+        """Return the disk space still needed for a file with `stored` allocated bytes at the sender."""
         if self.target.in_place:
             return 0
-        # Not by the blocks that have come: those of zeros take no room, and come first.
+        # Do not count received blocks: zero blocks need no space, and they arrive first.
         allocated = os.fstat(self._file).st_blocks * 512
-        # The bundle lies there until its files do.
+        # A bundle stays on disk until all its files have been unpacked.
         unpacked = stored if isinstance(self.target, BundleTarget) else 0
-        # A file system that compresses stores less than the sender's.
+        # A file system that compresses may allocate less than the sender's does.
         return min(max(0, stored - allocated), self.block_map.missing * self.request.block_size) + unpacked
 
     def close(self) -> None:
-        """Let go of the files; the stage stays for the next run."""
-        # That of a device stays: a sender that did not get FINISHED comes back, and finds every block there.
+        """Close the files. An unpublished stage is kept for the next attempt."""
+        # Keep a device's journal, so that a sender that missed FINISHED can reconnect and find all blocks.
         if self.published and not self.target.is_device:
-            # A journal that stays is of no use and does no harm.
+            # A leftover journal is harmless.
             with suppress(OSError):
                 self._journal.remove()
         os.close(self._file)
         self._journal.close()
 
     def discard(self) -> None:
-        """Remove the stage: the transfer will not be taken up again. What was published stays."""
+        """Delete the stage, so that the transfer cannot resume. A published file is kept."""
         if self.published:
             return
         if not self.target.in_place:

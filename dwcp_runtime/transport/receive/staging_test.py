@@ -19,7 +19,7 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
 ZEROS = digest(bytes(MIN_BLOCK))
 OTHER = b"o" * 16
-"""The id of another transfer."""
+"""The ID of another transfer."""
 
 
 def block(number):
@@ -38,7 +38,7 @@ def expected_root(stage):
 
 
 def assert_raises_code(code, work, *arguments):
-    """What the peer is told where the system says `error`, or a DwcpError comes by itself."""
+    """Assert that `work(*arguments)` raises a `DwcpError` with this code, and return the error."""
     with pytest.raises(DwcpError) as failure:
         work(*arguments)
     assert failure.value.code is code
@@ -56,7 +56,7 @@ def destination(tmp_path):
 
 @pytest.fixture
 def open_stage(tmp_path):
-    """Opens the stage of `place`, which is closed with the context."""
+    """Return a function that opens the stage of `destination` as a context manager."""
 
     def open_with(blocks=3, *, transfer=b"t" * 16, mode=0o640, size=None, **options):
         size = blocks * MIN_BLOCK if size is None else size
@@ -68,13 +68,13 @@ def open_stage(tmp_path):
 
 @pytest.fixture
 def part(tmp_path):
-    """Where the bytes so far lie."""
+    """Return a function that finds the stage's `.part` file."""
     return lambda: next((tmp_path / INCOMING).glob("*.part"))
 
 
 @pytest.fixture
 def published(open_stage):
-    """A transfer of three blocks has ended."""
+    """Complete and publish a transfer of three blocks."""
     with open_stage() as stage:
         store(stage, 0, 1, 2)
         stage.publish(expected_root(stage))
@@ -132,7 +132,7 @@ def test_grown_file_resumes_with_its_earlier_blocks(open_stage, destination):
         store(stage, 0, 1)
         stage.sync()
     for _ in range(2):
-        # The second time by the journal of both runs.
+        # The second iteration reads a journal with records from both attempts.
         with open_stage(4) as stage:
             store(stage, 3)
             stage.sync()
@@ -244,7 +244,7 @@ def test_memory_beyond_the_block_map_does_not_grow_with_the_block_count(open_sta
         with open_stage(blocks, on_progress=progress.append) as again:
             assert sum(1 for _ in again.block_map.durable()) == blocks
 
-    # Two flags and a digest, and the copy of the flags that are told.
+    # Per block: two flags, a digest, and one byte for the snapshot of the durable flags.
     assert peak_memory(open_again) < 19 * blocks + (1 << 18)
     assert max(after - before for before, after in pairwise([0, *progress])) <= 4096
 
@@ -265,7 +265,7 @@ def test_publish_refuses_a_parent_that_became_a_symlink(open_stage, destination,
     (tmp_path / "elsewhere").mkdir()
     with open_stage() as stage:
         store(stage, 0, 1, 2)
-        # It comes when all that can be seen beforehand has been looked at.
+        # The symlink appears after all early checks have passed.
         destination.parent.symlink_to(tmp_path / "elsewhere")
         assert_raises_code(ErrorCode.BAD_NAME, stage.publish, expected_root(stage))
         assert list((tmp_path / "elsewhere").iterdir()) == []
@@ -316,7 +316,7 @@ def test_different_content_for_a_published_transfer_restarts_it_and_keeps_the_fi
 def test_cancelled_published_transfer_keeps_its_lock_until_closed(open_stage, published):
     with open_stage() as again:
         again.discard()
-        # Closing it removes the journal under this name: nobody else may have one there.
+        # Closing deletes the journal for this name, so no other transfer may create one until then.
         assert_raises_code(ErrorCode.BUSY, lambda: open_stage(transfer=OTHER))
     with open_stage(transfer=OTHER):
         pass

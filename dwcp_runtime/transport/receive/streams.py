@@ -1,9 +1,9 @@
-"""The connections by which the blocks of a transfer come, and the way of these blocks to the disk.
+"""Read blocks from the connections of a transfer, and pass them to threads that store them.
 
-The event loop reads what comes, and a thread stores each block. That costs two changes of thread and a turn
-of the loop, which is a third of the CPU time of receiving a block. Where the bytes come faster than that, and
-so lie in the socket already, one thread keeps the connection for a while, and takes one block after another
-from the socket to the disk: a burst.
+Normally the event loop reads each block and a worker thread stores it. That takes two thread switches and one
+loop iteration, which is a third of the CPU time for receiving a block. When data arrives faster than that and
+accumulates in the socket, one thread borrows the connection for a while and moves block after block from the
+socket to the disk. This is called a *burst*.
 """
 
 from __future__ import annotations
@@ -31,24 +31,30 @@ from dwcp_runtime.transport.wire.frame_decoder import BlockArrived, BlockStarted
 from dwcp_runtime.transport.wire.frames import Attached, Ping, Pong, Zeros
 
 WORKING_BUFFERS: Final = 2 + 2 * processors.usable()
-"""Buffers beside those of the streams, for blocks that worker threads are storing."""
+"""Buffers in addition to one per stream, for the blocks that worker threads are storing."""
 
 MAX_BURST_SECONDS: Final = 0.2
-"""Seconds after which a thread gives the stream back: other streams need the thread, and what it stored is
-counted only then."""
+"""A burst ends after this long, because other streams need the thread and its blocks are counted only
+afterwards.
+"""
 
 BURST_IDLE_TIMEOUT_SECONDS: Final = 0.002
-"""Seconds without a byte after which a thread gives the stream back."""
+"""A burst ends if no data arrives for this long."""
 
 
 class StoreError(Exception):
-    """Why a block is not on the disk is its cause: that ends the transfer, not only a connection."""
+    """A block could not be stored; `__cause__` is the reason. This ends the transfer, not just the
+    connection.
+    """
 
 
 @dataclass(kw_only=True)
 class BlockIntake:
-    """What the connections of a transfer share. Each block has a buffer of `pool` until it is stored. There
-    are more `threads` than `bursts`: the others store what comes by other streams."""
+    """The resources that the connections of one transfer share for storing blocks.
+
+    Each block holds a buffer from `pool` until it is stored. There are more `threads` than `bursts`, so that
+    some remain to store blocks from other streams.
+    """
 
     sink: BlockSink
     pool: BufferPool
@@ -57,17 +63,20 @@ class BlockIntake:
     bursts: asyncio.Semaphore
     on_stored: Callable[[StoreResult], Awaitable[None]]
     is_complete: bool = False
-    """Then nothing more is stored: a block that comes twice must not change what has been verified."""
+    """Once set, no more blocks are stored, so that a duplicate block cannot modify the verified file."""
 
     async def store(self, work: Callable[[], StoreResult], buffer: memoryview) -> None:
-        """Have a thread do it. Nobody waits for this: an error stops the transfer, which would wait for the
-        block for ever."""
+        """Run `work` in a thread, and then release `buffer`.
+
+        No caller awaits the result, so an error stops the transfer, which would otherwise wait for the block
+        forever.
+        """
         try:
             if not self.is_complete:
                 await self.on_stored(await in_thread(self.threads, work))
         except Exception as error:
             reason = as_dwcp_error(error)
-            # Who reads from a control connection that is lost says so.
+            # The reader of the control connection reports if that connection is lost.
             if reason.code is not ErrorCode.CLOSED:
                 self.work.stop(reason)
         finally:
@@ -75,18 +84,21 @@ class BlockIntake:
 
 
 class BlockReader:
-    """Has the blocks stored that come by one connection, and hands out what else does."""
+    """Reads one connection, stores its blocks, and returns all other frames to the caller."""
 
     def __init__(self, connection: FrameConnection, intake: BlockIntake) -> None:
         self._connection = connection
         self._intake = intake
         self._buffer: memoryview | None = None
-        """Of a block that is half there."""
+        """The buffer of a partly received block."""
         connection.decoder.max_block = intake.pool.size
 
     async def next(self) -> FrameArrived | None:
-        """The next frame that is neither a block nor PING; None at the end. DwcpError, such as `malformed`
-        for a block that the file does not have."""
+        """Return the next frame other than BLOCK, ZEROS and PING, or None at the end of the stream.
+
+        Raises:
+            DwcpError: The connection failed, or a block is out of range (`malformed`).
+        """
         connection, intake = self._connection, self._intake
         event: Event | None = None
         while (event := event or await connection.receive()) is not None:
@@ -108,7 +120,7 @@ class BlockReader:
         return None
 
     def _store_job(self, event: Event | None) -> Callable[[], StoreResult] | None:
-        """What stores a block or zeros that have come; None for all else."""
+        """Return a function that stores a complete BLOCK or ZEROS, or None for any other event."""
         sink = self._intake.sink
         match event:
             case BlockArrived(header=header, body=body):
@@ -120,27 +132,30 @@ class BlockReader:
 
     @property
     def _should_burst(self) -> bool:
-        """Whether one is free, and enough has come: with less the two changes of thread cost more than the
-        event loop does. The control connection has to be there for other frames."""
+        """Whether a burst slot is free and enough data has arrived to outweigh the two thread switches.
+
+        The control connection never bursts, because it must stay responsive for other frames.
+        """
         unread = self._connection.channel.unread_bytes if self._connection.stream else 0
         return unread >= WAKE_BYTES and not self._intake.bursts.locked()
 
     async def _burst(self, buffer: memoryview) -> Event | None:
-        """Leave the connection to a thread for a while. What ended that, if the event loop has to deal with
-        it."""
+        """Lend the connection to a thread. Return the event that ended the burst, if the event loop must
+        handle it.
+        """
         running = self._intake.work.start_task(self._lend_connection(buffer))
         self._buffer = None
         try:
             event, self._buffer = await asyncio.shield(running)
         except asyncio.CancelledError:
-            # That ends the thread, which then releases the buffer.
+            # This stops the thread, after which the buffer is released.
             self._connection.channel.close()
             raise
         self._connection.record_received(event)
         return event
 
     async def _lend_connection(self, buffer: memoryview) -> tuple[Event | None, memoryview | None]:
-        """The same, and the buffer if a block is half in it."""
+        """Run the burst. Return its last event, and the buffer if that holds a partly received block."""
         connection, intake = self._connection, self._intake
         results: list[StoreResult] = []
         event, buffer_in_use = None, False
@@ -161,9 +176,15 @@ class BlockReader:
         return event, buffer if buffer_in_use else None
 
     def receive_burst(self, buffer: memoryview, results: list[StoreResult]) -> Event | None:
-        """In a thread: receive and store until `MAX_BURST_SECONDS` are over, nothing comes, or something else,
-        which is told. When it returns in the middle of a block, `buffer` is still used. StoreError,
-        DwcpError."""
+        """Receive and store blocks in a thread, and append the results to `results`.
+
+        The burst ends after `MAX_BURST_SECONDS`, when the data pauses, or at another kind of frame, which is
+        returned. If it ends in the middle of a block, `buffer` is still in use.
+
+        Raises:
+            StoreError: A block could not be stored.
+            DwcpError: The connection failed, or a frame is invalid.
+        """
         intake, decoder = self._intake, self._connection.decoder
         deadline = time.monotonic() + MAX_BURST_SECONDS
         while not (intake.is_complete or intake.work.stopped) and (
@@ -190,6 +211,8 @@ class BlockReader:
 
 
 class ReceiveStreams:
+    """The data connections of one transfer, and their buffer pool."""
+
     def __init__(self, *, allowed: int, quota: BufferQuota, block_size: int) -> None:
         self.allowed = allowed
         self.peak_count = 0
@@ -201,14 +224,17 @@ class ReceiveStreams:
         return len(self._connections)
 
     async def run(self, connection: FrameConnection, intake: BlockIntake) -> None:
-        """Until the sender ends it or it is closed here. DwcpError when it is one too many, is lost, or
-        brings what the file does not have."""
+        """Receive blocks on a data connection until either side closes it.
+
+        Raises:
+            DwcpError: The stream number is too high, the connection is lost, or a block is out of range.
+        """
         if connection.stream > self.allowed:
             raise DwcpError(
                 ErrorCode.LIMIT, f"stream {connection.stream} is out of range; expected 1 to {self.allowed}"
             )
         if (old := self._connections.get(connection.stream)) is not None:
-            # The sender lost that connection and came back by this one, before it was missed here.
+            # The sender has replaced that connection before this side noticed that it was lost.
             old.channel.close()
         self._connections[connection.stream] = connection
         self.peak_count = max(self.peak_count, len(self._connections))
@@ -230,7 +256,7 @@ class ReceiveStreams:
                 del self._connections[connection.stream]
 
     def grow(self) -> None:
-        """Have a buffer for each stream, as far as other transfers leave them."""
+        """Grow the pool to one buffer per stream, as far as the shared memory budget allows."""
         self.pool.grow(self._quota.grow(len(self._connections) + WORKING_BUFFERS))
 
     def close(self) -> None:

@@ -28,7 +28,7 @@ def frame(index):
 
 
 class FakeChannel:
-    """Gives bytes a piece at a time, then silence."""
+    """Returns its data in chunks, and then times out."""
 
     def __init__(self, data, *, chunk_size=10_000):
         self.data, self.chunk_size = memoryview(data), chunk_size
@@ -42,7 +42,10 @@ class FakeChannel:
 
 @pytest.fixture
 def burst(stage):
-    """Blocks that a thread takes in, and the frame that ended it; it goes on where the last one ended."""
+    """Return a function that runs a burst, which continues where the previous one stopped.
+
+    It returns the indexes of the stored blocks and the frame that ended the burst.
+    """
     intake = Mock(sink=BlockSink(stage), is_complete=False, work=Mock(stopped=False))
     intake.pool.size = MIN_BLOCK
     decoder = FrameDecoder(role=ConnectionRole.DATA_FROM_SENDER, max_block=MIN_BLOCK)

@@ -1,7 +1,7 @@
-"""The place where a received file gets its name: what may be there before, and what stays of it.
+"""The destination of a received file: check what it may replace, and move the file into place.
 
-Only a plain file is replaced. A new one is made as `scp` makes it; one that replaces another keeps its owner
-and its permission bits, since whoever uses the image must still be able to open it.
+Only regular files are replaced. A new file gets its permissions as with `scp`. A replacement keeps the owner
+and permissions of the old file, so that users of the disk image can still open it.
 """
 
 from __future__ import annotations
@@ -46,12 +46,19 @@ FILE_TYPE_NAMES: Final = {
 
 
 class TargetFile:
-    """What `parts` name below `folder`, links that stay in it followed. `done` is the journal of what was
-    last published there. With `in_place` a file that is there is written over, as a device always is.
-    DwcpError `bad-name` where nothing may be put."""
+    """The destination at the path components `parts` below `directory`. Symlinks that stay inside are
+    followed.
+
+    Args:
+        done: The journal of the last file published there.
+        in_place: Overwrite an existing file instead of replacing it. A block device is always overwritten.
+
+    Raises:
+        DwcpError: `bad-name` if the destination is not allowed.
+    """
 
     outcomes: Sequence[tuple[int, Outcome, bytes]] = ()
-    """What became of those entries of a bundle that are not simply there, or of a recovery point."""
+    """The outcomes to report in UNPACKED, for the entries of a bundle or for a recovery point."""
 
     def __init__(
         self,
@@ -78,14 +85,14 @@ class TargetFile:
         if not self.path.is_relative_to(directory):
             raise self._bad_name_error("a symlink in the path points outside the receiver's directory")
         self._parts = self.path.relative_to(directory).parts
-        # Only what a `PointHandler` has is named so.
+        # Only files that a `PointHandler` manages have such a name.
         is_point = parts[0] == RECOVERY_POINTS_DIR and self._parts[:1] != (RECEIVER_DIR,)
         if not self._parts or (not is_point and path_confinement.is_reserved(directory, self._parts)):
             raise self._bad_name_error("a symlink in the path points to the receiver's internal files")
 
     @property
     def is_image(self) -> bool:
-        """Whether it gets a name as a file of its own, whose pages others may refer to."""
+        """Whether the destination is an ordinary, separately published file whose pages can be indexed."""
         return type(self) is TargetFile and not self.in_place
 
     def _check_file_type(self, file_type: int, *, write_devices: bool) -> None:
@@ -104,7 +111,9 @@ class TargetFile:
         return DwcpError(ErrorCode.BAD_NAME, f"{self._name}: {reason}")
 
     def check_mount(self, stage_dir: Path) -> None:
-        """A file can't get its name from one mount to another: refuse that before anything is sent."""
+        """Refuse a destination on another mount before any data is sent, because a rename cannot cross
+        mounts.
+        """
         parent = self.path.parent
         while not parent.exists():
             parent = parent.parent
@@ -117,7 +126,7 @@ class TargetFile:
             )
 
     def preserve_owner(self, file: int) -> None:
-        """Give `file` the owner of the plain file that it is going to replace, if there is one."""
+        """Give `file` the owner of the regular file that it will replace, if there is one."""
         with suppress(FileNotFoundError):
             old = self.path.lstat()
             try:
@@ -130,10 +139,14 @@ class TargetFile:
                 ) from None
 
     def open(self, stage: StageFiles) -> OpenedStage:
+        """Open the file that receives the blocks: a device, the destination itself, or the stage's partial
+        file.
+        """
         if self.is_device:
             return open_device(self.path, stage)
         if self.in_place or self.path.exists():
-            # By the folder that was judged: a link that somebody puts in its place is not followed.
+            # Open it through the validated directory, so that a symlink swapped in since then is not
+            # followed.
             *parents, name = self._parts
             dir_fd = open_directory(self._directory, parents, create=False)
             try:
@@ -150,8 +163,7 @@ class TargetFile:
         self._done.unlink(missing_ok=True)
 
     def set_guard(self, origin: Origin, *, peer: str, size: int, block_size: int) -> None:
-        """Let it take the place only of what its sender wants replaced. DwcpError `precondition` if that
-        isn't there."""
+        """Enforce the sender's replacement condition. Raise `precondition` if it already fails."""
         guard = ReplaceGuard(
             path=self.path, done_journal=self._done, peer=peer, origin=origin, block_size=block_size
         )
@@ -159,7 +171,9 @@ class TargetFile:
         self._guard = guard
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
-        """Give `part`, open as `file`, its name. Whole or not at all, also across a power cut."""
+        """Move `part`, which is open as `file`, to the destination. This is atomic, even across a power
+        failure.
+        """
         if self.in_place:
             os.fsync(file)
             return
@@ -171,10 +185,10 @@ class TargetFile:
                 self._guard.write_provenance(file)
             os.fsync(file)
             with self._guarded(file, digests):
-                # For a sender that does not get FINISHED and comes back. The note is written before the
-                # rename, so that it is there if the process ends right after the rename. If the process ends
-                # before, the note is of a file that was not published: `open_published` compares the content
-                # and finds that out.
+                # Save the journal for a sender that misses FINISHED and reconnects. Do so before the rename,
+                # in case the process exits right after it. If the process exits before the rename, the
+                # journal describes an unpublished file, which `open_published` detects by comparing the
+                # content.
                 with suppress(OSError):
                     journal.copy_to(self._done)
                 rename_into_place(part, name, dir_fd)
@@ -184,7 +198,12 @@ class TargetFile:
 
     @contextmanager
     def _guarded(self, file: int, digests: DigestTable) -> Iterator[None]:
-        """While what lies there may be replaced, and nobody else replaces it. DwcpError `precondition`."""
+        """Check the guard, if there is one, and keep other transfers from replacing the file during the
+        `with` block.
+
+        Raises:
+            DwcpError: `precondition` if the existing file may not be replaced.
+        """
         while self._guard is not None:
             existing_tag = self._guard.check(os.fstat(file).st_size, digests)
             with RENAME_LOCK:

@@ -14,7 +14,7 @@ AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="needs permission to chan
 
 @pytest.fixture
 def publish(tmp_path):
-    """Gives a file of some bytes its name; where it is then."""
+    """Return a function that publishes a small file and returns its path."""
     part = tmp_path / "a.part"
     part.write_bytes(b"whole")
     journal = Journal(tmp_path / "a.journal", "a")
@@ -31,7 +31,7 @@ def publish(tmp_path):
 
 @pytest.fixture
 def refusal_message(tmp_path):
-    """Why nothing may be put there."""
+    """Return a function that asserts that a destination is refused, and returns the message."""
 
     def work(*parts, **options):
         with pytest.raises(DwcpError) as failure:
@@ -53,7 +53,7 @@ def test_deep_path_needs_no_extra_file_descriptors(publish, monkeypatch):
 
     monkeypatch.setattr(os, "rename", counting_rename)
     assert publish(*"a" * 100).read_bytes() == b"whole"
-    # The file itself and its folder.
+    # The file itself and its parent directory.
     assert during == [before + 2]
 
 

@@ -1,6 +1,6 @@
-"""Puts the files of a bundle in place: all of them are written and synced first, then each gets its name.
+"""Unpack a bundle into the served directory: write and sync all its files first, then rename each into place.
 
-What may be there before is the same as for single files: see `target_file`.
+The rules for replacing existing files are the same as for single files; see `target_file`.
 """
 
 from __future__ import annotations
@@ -40,20 +40,26 @@ from dwcp_runtime.transport.wire.limits import MAX_DETAIL
 Outcomes = list[tuple[int, Outcome, bytes]]
 
 _FATAL_ERRNOS: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EIO, errno.EROFS})
-"""What ends all of it, and not one entry only."""
+"""Errors that fail the whole bundle rather than one entry."""
 
 NEW: Final = "new"
 INSTEAD: Final = "instead"
 ATTRIBUTES: Final = "attributes"
-"""What CHANGED says: something was made, or got other attributes."""
+"""The details of a CHANGED outcome: the entry was created, replaced another file type, or got new
+attributes.
+"""
 
 _CREATE_FLAGS: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
 _READ_FLAGS: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 
 class BundleTarget(TargetFile):
-    """A bundle gets no name: its files do. Those that have none yet lie in `stages`, its own folder on the
-    same mount. What `on_progress` raises while large files are read ends it."""
+    """The target of a bundle, which is unpacked instead of renamed.
+
+    Args:
+        stage_dir: A private directory on the same mount, which holds the files until they are renamed.
+        on_progress: Called while large files are read. An exception from it aborts the unpacking.
+    """
 
     def __init__(
         self,
@@ -77,33 +83,42 @@ class BundleTarget(TargetFile):
         self._dry = False
         self._directories: list[tuple[int, Entry]] = []
         self._stage_dir_fd = -1
-        """`stages`, open while files are unpacked."""
+        """The descriptor of the stage directory, which is open during unpacking."""
         self._staged: list[tuple[int, Place]] = []
-        """Entries that have no name yet, and where they belong."""
+        """The index and destination of each entry that is waiting to be renamed into place."""
         self._directories_to_replace: dict[int, os.stat_result] = {}
-        """Empty folders that entries take the place of."""
+        """The empty directories that entries will replace, by entry index."""
         self._absent_directories: dict[bytes, bool] = {}
-        """Folders that have their names not, or not yet: whether they would be made if it were no dry run."""
+        """Directories that were not created, by name. The value is True if only the dry run prevented
+        that.
+        """
         self._reported_changes: set[int] = set()
         self._changed = False
 
     def check_mount(self, stage_dir: Path) -> None:
-        """Each file's folder is looked at when it is unpacked."""
+        """Do nothing: each file's directory is checked when the file is unpacked."""
 
     def preserve_owner(self, file: int) -> None:
-        """Each file has its own."""
+        """Do nothing: each file has its own owner."""
 
     def open(self, stage: StageFiles) -> OpenedStage:
-        """A bundle that comes again is unpacked again: files that are there cost little."""
+        """Open the partial file. A repeated bundle is unpacked again, which is cheap for files that already
+        exist.
+        """
         return open_part(stage)
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
-        # Not closed here: the traceback of an error still refers to parts of it.
+        # The mapping is not closed here, because the traceback of an error would still refer to parts of it.
         self.unpack(memoryview(mmap.mmap(file, 0, access=mmap.ACCESS_READ)))
         part.unlink()
 
     def unpack(self, data: memoryview) -> None:
-        """Once. OSError if the disk is full or broken; DwcpError `malformed`."""
+        """Unpack the bundle and fill `outcomes`. Call this only once.
+
+        Raises:
+            OSError: The disk is full or has failed.
+            DwcpError: `malformed` if the bundle is invalid.
+        """
         self._head, entries = bundle.read(data)
         self._archive = BundleFlags.ARCHIVE in self._head
         self._is_extended = BundleFlags.EXTENDED in self._head
@@ -119,14 +134,16 @@ class BundleTarget(TargetFile):
             for index, parts in self._staged:
                 self._try_entry(index, self._rename_into_place, parts)
             if self._archive:
-                # From the inside out: what is put into a folder changes its time.
+                # Do this last, from the innermost directory outward: adding an entry changes a directory's
+                # timestamp.
                 for index, entry in reversed(self._directories):
                     self._try_entry(index, self._update_directory_attributes, entry)
             if self._changed:
                 sync_file_system(self.path)
             elif not self._dry:
-                # The sender counts on what is there, and another bundle may have named that just now. The
-                # journal of a disk keeps the order: with the last change all before it are safe.
+                # The sender relies on the existing files, which another bundle may have renamed into place
+                # just now. The file system's journal is ordered, so syncing one more change makes all earlier
+                # ones durable.
                 os.utime(self._stage_dir_fd)
                 os.fsync(self._stage_dir_fd)
         finally:
@@ -135,7 +152,7 @@ class BundleTarget(TargetFile):
             shutil.rmtree(self._stage_dir, ignore_errors=True)
 
     def _try_entry(self, index: int, work: Callable[..., None], *arguments: object) -> None:
-        """What goes wrong in the work is told of one entry."""
+        """Run `work` for one entry, and record a failure as that entry's outcome unless it is fatal."""
         try:
             work(index, *arguments)
         except OSError as error:
@@ -143,7 +160,8 @@ class BundleTarget(TargetFile):
                 raise
             self._add_outcome(index, Outcome.REFUSED, (error.strerror or str(error)).lower())
         except (PathRefusedError, ValueError, OverflowError) as error:
-            # Python itself refuses a link with a zero in it, or a time out of range.
+            # Python itself rejects a symlink target that contains a NUL byte, and a timestamp that is out of
+            # range.
             self._add_outcome(index, Outcome.REFUSED, str(error))
 
     def _unpack_entry(self, index: int, entry: Entry, content: memoryview) -> None:
@@ -170,7 +188,7 @@ class BundleTarget(TargetFile):
         self.outcomes.append((index, outcome, encoded))
 
     def _record_change(self, index: int, change: str) -> None:
-        """Something is changed for an entry, or would be."""
+        """Record that an entry was changed, or would be in a dry run."""
         self._changed = True
         if BundleFlags.REPORT_CHANGES in self._head and index not in self._reported_changes:
             self._reported_changes.add(index)
@@ -192,7 +210,7 @@ class BundleTarget(TargetFile):
         is_link = existing is not None and stat.S_ISLNK(existing.st_mode)
         follows = is_link and entry.content is ContentMode.QUERY and not entry.keeps_links
         if existing is not None and not stat.S_ISDIR(existing.st_mode) and not follows:
-            # Else what is in the folder would replace what is where the link leads.
+            # Otherwise the directory's entries would replace the files that the symlink points to.
             replaces_link = is_link and entry.content is ContentMode.INLINE and not entry.keeps_links
             may_replace = (entry.replaces or replaces_link) and not self._is_behind_symlink(entry, parts)
             reason = removal.replacement_refusal(existing.st_mode, entry.mode, may_replace=may_replace)
@@ -209,7 +227,7 @@ class BundleTarget(TargetFile):
             self._record_change(index, NEW)
             if self._dry:
                 return
-            # Its own permissions may forbid to put anything into it; an archive's are set at the end.
+            # The directory's own mode may not allow adding entries. For an archive, it is set at the end.
             os.mkdir(parts[-1], entry.mode & 0o777 | 0o700, dir_fd=self._paths.parent(parts))
             return
         if stat.S_ISLNK(existing.st_mode):
@@ -226,7 +244,7 @@ class BundleTarget(TargetFile):
         parts = self._paths.resolve(entry.name)
         existing = self._paths.lstat(parts)
         if existing is not None and stat.S_ISLNK(existing.st_mode) and not self._archive:
-            # As for a single file: a link that stays in the folder is followed.
+            # As for a single file, follow a symlink that stays within the served directory.
             parts = self._paths.follow_links(parts)
             existing = self._paths.lstat(parts)
         elif existing is not None and stat.S_ISDIR(existing.st_mode):
@@ -238,7 +256,7 @@ class BundleTarget(TargetFile):
                 raise PathRefusedError(reason)
             self._record_change(index, INSTEAD)
             if entry.content is ContentMode.QUERY and entry.size >= bundle.LARGE_BYTES and not self._dry:
-                # It comes as a transfer of its own, which would find the folder.
+                # The file will arrive as a separate transfer, which would fail on the directory.
                 remove_single(self._paths, parts, existing)
             else:
                 self._directories_to_replace[index] = existing
@@ -278,14 +296,16 @@ class BundleTarget(TargetFile):
         return os.open(str(index), _CREATE_FLAGS, 0o600, dir_fd=self._stage_dir_fd)
 
     def _link(self, index: int, entry: Entry, parts: Place) -> None:
-        """Give a file another name, if it is as the sender has it: by now it may be somebody else's."""
+        """Hard-link an existing file if it still matches the entry. It may have been replaced since it was
+        sent.
+        """
         link_source, new = self._paths.resolve(entry.link), self._staged_path(index)
         try:
             os.link(link_source[-1], new, src_dir_fd=self._paths.parent(link_source), follow_symlinks=False)
         except OSError as error:
             if error.errno in _FATAL_ERRNOS:
                 raise
-            # It has gone, has too many names, or the file system knows no links.
+            # The file is gone or has too many links, or the file system does not support hard links.
             self._add_outcome(index, Outcome.MISSING)
             return
         existing = os.lstat(new)
@@ -300,17 +320,24 @@ class BundleTarget(TargetFile):
             self._add_outcome(index, Outcome.MISSING)
 
     def _attributes_match(self, path: str, existing: os.stat_result, entry: Entry) -> bool:
-        """Whether what is there has the attributes of an entry."""
+        """Return whether an existing file has the attributes of an entry."""
         return self._attributes.matches(existing, entry) and (
             not self._is_extended or extended_attributes.matches(path, entry.extended)
         )
 
     def _is_behind_symlink(self, entry: Entry, parts: Place) -> bool:
-        """Whether a link leads there that no archive would follow: what is there isn't the sender's."""
+        """Return whether the path went through a symlink that an archive would not follow, to files that are
+        not the sender's.
+        """
         return not self._archive and os.fsencode("/".join(parts)) != entry.name
 
     def _handle_absent_parent(self, index: int, entry: Entry) -> bool:
-        """Whether its folder has no name here, and all is said of it. Raises RefusedError."""
+        """Record the outcome of an entry whose parent directory was not created. Return False for any other
+        entry.
+
+        Raises:
+            RefusedError: The parent directory was refused.
+        """
         would_exist = self._absent_directories.get(entry.name.rpartition(b"/")[0])
         if would_exist is None:
             return False
@@ -330,8 +357,10 @@ class BundleTarget(TargetFile):
     def _stage(
         self, index: int, parts: Place, new: int | str, entry: Entry, existing: os.stat_result | None
     ) -> None:
-        """Give what was made its attributes, and remember to give it its name. `new` is its path or, which is
-        quicker, the descriptor that `_make` gave."""
+        """Set the attributes of a new file, and queue it to be renamed into place.
+
+        `new` is its path or, which is faster, the descriptor from `_create_file`.
+        """
         if self._archive:
             self._apply_attributes(index, new, entry, is_new=isinstance(new, int))
             self._report_lost_attributes(index, entry)
@@ -351,7 +380,7 @@ class BundleTarget(TargetFile):
         return new
 
     def _has_special(self, index: int, parts: Place, existing: os.stat_result, entry: Entry) -> bool:
-        """Whether such a link or device is there. A device then gets its attributes."""
+        """Return whether the same symlink or device already exists. Update a device's attributes."""
         if stat.S_IFMT(existing.st_mode) != stat.S_IFMT(entry.mode):
             return False
         if stat.S_ISLNK(entry.mode):
@@ -363,14 +392,15 @@ class BundleTarget(TargetFile):
         return True
 
     def _compare(self, index: int, entry: Entry, parts: Place, existing: os.stat_result | None) -> None:
-        """Say what is there of a file whose content did not come."""
+        """Compare the existing file with an entry that has no content, and record the outcome."""
         if (
             existing is not None
             and stat.S_ISLNK(existing.st_mode)
             and entry.size >= bundle.LARGE_BYTES
             and not self._dry
         ):
-            # The file comes as a transfer of its own, which would follow the link and replace another file.
+            # The file will arrive as a separate transfer, which would follow the symlink and replace another
+            # file.
             remove_single(self._paths, parts, existing)
             self._changed = True
         if existing is None or not stat.S_ISREG(existing.st_mode) or existing.st_size != entry.size:
@@ -387,8 +417,10 @@ class BundleTarget(TargetFile):
             self._add_outcome(index, Outcome.MISSING)
 
     def _existing_digest(self, parts: Place, entry: Entry) -> bytes | None:
-        """The digest of a file that is there; of a large one the begin of its root, if the sender means to
-        compare that. None if it is shorter by now."""
+        """Return the digest of an existing file or, for a large file, the start of its root digest.
+
+        Return None if the file has shrunk, or if it is large and the sender does not compare by content.
+        """
         if entry.size >= bundle.LARGE_BYTES and entry.modified != bundle.NO_TIME:
             return None
         file = os.open(parts[-1], _READ_FLAGS, dir_fd=self._paths.parent(parts))
@@ -402,7 +434,7 @@ class BundleTarget(TargetFile):
             os.close(file)
 
     def _update_attributes(self, index: int, parts: Place, entry: Entry) -> None:
-        """Give what is there the attributes of an entry, if it has others. A link keeps its own."""
+        """Give an existing file the attributes of an entry if they differ. Symlinks are left unchanged."""
         if self._dry and self._paths.lstat(parts) is None:
             return
         with self._paths.pin(parts) as file:
@@ -415,7 +447,11 @@ class BundleTarget(TargetFile):
 
 
 def _transferred_name(entry: Entry) -> bytes:
-    """The name under which a transfer has brought its content. RefusedError for that of any other file."""
+    """Return the temporary name under which a separate transfer delivered the entry's content.
+
+    Raises:
+        RefusedError: The entry refers to any other file.
+    """
     if entry.link != substitute_name(entry.name):
         raise PathRefusedError("its content was sent under a different name")
     return entry.link

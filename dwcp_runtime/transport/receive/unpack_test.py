@@ -15,7 +15,9 @@ TIME = 10**18 + 123_456_789
 
 @pytest.fixture
 def unpack(tmp_path):
-    """Unpacks entries, each with its content, into `there`. What is told of them."""
+    """Return a function that unpacks (entry, content) pairs into the directory "there", and returns the
+    outcomes.
+    """
     (tmp_path / "there" / ".dwcp").mkdir(parents=True)
 
     def work(*items, archive=False, head=NO_FLAGS, super_user=False):
@@ -56,7 +58,7 @@ def test_new_file_gets_its_mode_and_a_replaced_file_keeps_the_old_mode(unpack, t
 
 
 def test_existing_files_are_synced_before_they_are_reported_to_the_sender(unpack, monkeypatch):
-    """Another one may have named it a moment ago, and still wait for the disk."""
+    """Another bundle may have just renamed the file into place, and not synced it yet."""
     unpack(file("there"))
     synced, fsync = [], os.fsync
     monkeypatch.setattr(os, "fsync", lambda file: synced.append(fsync(file)))
@@ -168,7 +170,7 @@ def test_archive_preserves_times_symlinks_and_read_only_directories(unpack, tmp_
 @pytest.mark.parametrize("has_default_acl", [False, True])
 def test_archive_files_get_their_own_mode_regardless_of_a_default_acl(unpack, tmp_path, has_default_acl):
     if has_default_acl:
-        # All that is made in the folder: rwx for its owner and for user 1234, nothing for others.
+        # A default ACL for new files: rwx for the owner, the group and user 1234, and nothing for others.
         entries = [(1, 7, -1), (2, 7, 1234), (4, 7, -1), (16, 7, -1), (32, 0, -1)]
         packed = b"".join(struct.pack("<HHi", *entry) for entry in entries)
         os.setxattr(tmp_path / "there/.dwcp", "system.posix_acl_default", struct.pack("<I", 2) + packed)
@@ -206,7 +208,7 @@ def test_hard_link_is_created_only_if_the_original_still_matches(unpack, tmp_pat
     assert unpack((linked._replace(name=b"in/second"), b""), archive=True) == []
     first, second = tmp_path / "there/first", tmp_path / "there/in/second"
     assert first.stat().st_ino == second.stat().st_ino
-    # Somebody else's, of the same length.
+    # Replace the file with an unrelated one of the same size.
     first.unlink()
     first.write_bytes(b"old")
     assert unpack((linked._replace(name=b"third"), b""), archive=True) == [(0, Outcome.MISSING, b"")]

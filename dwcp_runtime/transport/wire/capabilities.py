@@ -1,4 +1,4 @@
-"""What two agents may use with each other: the smaller set of both."""
+"""Optional protocol features and limits. Each peer offers its own in HELLO; both use the common subset."""
 
 from __future__ import annotations
 
@@ -10,43 +10,46 @@ from dwcp_runtime.transport.wire import limits
 
 
 class Capability(IntFlag):
-    """Optional parts of the protocol, as bits of HELLO. A bit never changes its meaning."""
+    """Optional protocol features, as bits in HELLO. A bit never changes its meaning."""
 
     ZSTD = 1
     """Blocks may be compressed."""
     PREFIX = 2
     """Blocks may refer to a baseline."""
     REFERENCES = 4
-    """Blocks may refer to pages of which the receiver said that it knows them."""
+    """Blocks may refer to pages that the receiver has reported as known."""
     SPARSE = 8
-    """Blocks of zeros go without a body."""
+    """All-zero blocks are sent without a body."""
     ALLOCATION = 16
-    """The sender says how much of the file is stored, so that a receiver without room refuses at once."""
+    """The sender announces the file's allocated size, so that a receiver without enough space can refuse
+    early.
+    """
     BUNDLES = 32
-    """Many files may travel as one, which the receiver unpacks."""
+    """Many files may be sent as one bundle, which the receiver unpacks."""
     GET = 64
-    """A receiver may open the connections and ask for a file."""
+    """A receiver may open the connections and request a file."""
     TRACE = 128
-    """The sender says of which trace the transfer is a part."""
+    """The sender passes on the trace context of the transfer."""
     POINTS = 256
-    """The receiver keeps recovery points of machines."""
+    """The receiver stores recovery points of VMs."""
     PUT = 512
-    """The sender may say how a file is to be stored, and send one whose size it doesn't know yet."""
+    """The sender may specify how to store a file, and may send a file whose size is not yet known."""
     TREES = 1024
-    """A bundle may compare whole folders, be dry, and say more of its entries."""
+    """A bundle may compare whole directories, be a dry run, and carry more information about its entries."""
     ASK = 2048
-    """Who opens a connection may ask what the receiver has, and have it removed."""
+    """A client may list and remove files in the receiver's directory."""
     ORIGIN = 4096
-    """The sender says which version of a file it sends, and what that may take the place of."""
+    """The sender states which version of a file it sends, and which existing file that may replace."""
     UUID = 8192
-    """The receiver knows a machine by its UUID, which the names of its parts tell."""
+    """The receiver identifies a VM by the UUID in the names of its recovery point's files."""
     RENEWAL = 16384
-    """A host may ask the receiver for its next certificate."""
+    """A host may request its renewed certificate from the receiver."""
     LINKS = 32768
-    """A bundle may give a file that is there another name."""
+    """A bundle may create a hard link to an existing file."""
     RETENTION = 65536
-    """The sender may request its retention in the names of a recovery point's files. The receiver then prunes
-    first, and reports what that retention costs."""
+    """The sender may request a retention policy in the names of a recovery point's files. The receiver then
+    prunes first, and reports how much space that retention needs.
+    """
 
 
 SINGLE_FILE: Final = (
@@ -57,13 +60,15 @@ SINGLE_FILE: Final = (
     | Capability.ALLOCATION
     | Capability.TRACE
 )
-"""What serves the transfer of one file and leads to nothing else."""
+"""The capabilities that serve the transfer of a single file and permit no other operation."""
 ALL: Final = Capability(sum(Capability))
 NONE: Final = Capability(0)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Offer:
+    """The capabilities, limits and program name that one side sends in HELLO."""
+
     capabilities: Capability = ALL
     max_block: int = limits.MAX_BLOCK
     max_streams: int = limits.MAX_STREAMS
@@ -72,7 +77,7 @@ class Offer:
 
 @dataclass(frozen=True, kw_only=True)
 class Agreement:
-    """What both sides may do; equal on both. The fields are those of `Offer`."""
+    """The negotiated capabilities and limits, which are identical on both sides."""
 
     capabilities: Capability
     max_block: int
@@ -80,7 +85,7 @@ class Agreement:
 
 
 def agree(local: Offer, remote: Offer) -> Agreement:
-    """Bits that nobody here knows are dropped."""
+    """Return the common capabilities and the lower limits. Unknown capability bits are dropped."""
     return Agreement(
         capabilities=local.capabilities & remote.capabilities & ALL,
         max_block=min(local.max_block, remote.max_block),

@@ -1,11 +1,11 @@
-"""What tests of frames share."""
+"""Helpers for tests that decode frames."""
 
 from dwcp_runtime.transport.wire.frame_decoder import Event, FrameDecoder, _Phase
 from dwcp_runtime.transport.wire.limits import BLOCK_HEADER
 
 
 def feed(decoder: FrameDecoder, data: bytes | bytearray) -> list[Event]:
-    """All that `data` completes, in order. Each BLOCK that goes on gets a buffer of its own."""
+    """Feed `data` to the decoder and return the resulting events. Each BLOCK body gets a new buffer."""
     events: list[Event] = []
     rest = memoryview(data)
     while rest:

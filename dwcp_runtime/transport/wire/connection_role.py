@@ -1,4 +1,4 @@
-"""Which frames may arrive on which kind of connection."""
+"""Connection roles, and the frames that may arrive on a connection in each role."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dwcp_runtime.transport.wire.frames import BlockHeader, Codec, Frame
 
 
 class ConnectionRole(Enum):
-    """What a decoder reads: the kind of connection and who writes to it."""
+    """The purpose of a connection, and which side sends the frames that a decoder reads from it."""
 
     HELLO = "a connection before the HELLO exchange"
     UNDECIDED = "a connection before its first request"
@@ -25,7 +25,7 @@ class ConnectionRole(Enum):
 
     @property
     def is_data(self) -> bool:
-        """Whether frames bear the number of a stream instead of 0."""
+        """Whether frames carry a stream number other than 0."""
         return self in (ConnectionRole.DATA_FROM_SENDER, ConnectionRole.DATA_FROM_RECEIVER)
 
 
@@ -34,7 +34,7 @@ def _types(*frame_classes: type[Frame] | type[BlockHeader]) -> frozenset[int]:
 
 
 _COMMON_FRAMES: Final = _types(frames.Error, frames.Ping, frames.Pong)
-"""Frames that either side may send on any connection that has its purpose."""
+"""Frames that either side may send on any connection once its role is decided."""
 
 _BLOCK_FRAMES: Final = _types(BlockHeader, frames.Zeros)
 _SENDER_CONTROL_FRAMES: Final = _COMMON_FRAMES | _types(
@@ -55,7 +55,9 @@ ROLE_BY_FIRST_FRAME: Final[dict[int, ConnectionRole]] = {
     frames.Get.TYPE: ConnectionRole.REQUEST_FROM_RECEIVER,
     frames.Ask.TYPE: ConnectionRole.REQUEST_FROM_RECEIVER,
 }
-"""What an undecided connection becomes by its first frame. After CALL it begins anew, the other way round."""
+"""The role that an undecided connection takes from its first frame. After CALL, the handshake restarts with
+the sides swapped.
+"""
 
 ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
     ConnectionRole.HELLO: _types(frames.Hello, frames.Error),
@@ -87,7 +89,9 @@ CODEC_CAPABILITIES: Final[dict[Codec, Capability]] = {
     Codec.RAW: NONE,
     Codec.ZSTD: Capability.ZSTD,
     Codec.PREFIX: Capability.PREFIX,
-    # Page operations refer to the baseline or to known pages; either is reason enough to speak them.
+    # Page operations refer to the baseline or to known pages, so either capability enables them.
     Codec.PAGES: Capability.PREFIX | Capability.REFERENCES,
 }
-"""The capabilities of which at least one must have been agreed on for a codec; NONE: it needs none."""
+"""A codec requires at least one of these capabilities to be negotiated. `NONE` means that it is always
+allowed.
+"""

@@ -1,5 +1,8 @@
-"""The typed errors of DWCP: one exception for what this side found and for what the peer reported, and those
-after which a caller goes on in another way."""
+"""DWCP error codes and exceptions.
+
+`DwcpError` covers both local failures and those that the peer reports. Subclasses exist only where a caller
+can fall back to another method.
+"""
 
 from __future__ import annotations
 
@@ -7,24 +10,24 @@ from enum import IntEnum
 
 
 class ErrorCode(IntEnum):
-    """Why a connection or a transfer ended. The numbers go over the wire and never change their meaning."""
+    """Why a connection or a transfer failed. The numbers are wire values and never change their meaning."""
 
     NOT_DWCP = 1
-    """The first bytes are those of another protocol."""
+    """The first bytes belong to another protocol."""
     VERSION = 2
-    """There is no common version."""
+    """The peers have no common version, or one lacks a required capability."""
     MALFORMED = 3
-    """A frame breaks the protocol."""
+    """A frame violates the protocol."""
     OVERSIZED = 4
-    """A length is above its limit."""
+    """A length exceeds its limit."""
     CORRUPT = 5
-    """The tag of a frame does not fit: bytes were changed or lost on the way."""
+    """A frame's checksum does not match: bytes were modified or lost in transit."""
     TIMEOUT = 6
     """The peer was silent for too long."""
     UNAUTHORISED = 7
-    """This peer is not on the list."""
+    """The peer is not allowed to connect or to make this request."""
     BUSY = 8
-    """No room for another connection or transfer now, or somebody else sends this one."""
+    """The peer is at capacity, or another sender is sending the same file."""
     BAD_NAME = 9
     """The receiver does not allow this name."""
     NO_SPACE = 10
@@ -32,22 +35,22 @@ class ErrorCode(IntEnum):
     IO = 11
     """A file could not be read or written."""
     UNKNOWN_TRANSFER = 12
-    """There is no transfer with this id and token."""
+    """No transfer has this ID and token."""
     SOURCE_CHANGED = 13
-    """The file changed while it was sent."""
+    """The file was modified while it was being sent."""
     ROOT_MISMATCH = 14
-    """What arrived is not what was sent."""
+    """The received data differs from the sent data."""
     DRAINING = 15
-    """The receiver goes away."""
+    """The receiver is shutting down."""
     CANCELLED = 16
     LIMIT = 17
-    """More streams or blocks than allowed."""
+    """The transfer has more streams or blocks than allowed."""
     INTERNAL = 18
-    """A mistake in an agent."""
+    """An agent hit a bug."""
     CLOSED = 19
-    """The connection ended within a frame, or before its purpose was served."""
+    """The connection closed in the middle of a frame, or before its work was done."""
     PRECONDITION = 20
-    """What lies there must not be replaced, says the sender."""
+    """The existing file does not meet the sender's condition for replacing it."""
 
     @property
     def label(self) -> str:
@@ -60,20 +63,22 @@ RETRYABLE_CODES = frozenset(
         ErrorCode.CORRUPT,
         ErrorCode.TIMEOUT,
         ErrorCode.BUSY,
-        # The receiver was started again and forgot the token: OPEN gives a new one.
+        # The receiver restarted and lost the token. Another OPEN issues a new one.
         ErrorCode.UNKNOWN_TRANSFER,
         ErrorCode.DRAINING,
         ErrorCode.CLOSED,
     }
 )
-"""Codes after which a new connection may bring the same transfer further, unless the error says otherwise."""
+"""The codes that are retryable by default: a new connection may be able to resume the transfer."""
 
 
 class DwcpError(Exception):
-    """What went wrong, where, what is allowed, what to do.
+    """A connection or transfer failed. The message states the problem and, if possible, the remedy.
 
-    `retryable` says whether a new connection may bring the same transfer further. `from_peer` is true for
-    what arrived in an ERROR frame; everything else is the same on both sides.
+    Attributes:
+        retryable: Whether a new connection may be able to resume the transfer.
+        from_peer: Whether the error arrived in an ERROR frame. All other attributes are the same on both
+            sides.
     """
 
     def __init__(
@@ -87,7 +92,7 @@ class DwcpError(Exception):
 
     @property
     def display_message(self) -> str:
-        """The message for people, marked where it is the peer's: its "this side" is the other one."""
+        """The message for users. A peer's message gets a prefix, since its "this side" means the peer."""
         return f"the peer reports: {self.message}" if self.from_peer else self.message
 
     def __str__(self) -> str:
@@ -95,11 +100,11 @@ class DwcpError(Exception):
 
 
 class UnsupportedByPeerError(DwcpError):
-    """The receiver is of an older version, and doesn't know what is needed."""
+    """The receiver runs an older version that lacks a required capability."""
 
 
 class BundlesUnsupportedError(DwcpError):
-    """The receiver is of an older version, which takes one file at a time."""
+    """The receiver runs an older version that accepts only one file at a time."""
 
     def __init__(self, peer: str) -> None:
         super().__init__(ErrorCode.VERSION, f"{peer} accepts only one file at a time; upgrade it")

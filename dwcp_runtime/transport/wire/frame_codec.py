@@ -1,4 +1,4 @@
-"""From frames to bytes: the header, its tag, the payload."""
+"""Encode frames as bytes: the header, its tag (a checksum) and the payload."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from dwcp_runtime.transport.wire.frames import BlockHeader, Frame, Zeros
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
 
 HEADER_FIELDS: Final = struct.Struct(">BBHI")
-"""The part of the header that seeds the tag: type, flags, stream, length."""
+"""The header without its tag: type, flags, stream and length. These bytes seed the tag."""
 
 _TAG: Final = struct.Struct(">Q")
 
 
 def compute_tag(fields: Bytes, payload: Bytes) -> bytes:
-    """xxh3_64 of the payload, seeded with the first eight bytes of the header: it covers both."""
+    """Return the XXH3-64 of the payload, seeded with the first eight header bytes to cover both."""
     return _TAG.pack(xxhash.xxh3_64_intdigest(payload, seed=int.from_bytes(fields, "big")))
 
 
 def encode(frame: Frame, stream: int = 0) -> bytes:
-    """The whole frame as bytes, for the connection of `stream` (0 is the control connection)."""
+    """Return the complete frame as bytes. Stream 0 is the control connection."""
     payload = LAYOUTS[frame.TYPE].pack(frame)
     fields = HEADER_FIELDS.pack(frame.TYPE, 0, stream, len(payload))
     return fields + compute_tag(fields, payload) + payload
 
 
 def encode_block_prefix(stream: int, start: int, count: int, encoded: EncodedBlock) -> bytes:
-    """What goes before `encoded.parts`: all of a ZEROS frame, or the head of the BLOCK of one."""
+    """Return the bytes to send before `encoded.parts`: a complete ZEROS frame, or the headers of a BLOCK."""
     if encoded.codec is Codec.ZERO:
         return encode(Zeros(start=start, count=count), stream)
     header = BlockHeader(
@@ -42,10 +42,10 @@ def encode_block_prefix(stream: int, start: int, count: int, encoded: EncodedBlo
 
 
 def encode_block(stream: int, header: BlockHeader, parts: Sequence[Bytes]) -> bytes:
-    """The first 48 bytes of a BLOCK; the caller sends them and then `parts`, unchanged and uncopied.
+    """Return the first 48 bytes of a BLOCK. The caller sends them followed by `parts`, which need no copy.
 
-    Raises `ValueError` if `parts` together are longer than `header.raw_length`, empty, or for RAW not
-    exactly that long.
+    Raises:
+        ValueError: The body is empty or longer than `header.raw_length`, or is RAW and not exactly that long.
     """
     views = [memoryview(part) for part in parts]
     length = sum([view.nbytes for view in views])

@@ -1,7 +1,8 @@
-"""From bytes to frames, without a socket and without a copy of a body.
+"""Decode bytes into frames incrementally, without I/O and without copying block bodies.
 
-The caller asks `wanted()` where the next bytes go, lets the socket write there, and says `received(n)`. At
-most one event comes of each call, because `wanted()` never reaches beyond the frame at hand.
+As with `asyncio.BufferedProtocol`, the caller reads from the socket into `get_buffer()` and then calls
+`buffer_updated(n)`. Each call produces at most one event, because the buffer never extends beyond the current
+frame.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _BLOCK_PREFIX_BYTES: Final = limits.HEADER + limits.BLOCK_HEADER
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class FrameArrived:
-    """A whole frame, its tag verified."""
+    """A complete frame with a verified tag."""
 
     stream: int
     frame: Frame
@@ -38,7 +39,7 @@ class FrameArrived:
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class BlockStarted:
-    """The head of a BLOCK. Nothing of it is verified yet but its bounds; `provide` a buffer for the body."""
+    """The header of a BLOCK, with only its bounds verified so far. Call `provide_body_buffer` next."""
 
     stream: int
     header: BlockHeader
@@ -47,7 +48,7 @@ class BlockStarted:
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class BlockArrived:
-    """A whole BLOCK, its tag verified; `body` is the buffer that was provided."""
+    """A complete BLOCK with a verified tag. `body` is the buffer that the caller provided."""
 
     stream: int
     header: BlockHeader
@@ -66,22 +67,23 @@ class _Phase(Enum):
 
 
 class FrameDecoder:
-    """Reads one direction of one connection after its preamble.
+    """Decodes one direction of one connection, starting after the preamble.
 
-    `max_block` bounds the decoded content of a block, and so its body, in bytes: the agreed one, or the block
-    size of the transfer once that is known. What the decoder itself buffers is bounded by the longest frame
-    that the lane allows.
+    `max_block` limits the decoded size of a block in bytes, and therefore its body. It is the negotiated
+    maximum, or the transfer's block size once that is known. The decoder itself buffers no more than the
+    longest frame that the connection role allows.
 
-    Raises `DwcpError` (malformed, oversized, corrupt, closed) and then the same again for ever. What is wrong
-    in a header, whose tag cannot be checked without the payload, may be damage of the line and is retryable;
-    what is wrong under a tag that holds was meant by the peer and is not.
+    Methods raise `DwcpError` (`malformed`, `oversized`, `corrupt` or `closed`), and every later call raises
+    the same error. An invalid header is retryable: the tag cannot be checked without the payload, so the
+    cause may be corruption in transit. An invalid frame with a correct tag is what the peer sent, and is not
+    retryable.
     """
 
     def __init__(self, *, role: ConnectionRole, max_block: int, capabilities: Capability = ALL) -> None:
         self.set_role(role)
         self.max_block = max_block
         self.capabilities = capabilities
-        # Flags and enumerations are slow to combine and to look up: once here, not with every block.
+        # Operations on flags and enums are slow, so compute this once rather than for every block.
         self._codecs = frozenset(
             codec for codec, needed in CODEC_CAPABILITIES.items() if not needed or needed & capabilities
         )
@@ -99,23 +101,23 @@ class FrameDecoder:
 
     @property
     def is_reading_body(self) -> bool:
-        """Whether bytes go to the buffer that was provided."""
+        """Whether the decoder is filling the body buffer that the caller provided."""
         return self._phase is _Phase.BODY
 
     @property
     def at_boundary(self) -> bool:
-        """Whether the connection may end here without cutting a frame."""
+        """Whether the connection can end here without truncating a frame."""
         return self._error is None and self._phase is _Phase.HEADER and self._filled == 0
 
     def get_buffer(self) -> memoryview:
-        """Where the next bytes belong; never empty, never beyond the frame at hand."""
+        """Return the buffer for the next bytes. It is never empty and ends within the current frame."""
         self._raise_if_failed()
         if self._phase is _Phase.AWAITING_BUFFER:
             raise RuntimeError("a BLOCK has started: call provide_body_buffer() first")
         return self._target[self._filled :] if self._filled else self._target
 
     def buffer_updated(self, count: int) -> Event | None:
-        """The first `count` bytes of `wanted()` were written: what they completed."""
+        """Process `count` bytes written to `get_buffer()`. Return the event they complete, if any."""
         self._raise_if_failed()
         missing = len(self._target) - self._filled - count
         self._filled += count
@@ -128,7 +130,9 @@ class FrameDecoder:
             raise
 
     def provide_body_buffer(self, body: memoryview) -> None:
-        """The buffer for the body of the BLOCK that has started, of exactly `body_length` writable bytes."""
+        """Set the buffer for the body of the current BLOCK. It must be writable and exactly `body_length`
+        bytes.
+        """
         self._raise_if_failed()
         if self._phase is not _Phase.AWAITING_BUFFER:
             raise RuntimeError("no BLOCK is waiting for a buffer")
@@ -139,7 +143,7 @@ class FrameDecoder:
         self._expect(_Phase.BODY, view)
 
     def eof(self) -> None:
-        """The connection has ended. Raises `DwcpError` (closed) if that cut a frame."""
+        """Signal the end of the stream. Raise `closed` if that truncates a frame."""
         self._raise_if_failed()
         if self.at_boundary:
             return
@@ -159,7 +163,7 @@ class FrameDecoder:
             raise self._error.with_traceback(None)
 
     def set_role(self, role: ConnectionRole) -> None:
-        """Read as this kind of connection from the next frame on."""
+        """Switch to another connection role, starting with the next frame."""
         self.role = role
         self._allowed = ALLOWED_FRAMES[role]
         self._is_data = role.is_data
@@ -206,7 +210,7 @@ class FrameDecoder:
         return None
 
     def _check_stream(self, frame_type: int, stream: int) -> None:
-        # A side that gives up before it knows the stream of a data connection can only say 0.
+        # A peer that fails before it knows the stream number of a data connection can only use 0.
         if frame_type == Error.TYPE and stream == 0:
             return
         if frame_type == Attach.TYPE or self._is_data:
@@ -265,7 +269,7 @@ class FrameDecoder:
         return BlockArrived(stream=self._finish_frame(), header=header, body=body)
 
     def _finish_frame(self) -> int:
-        """Makes ready for the next header; gives the stream of this frame."""
+        """Prepare for the next header, and return the stream number of the completed frame."""
         if self._frame_stream:
             self._stream = self._frame_stream
         self._expect(_Phase.HEADER, self._view[: limits.HEADER])

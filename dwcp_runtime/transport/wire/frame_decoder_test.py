@@ -48,7 +48,7 @@ def decoder(role, *, max_block=MAX_BLOCK, **options):
 
 @st.composite
 def encoded_frames(draw):
-    """A lane, the bytes of one frame that may arrive there, and the event that they must give."""
+    """Draw a connection role, the bytes of a frame that it allows, and the expected event."""
     if draw(st.integers(0, 4)) == 0:
         header, body = draw(blocks())
         data = encode_block(3, header, [body]) + body
@@ -80,7 +80,7 @@ def complete_frames(events):
 
 
 def frame_with_valid_tag(frame_type, payload, stream=0, flags=0):
-    """A frame whose tag holds, whatever is in it."""
+    """Return a frame with a correct tag, whether or not its content is valid."""
     head = struct.pack(">BBHI", frame_type, flags, stream, len(payload))
     return head + struct.pack(">Q", xxhash.xxh3_64_intdigest(payload, int.from_bytes(head, "big"))) + payload
 
@@ -171,7 +171,7 @@ def test_truncated_frame_raises_retryable_closed_at_eof(case, data):
 
 
 def block(body=b"0123456789", *, codec=Codec.RAW, raw_length=None):
-    """A header, and the whole block."""
+    """Return a block header and the complete encoded BLOCK."""
     header = BlockHeader(index=1, codec=codec, raw_length=raw_length or len(body), digest=bytes(16))
     return header, encode_block(3, header, [body]) + body
 
@@ -208,7 +208,7 @@ def test_block_body_requires_a_writable_buffer_of_the_exact_size():
 
 
 def bounds(frame_type):
-    """The lengths of a payload."""
+    """Return the minimum and maximum payload length of a frame type."""
     if frame_type == BlockHeader.TYPE:
         return 33, 32 + MAX_BLOCK
     return LAYOUTS[frame_type].min_length, LAYOUTS[frame_type].max_length
@@ -322,7 +322,7 @@ OPEN, OPENED, BLOCK = ">16sQIH32s", ">16s16sHQQB", ">QB3sI16s"
 @pytest.mark.parametrize(
     ("frame_type", "struct_format", "fields", "rest"),
     [
-        # No power of two, too small a block, no streams, control characters, and what is no UTF-8.
+        # Not a power of two, block too small, no streams, control characters, and invalid UTF-8.
         (frames.Hello, ">QIH", (0, 65537, 1), b""),
         (frames.Hello, ">QIH", (0, 32768, 1), b""),
         (frames.Hello, ">QIH", (0, 65536, 0), b""),
@@ -331,7 +331,7 @@ OPEN, OPENED, BLOCK = ">16sQIH32s", ">16s16sHQQB", ">QB3sI16s"
         (frames.Error, ">HB", (0, 0), b""),
         (frames.Error, ">HB", (1, 2), b""),
         (frames.Error, ">HB", (1, 1), b"\xed\xa0\x80"),
-        # A size, a block size, set-user-id, and a name.
+        # Invalid size, block size, mode (set-user-ID) and name.
         (frames.Open, OPEN, (b"", 2**63, 65536, 0, b""), b"a"),
         (frames.Open, OPEN, (b"", 0, 2**24, 0, b""), b"a"),
         (frames.Open, OPEN, (b"", 0, 65536, 0o4755, b""), b"a"),
@@ -340,13 +340,14 @@ OPEN, OPENED, BLOCK = ">16sQIH32s", ">16s16sHQQB", ">QB3sI16s"
         (frames.Opened, OPENED, (b"", b"", 513, 0, 0, 0), b""),
         (frames.Opened, OPENED, (b"", b"", 1, 0, 0, 2), b""),
         (frames.Have, ">Q16s", (2**63, b""), b""),
-        # Runs that are empty, or end beyond any file.
+        # Runs that are empty or extend beyond the largest possible file.
         (frames.Zeros, ">QQ", (1, 0), b""),
         (frames.Zeros, ">QQ", (2**63 - 1, 1), b""),
         (frames.Durable, ">QQQQ", (0, 1, 5, 0), b""),
         (frames.Resend, ">QB", (1, 0), b""),
         (frames.Resend, ">QB", (1, 5), b""),
-        # A codec, reserved bytes, no content, a body longer than it, and a short RAW one.
+        # Unknown codec, nonzero reserved bytes, invalid content length, body too long, and RAW body too
+        # short.
         (BlockHeader, BLOCK, (1, 4, b"", 10, b""), b"x"),
         (BlockHeader, BLOCK, (1, 1, b"a", 10, b""), b"x"),
         (BlockHeader, BLOCK, (1, 1, b"", 0, b""), b"x"),

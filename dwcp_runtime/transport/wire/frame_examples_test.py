@@ -1,4 +1,6 @@
-"""A frame of each type, byte by byte: header, tag and payload. Whoever writes a peer can check it by them."""
+"""The exact bytes (header, tag and payload) of each frame type. Use them as test vectors for another
+implementation.
+"""
 
 import pytest
 
@@ -166,7 +168,7 @@ EXAMPLES = [
 ]
 
 ON_DATA_CONNECTIONS = (frames.Attach, frames.Attached, frames.Zeros)
-"""Those of stream 3."""
+"""The frames whose examples use stream 3."""
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,10 @@
-"""The frames of wire version 1 as values, each with its layout. Building one checks the bounds that this
-leaves open.
+"""The frames of DWCP version 1, as dataclasses that declare their wire layout.
 
-A bound that does not hold raises `ValueError` with what is allowed; the decoder turns it into `malformed`.
-Integers are unsigned; indexes count blocks, sizes are bytes. docs/development/wire-protocol.md defines the
-order of frames. The first word about a frame is the side that sends it.
+Constructing a frame validates the bounds that its layout does not enforce. A violation raises `ValueError`,
+which the decoder reports as `malformed`. Integers are unsigned, indexes count blocks, and sizes are in bytes.
+
+Each frame's docstring starts with the side that sends it. docs/development/wire-protocol.md defines the order
+of the frames.
 """
 
 from __future__ import annotations
@@ -65,14 +66,14 @@ def _check_runs(*runs: tuple[int, int]) -> None:
 
 @frame(0x01, "QIH", text_field("agent", limits.MAX_AGENT))
 class Hello(Frame):
-    """Both: what this side offers. The lower numbers of both sides count."""
+    """Either side: offers capabilities and limits. The lower of the two peers' limits applies."""
 
     capabilities: int
-    """Bits of `Capability`, and those of later versions."""
+    """`Capability` bits, possibly including some from later versions."""
     max_block: int
     max_streams: int
     agent: str = ""
-    """What the program calls itself."""
+    """The name of the program."""
 
     def __post_init__(self) -> None:
         _check_block_size("max_block", self.max_block, 2**31)
@@ -84,10 +85,10 @@ class Hello(Frame):
 
 @frame(0x02, "HB", text_field("message", limits.MAX_MESSAGE))
 class Error(Frame):
-    """Both: why the side that sends this frame closes the connection."""
+    """Either side: gives the reason for closing the connection."""
 
     code: int
-    """An `ErrorCode`, or one of a later version."""
+    """An `ErrorCode`, or a code from a later version."""
     retryable: bool
     message: str = ""
 
@@ -97,12 +98,14 @@ class Error(Frame):
 
     @classmethod
     def from_error(cls, error: DwcpError) -> Error:
-        """The frame that tells the peer of an error; a long message is cut at a character."""
+        """Return the frame that reports `error`. A long message is truncated at a character boundary."""
         message = error.message.encode("utf-8", "replace")[: limits.MAX_MESSAGE].decode("utf-8", "ignore")
         return cls(code=error.code, retryable=error.retryable, message=message)
 
     def to_error(self) -> DwcpError:
-        """The exception to raise. An unknown code becomes `internal`; control characters become `?`."""
+        """Return the exception to raise. An unknown code becomes `internal`, and control characters become
+        `?`.
+        """
         message = "".join(character if character.isprintable() else "?" for character in self.message)
         try:
             code = ErrorCode(self.code)
@@ -114,14 +117,14 @@ class Error(Frame):
 
 @frame(0x03, "Q")
 class Ping(Frame):
-    """Both: answer with PONG and the same nonce."""
+    """Either side: requests a PONG with the same nonce."""
 
     nonce: int
 
 
 @frame(0x04, "Q")
 class Pong(Frame):
-    """Both: the nonce of a PING."""
+    """Either side: echoes the nonce of a PING."""
 
     nonce: int
 
@@ -132,7 +135,7 @@ _NAME: Final = text_field("name", limits.MAX_NAME, 1)
 
 @frame(0x10, _OPEN, _NAME)
 class Open(Frame):
-    """Sender: the file to move."""
+    """Sender: starts or resumes the transfer of a file."""
 
     transfer: bytes
     size: int
@@ -140,9 +143,9 @@ class Open(Frame):
     mode: int
     """Permission bits."""
     name: str
-    """Where to store the file. Whether that is allowed is not decided here, but in `target_name`."""
+    """The destination name. The receiver validates it separately, in `target_name`."""
     baseline: bytes | None = None
-    """The root of a file that the receiver may have."""
+    """The root digest of a file that the receiver may already have, and that blocks can refer to."""
 
     def __post_init__(self) -> None:
         _check_range("size", self.size, 0, limits.MAX_INDEX)
@@ -153,18 +156,18 @@ class Open(Frame):
 
 @frame(0x18, _OPEN, _NAME, needs=Capability.BUNDLES)
 class Unpack(Open):
-    """Sender: like OPEN, for a bundle. `name` is what both ends call it; its files have their own names."""
+    """Sender: like OPEN, for a bundle. `name` only identifies the bundle; its files have their own names."""
 
 
 class StoreFlags(IntFlag):
-    """How a file is to be stored."""
+    """Options for how the receiver stores a file."""
 
     UNKNOWN_SIZE = 1
-    """Its size isn't known yet: OPEN's is the most that it may come to. ENDS tells it."""
+    """The size is not known yet. The `size` field is an upper bound, and ENDS gives the actual size."""
     IN_PLACE = 2
-    """A file that is there is written over, block by block, so that no second copy needs room."""
+    """Overwrite an existing file block by block, so that no space is needed for a second copy."""
     PREALLOCATE = 4
-    """All of it gets room on the disk, zeros too."""
+    """Allocate disk space for the whole file, including zeros."""
 
 
 NO_STORE_FLAGS: Final = StoreFlags(0)
@@ -173,7 +176,7 @@ _ALL_STORE_FLAGS: Final = StoreFlags.UNKNOWN_SIZE | StoreFlags.IN_PLACE | StoreF
 
 @frame(0x1B, "H" + _OPEN, _NAME, needs=Capability.PUT, store_flags=StoreFlags)
 class Put(Open):
-    """Sender: like OPEN, with wishes."""
+    """Sender: like OPEN, with storage options."""
 
     store_flags: StoreFlags
 
@@ -188,7 +191,7 @@ class Put(Open):
 
 @frame(0x54, "Q", needs=Capability.PUT)
 class Ends(Frame):
-    """Sender: the file that was UNENDED has this size."""
+    """Sender: gives the actual size of a file that was opened with `UNKNOWN_SIZE`."""
 
     size: int
 
@@ -197,21 +200,27 @@ class Ends(Frame):
 
 
 class Outcome(IntEnum):
-    """What became of an entry of a bundle that is not there as it should be."""
+    """The result for a bundle entry that the receiver did not simply store or already have."""
 
     MISSING = 1
-    """Its content did not come with it, and what lies there has another size, or nothing does. Of a folder:
-    it isn't there, or not all of its members are. The detail has a bit for each member, the lowest of a byte
-    first: 1 if it differs or isn't there."""
+    """The entry had no content, and the receiver's file is missing or has a different size.
+
+    For a directory: it is missing, or some of its members are. The detail then has one bit per member, least
+    significant bit first, which is 1 if the member differs or is missing.
+    """
     SAME_SIZE = 2
-    """Its content did not come with it. What lies there has the same size, and the detail is its digest; of a
-    file of 8 MiB or more the first 16 bytes of its root in blocks of 1 MiB. Of a folder: something in it
-    differs."""
+    """The entry had no content, and the receiver's file has the same size.
+
+    The detail is that file's digest or, from 8 MiB upward, the first 16 bytes of its root digest with 1 MiB
+    blocks. For a directory: something in it differs.
+    """
     REFUSED = 3
-    """The receiver can't store it, or not as asked. The detail says why, for people."""
+    """The receiver cannot store the entry, or not as requested. The detail is a human-readable reason."""
     CHANGED = 4
-    """It was not there as asked, and is now; of a dry bundle, it would be. The detail is `new`, `instead` (of
-    a file where it is a folder, or the reverse) or `attributes`."""
+    """The receiver changed the entry, or would have in a dry run.
+
+    The detail is `new`, `instead` (a directory replaced a file, or the reverse) or `attributes`.
+    """
 
 
 def _pack_outcomes(entries: list[tuple[int, Outcome, bytes]]) -> bytes:
@@ -246,7 +255,7 @@ _OUTCOMES: Final = TrailingField(
 
 @frame(0x16, trailing=_OUTCOMES, needs=Capability.BUNDLES)
 class Unpacked(Frame):
-    """Receiver: (entry, outcome, detail) of entries of a bundle. Those that no UNPACKED names are there."""
+    """Receiver: reports (entry index, outcome, detail) for bundle entries. All others are in place."""
 
     entries: Sequence[tuple[int, Outcome, bytes]]
 
@@ -262,19 +271,19 @@ class Unpacked(Frame):
 
 @frame(0x11, "16s16sHQQB")
 class Opened(Frame):
-    """Receiver: the transfer may begin."""
+    """Receiver: accepts the transfer."""
 
     transfer: bytes
     token: bytes = field(repr=False)
-    """The secret that ATTACH has to show."""
+    """The secret that ATTACH must present."""
     streams: int
-    """How many data connections are allowed."""
+    """The number of data connections allowed."""
     have: int = 0
-    """How many blocks the HAVE frames list that follow."""
+    """The number of blocks that the following HAVE frames list."""
     inventory_pages: int = 0
-    """How many pages QUERY could find."""
+    """The number of pages that a QUERY can match."""
     baseline_known: bool = False
-    """Whether the receiver has the baseline of OPEN."""
+    """Whether the receiver has the baseline that OPEN named."""
 
     def __post_init__(self) -> None:
         _check_range("streams", self.streams, 1, limits.MAX_STREAMS)
@@ -283,7 +292,7 @@ class Opened(Frame):
 
 @frame(0x12, trailing=rows_field("entries", "Q16s"))
 class Have(Frame):
-    """Receiver: (index, digest) of blocks that are durable from an earlier run."""
+    """Receiver: lists (index, digest) of the blocks that are already durable from an earlier attempt."""
 
     entries: Sequence[tuple[int, bytes]]
 
@@ -294,8 +303,10 @@ class Have(Frame):
 
 @frame(0x1E, trailing=rows_field("runs", "QQ", 0), needs=Capability.POINTS)
 class Changes(Frame):
-    """Sender, right behind the OPEN of a disk with a baseline: runs (start, count) of blocks that will come.
-    The others are as in the baseline."""
+    """Sender: lists the runs (start, count) of blocks that will be sent; all others match the baseline.
+
+    It immediately follows the OPEN of a VM disk that has a baseline.
+    """
 
     runs: Sequence[tuple[int, int]]
 
@@ -306,7 +317,7 @@ class Changes(Frame):
 
 @frame(0x13, "16s16s")
 class Attach(Frame):
-    """Sender, first on a data connection: joins the transfer as the stream of the frame header."""
+    """Sender: the first frame on a data connection. Joins a transfer as the stream in the frame header."""
 
     transfer: bytes
     token: bytes = field(repr=False)
@@ -314,20 +325,20 @@ class Attach(Frame):
 
 @frame(0x14)
 class Attached(Frame):
-    """Receiver, first on a data connection: the stream may carry blocks."""
+    """Receiver: the first frame on a data connection. Confirms that the stream may carry blocks."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class BlockHeader:
-    """Sender: what a BLOCK says before its body."""
+    """Sender: the fields of a BLOCK that precede its body."""
 
     TYPE: ClassVar[int] = 0x20
     index: int
     codec: Codec
     raw_length: int
-    """Bytes of the decoded content."""
+    """The size of the decoded content."""
     digest: bytes
-    """Of the decoded content."""
+    """The digest of the decoded content."""
 
     def __post_init__(self) -> None:
         _check_range("index", self.index, 0, limits.MAX_INDEX - 1)
@@ -339,15 +350,17 @@ class BlockHeader:
 
     @classmethod
     def parse(cls, payload: bytes | bytearray | memoryview) -> BlockHeader:
-        """Of 32 bytes; `ValueError` if a bound does not hold."""
+        """Parse the 32-byte header. Raise `ValueError` if a field is out of range."""
         index, codec, reserved, raw_length, digest = _BLOCK.unpack(payload)
         if reserved != _RESERVED:
             raise ValueError("the three bytes after codec must be 0")
         return cls(index=index, codec=Codec(codec), raw_length=raw_length, digest=digest)
 
     def check_body(self, length: int) -> None:
-        """Raises `ValueError` unless a body of `length` bytes can belong here: RAW is exactly as long as its
-        content, and no other codec is allowed to be longer than RAW."""
+        """Raise `ValueError` unless `length` is a valid body size for this block.
+
+        A RAW body is exactly as long as its content, and no other codec may produce a longer one.
+        """
         if self.codec is Codec.RAW:
             if length != self.raw_length:
                 raise ValueError(f"RAW body has {length} bytes, raw_length is {self.raw_length}")
@@ -357,17 +370,19 @@ class BlockHeader:
 
 @frame(0x17, "HHBQI", _NAME, needs=Capability.GET)
 class Get(Frame):
-    """Receiver, first on a connection that it opened: send me this file, as a request to send has it."""
+    """Receiver: the first frame on a connection that it opened. Requests a file, with the options for sending
+    it.
+    """
 
     name: str
-    """The file in the folder that the sender serves. Whether it may be read is not decided here."""
+    """The file's name in the directory that the sender serves. The sender checks access separately."""
     min_streams: int = 1
     max_streams: int = limits.MAX_STREAMS
     level: int = 9
     rate: int = 0
-    """Bits per second of all data connections together, 0 for no limit."""
+    """The limit in bits per second for all data connections together, or 0 for no limit."""
     timeout: int = 60
-    """Seconds that may pass without progress."""
+    """Give up after this many seconds without progress."""
 
     def __post_init__(self) -> None:
         _check_text("name", self.name, limits.MAX_NAME, min_bytes=1)
@@ -378,10 +393,10 @@ class Get(Frame):
 
 @frame(0x19, "16s", needs=Capability.GET)
 class Call(Frame):
-    """Sender, after GET: open another connection. Receiver, first on that connection: this is it."""
+    """Sender, after GET: requests another connection. Receiver: the first frame on that new connection."""
 
     token: bytes = field(repr=False)
-    """The secret by which the sender knows the connection."""
+    """The secret by which the sender recognizes the connection."""
 
 
 _JSON_BODY: Final = text_field("body", limits.MAX_JSON_BODY, 2)
@@ -398,22 +413,26 @@ class _JsonFrame(Frame):
 
 @frame(0x1C, trailing=_JSON_BODY, needs=Capability.ASK)
 class Ask(_JsonFrame):
-    """Receiver, first on a connection: a question about what the sender's folder has. See `transport/ask`."""
+    """Receiver: the first frame on a connection. Requests an operation on the sender's directory, such as a
+    listing.
+
+    See dwcp_runtime/transport/query.
+    """
 
 
 @frame(0x1D, trailing=_JSON_BODY, needs=Capability.ASK)
 class Reply(_JsonFrame):
-    """Sender: a part of the answer."""
+    """Sender: one part of the response to ASK."""
 
 
 @frame(0x1F, trailing=_JSON_BODY, needs=Capability.ORIGIN)
 class Origin(_JsonFrame):
-    """Sender: which version of the file it is, and what it may replace. See `transport/file_version.py`."""
+    """Sender: states the file's version and what it may replace. See `transport/file_version.py`."""
 
 
 @frame(0x21, "QQ", needs=Capability.SPARSE)
 class Zeros(Frame):
-    """Sender: `count` blocks from `start` on that are all zero."""
+    """Sender: reports that `count` blocks from index `start` are all zeros."""
 
     start: int
     count: int
@@ -424,7 +443,7 @@ class Zeros(Frame):
 
 @frame(0x15, "Q", needs=Capability.ALLOCATION)
 class Allocation(Frame):
-    """Sender: how many bytes of the file its file system stores. The rest are holes, which need no room."""
+    """Sender: announces how many bytes the file occupies on disk. The rest is holes, which need no space."""
 
     stored: int
 
@@ -434,16 +453,18 @@ class Allocation(Frame):
 
 @frame(0x1A, f"{limits.CONTEXT}s", needs=Capability.TRACE)
 class Trace(Frame):
-    """Sender: the transfer is a part of this trace (W3C Trace Context)."""
+    """Sender: links the transfer to a trace (W3C Trace Context)."""
 
     context: bytes
-    """The trace's id, that of the sender's span, and flags."""
+    """The trace ID, the ID of the sender's span, and the trace flags."""
 
 
 @frame(0x30, "Q", fingerprints_field("fingerprints", 1), needs=Capability.REFERENCES)
 class Query(Frame):
-    """Sender: XXH3-64 (seed 0) of each full page of block `index`, in order: which of them are known? 0
-    stands for a page that isn't asked for."""
+    """Sender: asks which pages of block `index` the receiver already has.
+
+    `fingerprints` holds the XXH3-64 (seed 0) of each full page in order, or 0 for a page that is not queried.
+    """
 
     index: int
     fingerprints: tuple[int, ...]
@@ -455,8 +476,11 @@ class Query(Frame):
 
 @frame(0x32, f"Q{GROUP_BITMAP_BYTES}s", fingerprints_field("fingerprints"), needs=Capability.POINTS)
 class Review(Frame):
-    """Sender: QUERY for some pages of a block; the others are as in the baseline. Bit i of `groups` is for
-    pages 16 i to 16 i + 15; `fingerprints` are those of the groups whose bit is set."""
+    """Sender: like QUERY, but omits the groups of pages that match the baseline.
+
+    Bit i of `groups` stands for pages 16i to 16i + 15. `fingerprints` covers only the groups whose bit is
+    set.
+    """
 
     index: int
     groups: int
@@ -474,7 +498,7 @@ class Review(Frame):
 
     @classmethod
     def from_query(cls, query: Query) -> Review:
-        """A question without the groups of which it asks nothing."""
+        """Return `query` without the groups in which no page is queried."""
         groups = 0
         fingerprints: list[int] = []
         for number, first in enumerate(range(0, len(query.fingerprints), limits.GROUP_PAGES)):
@@ -484,7 +508,7 @@ class Review(Frame):
         return cls(index=query.index, groups=groups, fingerprints=tuple(fingerprints))
 
     def to_query(self) -> Query:
-        """With zeros for the pages that are not asked for."""
+        """Return the equivalent QUERY, with zeros for the omitted pages."""
         fingerprints: list[int] = []
         offset = 0
         for number in range(max(1, self.groups.bit_length())):
@@ -498,7 +522,7 @@ class Review(Frame):
 
 @frame(0x31, "Q", TrailingField("known", 1, limits.MAX_FINGERPRINTS // 8), needs=Capability.REFERENCES)
 class Answer(Frame):
-    """Receiver: bit i of `known` (byte i // 8, value 1 << i % 8) is set if page i of the QUERY is known."""
+    """Receiver: answers QUERY. Bit i of `known` (byte i // 8, mask 1 << i % 8) is set if it has page i."""
 
     index: int
     known: bytes
@@ -510,7 +534,7 @@ class Answer(Frame):
 
 @frame(0x40, trailing=rows_field("runs", "QQ"))
 class Durable(Frame):
-    """Receiver: runs (start, count) of blocks that are on disk."""
+    """Receiver: confirms the runs (start, count) of blocks that are synced to disk."""
 
     runs: Sequence[tuple[int, int]]
 
@@ -521,7 +545,7 @@ class Durable(Frame):
 
 @frame(0x41, "QB", reason=ResendReason)
 class Resend(Frame):
-    """Receiver: send this block again, without references."""
+    """Receiver: requests a block again, without references."""
 
     index: int
     reason: ResendReason
@@ -532,36 +556,36 @@ class Resend(Frame):
 
 @frame(0x42, "IIIQ")
 class Report(Frame):
-    """Receiver: what it spent its time on since the last report, in microseconds."""
+    """Receiver: reports how it spent the time since the last report, in microseconds."""
 
     disk_sink: int
-    """Writing and syncing."""
+    """Time spent writing and syncing."""
     decode: int
     idle: int
-    """Neither."""
+    """Time spent neither on the disk nor on decoding."""
     stored: int
     """Bytes of the file that are durable."""
 
 
 @frame(0x50, "32s")
 class Finish(Frame):
-    """Sender: all blocks were sent; this is the root they must give."""
+    """Sender: all blocks have been sent, and must produce this root digest."""
 
     root: bytes
 
 
 @frame(0x51, "32s")
 class Finished(Frame):
-    """Receiver: the file with this root is in place under its name."""
+    """Receiver: confirms that the file with this root digest is stored under its final name."""
 
     root: bytes
 
 
 @frame(0x52)
 class Cancel(Frame):
-    """Both: somebody wants the transfer to end."""
+    """Either side: aborts the transfer at a user's request."""
 
 
 @frame(0x53)
 class Drain(Frame):
-    """Receiver: begin nothing new here and come back later."""
+    """Receiver: it is shutting down, so the sender should retry later."""

@@ -1,4 +1,4 @@
-"""The beginning of every connection: preamble and HELLO both ways, then an agreement or a typed error."""
+"""The state machine that starts every connection: the peers exchange the preamble and HELLO. No I/O."""
 
 from __future__ import annotations
 
@@ -12,23 +12,24 @@ from dwcp_runtime.transport.wire.frames import Error, Hello
 
 
 def error_without_handshake(error: DwcpError) -> bytes:
-    """What an acceptor says to a peer that begins otherwise: by TLS or without, as it should not."""
+    """Return the bytes that an acceptor sends to a peer if only one of the two uses TLS."""
     return preamble.LOCAL_PREAMBLE + encode(Error.from_error(error))
 
 
 class Handshake:
-    """One side of one connection, from its first byte to the agreement.
+    """One side of a connection, from its first byte until the parameters are negotiated.
 
-    After construction and after every call, also one that raised, send what `data_to_send()` gives. Bytes
-    come in by `wanted()` and `received(n)`, which never read beyond the handshake.
+    Send the result of `data_to_send()` after construction and after every call, even one that raised. Pass in
+    bytes with `get_buffer()` and `buffer_updated(n)`, which never read beyond the handshake.
 
-    The initiator says preamble and HELLO at once: there is one version to agree to, and a round trip is
-    saved. The acceptor answers nothing before it has seen the magic, since the connection may be meant for
-    another protocol, unless that is TLS. With `refusal` it lets the peer say its preamble, answers with that
-    error instead of HELLO, and raises it: a stranger learns why and nothing else.
+    The initiator sends its preamble and HELLO together: there is only one protocol version, and this saves a
+    round trip. The acceptor sends nothing until it has seen the magic bytes, because the client may be using
+    another protocol; only a TLS client gets an error. With `refusal`, the acceptor reads the peer's preamble,
+    sends that error instead of HELLO, and raises it. An unauthorized peer thus learns the reason and nothing
+    else.
 
-    Raises `DwcpError`: not-dwcp, version, malformed, oversized, corrupt, closed, what the peer reported, or
-    `refusal`; then the same again for ever.
+    Methods raise `DwcpError`: `not-dwcp`, `version`, `malformed`, `oversized`, `corrupt`, `closed`, the
+    peer's error, or `refusal`. Every later call raises the same error.
     """
 
     def __init__(self, *, initiator: bool, offer: Offer, refusal: DwcpError | None = None) -> None:
@@ -43,7 +44,7 @@ class Handshake:
         self._offer = offer
         self._refusal = refusal
         self._has_preamble = False
-        """Whether the peer's has come, and fits."""
+        """Whether the peer's preamble has arrived and is valid."""
         self._preamble_buffer = memoryview(bytearray(limits.PREAMBLE))
         self._filled = 0
         self._decoder = FrameDecoder(role=ConnectionRole.HELLO, max_block=limits.MIN_BLOCK)
@@ -52,7 +53,7 @@ class Handshake:
         self.agreement: Agreement | None = None
 
     def data_to_send(self) -> bytes:
-        """Each byte is given once."""
+        """Return and clear the bytes that are waiting to be sent."""
         data = bytes(self._outgoing)
         self._outgoing.clear()
         return data
@@ -62,7 +63,7 @@ class Handshake:
         return self._decoder.get_buffer() if self._has_preamble else self._preamble_buffer[self._filled :]
 
     def buffer_updated(self, count: int) -> Agreement | None:
-        """The first `count` bytes of `wanted()` were written. Gives the outcome when it stands."""
+        """Process `count` bytes written to `get_buffer()`. Return the agreement once there is one."""
         self._require_in_progress()
         try:
             if not self._has_preamble:
@@ -75,7 +76,7 @@ class Handshake:
         return self.agreement
 
     def eof(self) -> None:
-        """The peer ended the connection: always too early. Raises `DwcpError` (closed)."""
+        """Signal that the peer closed the connection during the handshake. Always raises `closed`."""
         self._require_in_progress()
         position = "before its HELLO was complete"
         if not self._has_preamble:
@@ -84,8 +85,10 @@ class Handshake:
         raise self._error
 
     def abort(self, error: DwcpError) -> None:
-        """Ends it for a reason of this side, such as the time it takes: where a version stands,
-        `data_to_send` then gives the ERROR that says so."""
+        """Fail the handshake for a local reason, such as a timeout.
+
+        If the peer's preamble has been accepted, `data_to_send` then returns an ERROR frame.
+        """
         self._fail(error)
 
     def _require_in_progress(self) -> None:
@@ -96,10 +99,11 @@ class Handshake:
 
     def _extend_preamble(self, count: int) -> None:
         self._filled += count
-        # Another protocol's greeting may be shorter than a preamble: waiting for the rest would hang.
+        # Another protocol's first message may be shorter than a preamble, so waiting for the rest could hang.
         if not preamble.could_be_dwcp(self._preamble_buffer[: self._filled]):
             error = preamble.not_dwcp_error(bytes(self._preamble_buffer[: self._filled][:4]))
-            # So begins TLS (RFC 8446, section 5.1). Anything else tells who speaks it what is wrong.
+            # A TLS handshake starts with this byte (RFC 8446, section 5.1). A plaintext response shows a TLS
+            # client what is wrong.
             if not self._initiator and self._preamble_buffer[0] == 0x16:
                 self._outgoing += error_without_handshake(error)
             raise error

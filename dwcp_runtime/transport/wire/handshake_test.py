@@ -20,7 +20,7 @@ sizes = st.lists(st.integers(1, 20), min_size=1, max_size=20)
 
 
 def receive(side, data):
-    """Have a side take bytes as they come, as far as its handshake goes. How many it took."""
+    """Feed `data` to one side until its handshake is complete. Return the number of bytes consumed."""
     taken = 0
     while taken < len(data) and side.agreement is None:
         target = side.get_buffer()
@@ -39,7 +39,7 @@ def pair(local_offer=None, remote_offer=None, **options):
 
 
 def deliver(data, side, step):
-    """What `to` makes of the bytes, cut into steps: nothing, its outcome, or its error."""
+    """Feed `data` in chunks of `step` bytes. Return the completed `side`, its error, or None."""
     try:
         for offset in range(0, len(data), step):
             receive(side, data[offset : offset + step])
@@ -51,7 +51,7 @@ def deliver(data, side, step):
 
 
 def run_handshake(left, right, step=1000):
-    """Lets both speak until neither has anything to say; gives both outcomes."""
+    """Exchange bytes until neither side has more to send, and return both outcomes."""
     outcome = {left: None, right: None}
     progressing = True
     while progressing:

@@ -1,4 +1,6 @@
-"""Between the fields of a frame and its payload: each frame says how, where it is defined."""
+"""Convert between a frame's fields and its payload. Each frame declares its layout with the `frame`
+decorator.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +15,16 @@ from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 
 
 class Frame:
-    """Every frame but BLOCK, whose body is never held by a value of its own."""
+    """The base class of all frames except BLOCK, whose body stays in the caller's buffer."""
 
     __slots__ = ()
     TYPE: ClassVar[int]
 
 
 class TrailingField(NamedTuple):
-    """The field that fills what is left of a payload: so many bytes, in steps."""
+    """A variable-length field that fills the rest of a payload. Its length in bytes varies in units of
+    `step`.
+    """
 
     name: str
     min_length: int
@@ -28,7 +32,7 @@ class TrailingField(NamedTuple):
     step: int = 1
     pack: Callable[[Any], bytes] = bytes
     parse: Callable[[bytes], Any] = bytes
-    """Raises `ValueError` where a bound does not hold."""
+    """Raises `ValueError` for an invalid value."""
 
 
 def text_field(name: str, max_length: int, min_length: int = 0) -> TrailingField:
@@ -65,7 +69,7 @@ def _parse_boolean(value: int) -> bool:
 
 
 GROUP_BITMAP_BYTES: Final = limits.MAX_FINGERPRINTS // limits.GROUP_PAGES // 8
-"""Bytes of the groups of REVIEW."""
+"""The size of the `groups` bitmap in REVIEW."""
 
 _FIELD_PARSERS: Final[dict[str, Callable[[Any], Any]]] = {
     "retryable": _parse_boolean,
@@ -73,7 +77,7 @@ _FIELD_PARSERS: Final[dict[str, Callable[[Any], Any]]] = {
     "baseline": lambda root: root if any(root) else None,
     "groups": lambda data: int.from_bytes(data, "big"),
 }
-"""How the fields with these names are read that are no numbers or bytes."""
+"""Parsers for fields that are neither integers nor raw bytes, by field name."""
 
 _FIELD_SERIALIZERS: Final[dict[str, Callable[[Any], Any]]] = {
     "baseline": lambda root: root or b"",
@@ -82,7 +86,7 @@ _FIELD_SERIALIZERS: Final[dict[str, Callable[[Any], Any]]] = {
 
 
 class Layout:
-    """Payload of one frame type, and the capability that it `needs`. Lengths are bytes."""
+    """The payload layout of one frame type, and the capability that it requires. Lengths are in bytes."""
 
     def __init__(
         self,
@@ -113,7 +117,7 @@ class Layout:
         return fixed + self._trailing.pack(getattr(frame, self._trailing.name)) if self._trailing else fixed
 
     def parse(self, payload: bytes) -> Frame:
-        """Raises `ValueError` where a bound does not hold."""
+        """Return the frame for a payload. Raise `ValueError` if a field is out of range."""
         values = dict(zip(self._fields, self._fixed.unpack_from(payload), strict=True))
         for name in values.keys() & self._parsers.keys():
             values[name] = self._parsers[name](values[name])
@@ -126,7 +130,7 @@ class Layout:
 
     @property
     def allowed_lengths(self) -> str:
-        """The lengths in words."""
+        """The valid payload lengths, as text for an error message."""
         if self.min_length == self.max_length:
             return str(self.min_length)
         steps = "" if self._step == 1 else f" in steps of {self._step}"
@@ -134,7 +138,7 @@ class Layout:
 
 
 LAYOUTS: Final[dict[int, Layout]] = {}
-"""Every frame type but BLOCK, by its number."""
+"""The layout of every frame except BLOCK, by frame type number."""
 
 FrameT = TypeVar("FrameT", bound=Frame)
 
@@ -148,8 +152,15 @@ def frame(
     needs: Capability = NONE,
     **parsers: Callable[[Any], Any],
 ) -> Callable[[type[FrameT]], type[FrameT]]:
-    """A frame of this type. `form` has its fields in their order, as `struct` has it, those of its own before
-    inherited ones, and without the `rest`. `read`: what makes the values of a field of its number."""
+    """Return a class decorator that makes a frozen dataclass and registers its layout in `LAYOUTS`.
+
+    Args:
+        struct_format: The `struct` format of the fixed-size fields, with the class's own fields before
+            inherited ones.
+        trailing: The variable-length field that follows them.
+        needs: The capability that must be negotiated for this frame.
+        **parsers: Functions that convert the unpacked number of a field to its value, by field name.
+    """
 
     def register(frame_class: type[FrameT]) -> type[FrameT]:
         own_fields = inspect.get_annotations(frame_class)

@@ -1,4 +1,4 @@
-"""The first eight bytes of either side: that it is DWCP, and which versions it speaks."""
+"""The first eight bytes that each side sends. They identify DWCP and the supported protocol versions."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 MAGIC: Final = b"DWCP"
 VERSION: Final = 1
-"""The one that is spoken here."""
+"""The only version that this implementation supports."""
 
 _LAYOUT: Final = struct.Struct(">4sBBH")
-"""Magic, the lowest and the highest version, and a field that is 0."""
+"""The magic bytes, the lowest and the highest supported version, and a reserved field that is 0."""
 
 LOCAL_PREAMBLE: Final = _LAYOUT.pack(MAGIC, VERSION, VERSION, 0)
 
 
 def could_be_dwcp(data: bytes | bytearray | memoryview) -> bool:
-    """Whether the bytes so far, at most four of them looked at, can be the start of a preamble."""
+    """Return whether the bytes received so far can start a preamble. Only the first four are checked."""
     return MAGIC.startswith(bytes(data[: len(MAGIC)]))
 
 
 def not_dwcp_error(start: bytes) -> DwcpError:
-    """The error for a peer whose first bytes are another protocol's."""
+    """Return the error for a peer whose first bytes belong to another protocol."""
     return DwcpError(
         ErrorCode.NOT_DWCP,
         f"the peer's first bytes are {start!r} instead of {MAGIC!r}; check the host, the port, and whether "
@@ -32,7 +32,7 @@ def not_dwcp_error(start: bytes) -> DwcpError:
 
 
 def check(data: memoryview) -> None:
-    """DwcpError unless the peer whose eight bytes these are speaks this version."""
+    """Raise `DwcpError` unless the peer's eight-byte preamble is valid and includes this side's version."""
     _, lowest, highest, reserved = _LAYOUT.unpack(data)
     peer_versions = str(lowest) if lowest == highest else f"{lowest} to {highest}"
     if reserved:

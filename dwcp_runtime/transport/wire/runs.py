@@ -1,15 +1,15 @@
-"""Sets of block numbers as runs, which is how they travel."""
+"""Represent sets of block indexes as runs of consecutive blocks, as the wire protocol does."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
 Run = tuple[int, int]
-"""First block and how many follow each other, at least one."""
+"""The index of the first block and the number of blocks, which is at least 1."""
 
 
 def merge_runs(runs: Iterable[Run]) -> Iterator[Run]:
-    """Ascending runs, those that touch or overlap as one."""
+    """Merge adjacent and overlapping runs. The input must be in ascending order."""
     last: Run | None = None
     for start, count in runs:
         if last is not None and start <= last[0] + last[1]:
@@ -23,14 +23,17 @@ def merge_runs(runs: Iterable[Run]) -> Iterator[Run]:
 
 
 def split_run(start: int, count: int, max_count: int) -> Iterator[Run]:
-    """A run in runs of at most `most` blocks."""
+    """Split a run into batches of at most `max_count` blocks."""
     for first in range(start, start + count, max_count):
         yield first, min(max_count, start + count - first)
 
 
 def filter_run(start: int, count: int, predicate: Callable[[int, int], bool | None]) -> Iterator[Run]:
-    """The parts of a run that `judge` takes, ascending. It is asked about runs as a whole, and those of which
-    it says None in halves: of a single block it has to know. So a few blocks that differ cost little."""
+    """Yield the parts of a run that `predicate` accepts, in ascending order.
+
+    `predicate(start, count)` accepts or rejects a whole run, or returns None to have it split in half. It
+    must decide for a single block. This bisection is cheap if only a few blocks differ from the rest.
+    """
     matches = predicate(start, count)
     if matches:
         yield start, count
