@@ -1,5 +1,7 @@
-"""A fixed number of block buffers: who has none waits, and so memory is bounded however slow disk and network
-are."""
+"""A bounded pool of block buffers.
+
+Callers wait when no buffer is free, so memory use stays bounded however slow the disk or the network is.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +15,13 @@ from dwcp_runtime.encoding.page_buffer import page_buffer
 
 
 class GarbageTracker:
-    """Counts the bytes that may have been left to Python's garbage collector, and calls it when they are
-    needed.
+    """Counts the bytes that only Python's cycle collector can free, and runs the collector when there are too
+    many.
 
-    A connection that ends leaves an error, whose traceback and the tasks that waited for it refer to each
-    other and to the buffers in between. The collector looks for such circles by the number of objects, not by
-    their bytes: an agent could hold gigabytes of blocks in them before its turn comes."""
+    A closed connection leaves an exception behind. Its traceback and the tasks that awaited it form reference
+    cycles that include block buffers. The collector is triggered by the number of objects, not by their size,
+    so an agent could accumulate gigabytes of blocks before it runs.
+    """
 
     def __init__(self) -> None:
         self._uncollected_bytes = 0
@@ -33,20 +36,23 @@ class GarbageTracker:
         self.collect_if_needed()
 
     def collect_if_needed(self) -> None:
-        """Collects only when much was left: it takes 20 ms and more, which is too long for each
-        small file."""
+        """Run the collector only if there is a lot of garbage: it takes 20 ms or more, too long to spend on
+        every small file.
+        """
         if self._uncollected_bytes > UNCOLLECTED_BYTES:
             gc.collect()
             self._uncollected_bytes = 0
 
 
 GARBAGE_TRACKER: Final = GarbageTracker()
-"""Those of all transfers: the collector is one for the whole process."""
+"""Shared by all transfers, because there is one garbage collector per process."""
 
 
 class BufferPool:
-    """`count` buffers of `size` bytes, made when first needed, for whoever came first. One event loop uses
-    it."""
+    """Up to `count` buffers of `size` bytes, allocated on first use and handed out in FIFO order.
+
+    Use a pool from one event loop only.
+    """
 
     def __init__(self, *, count: int, size: int) -> None:
         GARBAGE_TRACKER.collect_if_needed()
@@ -73,7 +79,7 @@ class BufferPool:
         return page_buffer(self.size)
 
     async def acquire(self) -> memoryview:
-        """A buffer of `size` bytes with arbitrary content."""
+        """Return a buffer of `size` bytes with arbitrary content, waiting if none is free."""
         if self._free:
             return self._free.pop()
         if self._unallocated:
@@ -88,7 +94,7 @@ class BufferPool:
             raise
 
     def release(self, buffer: memoryview) -> None:
-        """Give a buffer back. The caller must hold no view of it any more."""
+        """Return a buffer to the pool. The caller must not keep any view of it."""
         while self._waiting:
             waiter = self._waiting.popleft()
             if not waiter.done():
@@ -97,7 +103,7 @@ class BufferPool:
         self._free.append(buffer)
 
     def close(self) -> None:
-        """The transfer is over, and with it the use of its buffers. Repeatable."""
+        """Drop the buffers at the end of a transfer. Idempotent."""
         self._free.clear()
         GARBAGE_TRACKER.add(self._allocated * self.size)
         self._allocated = 0

@@ -12,7 +12,7 @@ from tests.fakes.transfer_ends import image
 
 
 async def start_waiter(pool):
-    """Somebody who waits for a buffer."""
+    """Return a task that is blocked waiting for a buffer."""
     task = asyncio.create_task(pool.acquire())
     await asyncio.sleep(0)
     assert not task.done()
@@ -51,14 +51,14 @@ async def test_grow_wakes_waiters_and_never_shrinks_the_pool():
 
 
 class Buffer(bytearray):
-    """One that can be looked for."""
+    """A buffer that can be tracked in a `WeakSet`."""
 
     __hash__ = object.__hash__
 
 
 @pytest.fixture
 def buffers(monkeypatch):
-    """The buffers in memory, which Python's own turns of collecting don't free."""
+    """Track the buffers that are in memory, with automatic garbage collection disabled."""
     live = weakref.WeakSet()
     allocate = BufferPool._allocate
 

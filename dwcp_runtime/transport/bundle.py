@@ -1,12 +1,14 @@
-"""A bundle: files, folders and links with their attributes, as one run of bytes. Pure.
+"""The bundle format: many files, directories and links with their attributes in one byte string. No I/O.
 
-It is sent as any file is, and the receiver unpacks it. It begins with `BundleFlags` and the number of entries. Each
-entry is `_ENTRY`: content, mode, size, modified, user, group, device, and the lengths of the texts that
-follow: name, link, names of user and group. With EXTENDED comes a length and the packed
-`extended_attributes`. The content comes last, if it is HERE.
+A bundle is sent like any other file, and the receiver unpacks it. It starts with `BundleFlags` and the number
+of entries. Each entry starts with `_ENTRY`: content mode, file mode, size, modification time, user, group,
+device, and the lengths of four strings. The strings follow: name, link, user name and group name. With
+EXTENDED, a length and the packed `extended_attributes` come next. The file's content comes last, if it is
+INLINE.
 
-Of an archive all attributes count, and a file is there if size and time are the same. Else a new file gets
-its permissions less the receiver's umask, and one that is replaced keeps those that it has.
+In archive mode, all attributes are preserved, and a file counts as present if its size and modification time
+match. Otherwise a new file gets its permissions masked by the receiver's umask, and a replaced file keeps its
+existing permissions.
 """
 
 from __future__ import annotations
@@ -30,29 +32,32 @@ _EXTENDED: Final = struct.Struct(">I")
 
 _REPLACES: Final = 1 << 31
 _REPLACES_EMPTY: Final = 1 << 30
-"""Beside the mode of an entry."""
+"""Flag bits that are stored in an entry's mode; see `Entry.replaces`."""
 
 NO_TIME: Final = -(1 << 63)
-"""A time that no file has: with it an archive's file counts as there only by its content. Only then the
-receiver reads one of `LARGE_BYTES` or more to compare it."""
+"""A modification time that no file has. In archive mode, it forces a comparison by content.
+
+This is the only case in which the receiver reads a file of `LARGE_BYTES` or more to compare it.
+"""
 
 LARGE_BYTES: Final = 8 << 20
-"""A file from this size on travels by itself: then it can use many streams, go on after a cut, and refer to
-what the receiver has."""
+"""Files of at least this size are sent as separate transfers, which can use several streams, resume after an
+interruption, and reference data that the receiver already has.
+"""
 
 
 class BundleFlags(IntFlag):
-    """What a bundle says of all its entries. A receiver without TREES knows the first bit only."""
+    """Options that apply to all entries of a bundle. A receiver without TREES supports only the first bit."""
 
     ARCHIVE = 1
-    """All attributes count, else the permissions of new files."""
+    """Preserve all attributes. Otherwise only the permissions of new files are set."""
     DRY_RUN = 2
-    """Nothing is to be changed: what would be changed is told."""
+    """Change nothing, and report what would change."""
     REPORT_CHANGES = 4
-    """What is changed is to be told."""
+    """Report what was changed."""
     EXTENDED = 8
     PREALLOCATE = 16
-    """All of each file gets room on the disk, zeros too."""
+    """Allocate disk space for the whole of each file, including its zeros."""
 
 
 NO_FLAGS: Final = BundleFlags(0)
@@ -66,70 +71,91 @@ _ALL_FLAGS: Final = int(
 
 
 class ContentMode(IntEnum):
-    """What a bundle says of the content of a file."""
+    """Specifies whether an entry carries its file's content, and what the receiver should do if it does
+    not.
+    """
 
     QUERY = 0
-    """It isn't here. The receiver says whether it has it."""
+    """The content is not included. The receiver reports whether it has the file."""
     INLINE = 1
-    """It follows the entry. Of a folder: it takes the place of a link."""
+    """The content follows the entry. For a directory: it replaces a symlink with the same name."""
     PRESENT = 2
-    """The receiver has it, and only the attributes are set. Of a folder: all in it is there if the digest in
-    `link` is that of what it has, see `folder_digest`."""
+    """The receiver already has the content, so only the attributes are set.
+
+    For a directory: all its members are present if the digest in `link` matches the receiver's; see
+    `directory_digest`.
+    """
     ANNOUNCED = 3
-    """Of a folder: questions about it will follow. Earlier senders say so; it needs no answer."""
+    """For a directory: queries about it will follow. Only older senders use this, and it needs no
+    response.
+    """
     MEMBERS = 4
-    """Of a folder: which of the members whose digests are in `link` aren't there as they are here?"""
+    """For a directory: the receiver reports which of the members whose digests are in `link` are missing or
+    different.
+    """
     LINKED = 5
-    """The file is another name of the one that `link` names, if that is there with these attributes."""
+    """The file is a hard link to the file that `link` names, provided that file exists with these
+    attributes.
+    """
 
 
 _CONTENT_MODES: Final = tuple(ContentMode)
 
 
 class Entry(NamedTuple):
-    """A file, folder, link or device. Its name is relative to the folder that the receiver serves."""
+    """A file, directory, link or device. Its name is relative to the directory that the receiver serves."""
 
     name: bytes
     mode: int
-    """Kind and permissions, as `stat` has them."""
+    """File type and permissions, as in `st_mode`."""
     size: int = 0
     modified: int = 0
-    """Nanoseconds since 1970."""
+    """Nanoseconds since the Unix epoch."""
     user: int = 0
     group: int = 0
     user_name: bytes = b""
-    """Empty where the sender's machine has no name for the number."""
+    """Empty if the user ID has no name on the sending host."""
     group_name: bytes = b""
     device: tuple[int, int] = (0, 0)
     link: bytes = b""
-    """Where a symbolic link leads. Of a file: the name that it was sent under, if OPEN can't say its own."""
+    """The target of a symlink. For a regular file whose name OPEN cannot carry: the name that it was sent
+    under.
+    """
     content: ContentMode = ContentMode.QUERY
     extended: bytes = b""
 
     @property
     def replaces(self) -> bool:
-        """Whether it takes the place of another kind: a folder that of a file or link, all else that of an
-        empty folder. An older sender means any folder by that."""
+        """Whether the entry may replace an existing entry of another type.
+
+        A directory may replace a file or link, and anything else may replace an empty directory. Older
+        senders use the flag to mean any directory.
+        """
         return self.mode & (_REPLACES if self.is_directory else _REPLACES | _REPLACES_EMPTY) != 0
 
     @property
     def keeps_links(self) -> bool:
-        """Whether it is a folder that neither follows nor replaces a link that has its name."""
+        """Whether this is a directory that must neither follow nor replace a symlink with the same name."""
         return self.is_directory and self.mode & _REPLACES_EMPTY != 0
 
     def without_tree_features(self) -> Entry:
-        """The same for a receiver without TREES."""
+        """Return a copy for a receiver without TREES."""
         return self._replace(mode=self.mode & ~(_REPLACES | _REPLACES_EMPTY), extended=b"")
 
     def replacing(self, *, allowed: bool = True) -> Entry:
-        """The same with the right to replace, or for a folder without it and that to follow links."""
+        """Return a copy that may replace an entry of another type, if `allowed`.
+
+        A directory that is not allowed to replace a symlink may not follow it either.
+        """
         if self.is_directory:
             return self._replace(mode=self.mode | (_REPLACES if allowed else _REPLACES_EMPTY))
-        # Here and below not by `_replace`, which is slow: there may be millions of files.
+        # Avoid `_replace` here and below: it is slow, and there may be millions of files.
         return Entry(self.name, self.mode | _REPLACES_EMPTY, *self[2:]) if allowed else self
 
     def with_status(self, status: os.stat_result, content: ContentMode) -> Entry:
-        """The same with what may have changed since the file was listed."""
+        """Return a copy with the mode, size and time in `status`, which may have changed since the file was
+        listed.
+        """
         mode = status.st_mode | self.mode & (_REPLACES | _REPLACES_EMPTY)
         modified = clamp_file_time(status.st_mtime_ns)
         return Entry(self.name, mode, status.st_size, modified, *self[4:10], content, self.extended)
@@ -144,7 +170,7 @@ class Entry(NamedTuple):
 
 
 def substitute_name(name: bytes) -> bytes:
-    """Under which name a file is sent by itself whose own one OPEN can't say."""
+    """Return the temporary name for a separately sent file whose real name OPEN cannot carry."""
     return f"{blake3(name).hexdigest(length=8)}.unnamed".encode()
 
 
@@ -161,7 +187,11 @@ def pack(entry: Entry, flags: BundleFlags) -> bytes:
 
 
 def read(data: memoryview) -> tuple[BundleFlags, Iterator[tuple[Entry, memoryview]]]:
-    """The entries come with their content. DwcpError `malformed`, also while they are read."""
+    """Parse a bundle into its flags and an iterator over its entries and their contents.
+
+    Raises:
+        DwcpError: The bundle is malformed. The iterator can raise this too.
+    """
     if len(data) < _HEADER.size:
         raise _malformed("the header is missing")
     bits, count = _HEADER.unpack_from(data)
@@ -183,7 +213,7 @@ def _entries(data: memoryview, count: int, *, is_extended: bool) -> Iterator[tup
             kind = _CONTENT_MODES[content]
         except (struct.error, IndexError):
             raise _malformed(f"entry {index} is invalid") from None
-        # There may be millions of them: all texts are copied at once.
+        # Copy all four strings at once, because there may be millions of entries.
         name_end = lengths[0]
         link_end = name_end + lengths[1]
         user_name_end = link_end + lengths[2]

@@ -14,7 +14,7 @@ short = st.binary(max_size=9)
 
 @st.composite
 def items(draw):
-    """An entry and its content."""
+    """Generate an entry and its content."""
     kind = draw(st.sampled_from(ContentMode))
     content = draw(short) if kind is ContentMode.INLINE else b""
     size = len(content) if kind is ContentMode.INLINE else draw(st.integers(0, 2**64 - 1))

@@ -1,4 +1,4 @@
-"""What tests of connections share: a receiver, and pairs of sockets."""
+"""Shared fixtures for transport tests: a running receiver and connected socket pairs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,9 @@ __all__ = ["ends", "block_calls", "pacing", "plain_pair", "tcp_pair"]
 
 @pytest.fixture
 def ends(tmp_path: Path) -> AbstractAsyncContextManager[Any]:
-    """A receiver of the folder `there`: see `receiving`. Connections that the test made end with it."""
+    """Run a receiver that serves the directory `there` (see `receiving`), and close the test's connections
+    afterwards.
+    """
     from tests.fakes.transfer_ends import receiving
 
     @asynccontextmanager
@@ -43,14 +45,14 @@ def ends(tmp_path: Path) -> AbstractAsyncContextManager[Any]:
 
 @pytest.fixture
 def refusing_port() -> Iterator[int]:
-    """A port of this machine that refuses connections, and that nobody else gets meanwhile."""
+    """Reserve a local port that refuses connections, so that no other process can take it during the test."""
     with socket.socket() as unlistening:
         unlistening.bind(("127.0.0.1", 0))
         yield unlistening.getsockname()[1]
 
 
 def tcp_pair() -> tuple[socket.socket, socket.socket]:
-    """Two connected TCP sockets on loopback."""
+    """Return two connected TCP sockets on the loopback interface."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         left = socket.create_connection(server.getsockname())
         right, _ = server.accept()
@@ -59,7 +61,7 @@ def tcp_pair() -> tuple[socket.socket, socket.socket]:
 
 @pytest.fixture
 def plain_pair() -> AbstractAsyncContextManager[tuple[PlainChannel, PlainChannel]]:
-    """Both ends of a connection without TLS."""
+    """Provide both ends of a connection without TLS."""
 
     @asynccontextmanager
     async def connected() -> AsyncIterator[tuple[PlainChannel, PlainChannel]]:
@@ -71,5 +73,5 @@ def plain_pair() -> AbstractAsyncContextManager[tuple[PlainChannel, PlainChannel
 
 
 def pacing(sock: socket.socket) -> int:
-    """What the kernel limits a socket to, in bytes per second."""
+    """Return the kernel's pacing limit for a socket, in bytes per second."""
     return int.from_bytes(sock.getsockopt(socket.SOL_SOCKET, SO_MAX_PACING_RATE, 8), sys.byteorder)

@@ -1,5 +1,8 @@
-"""What stands for all that is in a folder, but for the contents of files: both ends of a transfer make
-it, and where they are the same, nothing of the folder is asked or told."""
+"""Digests of a directory's members, covering their names and attributes but not file contents.
+
+Both sides of a transfer compute the digest. If the two match, no further queries about the directory are
+needed.
+"""
 
 from __future__ import annotations
 
@@ -23,16 +26,18 @@ _FILE_TYPE_MASK: Final = 0o170000
 MEMBER_BYTES: Final = 8
 
 MAX_MEMBERS_PER_QUERY: Final = 8 * MAX_DETAIL
-"""Members that one question is about: the answer has a bit for each."""
+"""Maximum number of members in one query. The response has one bit for each."""
 
 Member = tuple[str, os.stat_result, bytes]
-"""A name, what `stat` says of it, and its extended attributes."""
+"""A name, its `stat` result and its packed extended attributes."""
 
 OwnerLabel = Callable[[int, int], bytes]
 
 
 def owner_label(user: int, user_name: bytes, group: int, group_name: bytes) -> bytes:
-    """What owners are called on both machines: by their names, and root by its number."""
+    """Return a host-independent label for a file's owner and group. It uses names, except for root and
+    unnamed IDs.
+    """
     return b"%b:%b" % (
         user_name if user and user_name else b"%d" % user,
         group_name if group and group_name else b"%d" % group,
@@ -50,8 +55,17 @@ def digest_directory(
     is_excluded: Callable[[str, bool], bool] | None = None,
     on_unreadable: Callable[[str, OSError], None] = _raise,
 ) -> tuple[list[Member], bytes]:
-    """`leaves_out` says by a name, and whether it is a folder's, what doesn't count; `unreadable` hears of
-    what can't be looked at. OSError."""
+    """Return a directory's members and one digest over all of them.
+
+    Args:
+        directory: The path of the directory.
+        label: Returns the `owner_label` for a user ID and a group ID.
+        is_excluded: Given a name and whether it is a directory, returns whether to ignore the member.
+        on_unreadable: Called for each member that cannot be inspected.
+
+    Raises:
+        OSError: The directory cannot be read.
+    """
     with _open_directory(directory) as descriptor:
         members, records = _read_members(descriptor, directory, label, is_excluded, on_unreadable)
     return members, xxhash.xxh3_128_digest(b"\0".join(records))
@@ -64,7 +78,7 @@ def digest_members(
     is_excluded: Callable[[str, bool], bool] | None = None,
     on_unreadable: Callable[[str, OSError], None] = _raise,
 ) -> tuple[list[Member], list[bytes]]:
-    """The same with a digest of `MEMBER_BYTES` for each member."""
+    """Like `digest_directory`, but return a separate digest of `MEMBER_BYTES` for each member."""
     with _open_directory(directory) as descriptor:
         members, records = _read_members(descriptor, directory, label, is_excluded, on_unreadable)
     return members, [xxhash.xxh3_64_digest(record) for record in records]
@@ -72,7 +86,7 @@ def digest_members(
 
 @contextmanager
 def _open_directory(directory: str) -> Iterator[int]:
-    """For a name in an open folder the kernel needn't walk the whole path."""
+    """Open a directory, so that the kernel does not have to walk the whole path for each member."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield descriptor
@@ -92,7 +106,7 @@ def _read_members(
     prefix = f"{directory.rstrip('/')}/"
     with os.scandir(descriptor) as scan:
         listed = sorted(scan, key=_name)
-    # Names that are looked up once count here: there may be millions of files.
+    # Bind these to locals to save lookups, because there may be millions of files.
     pack, is_file, read, time = _MEMBER.pack, stat.S_IFREG, extended_attributes.read, clamp_file_time
     add, record = members.append, records.append
     for member in listed:
@@ -131,8 +145,10 @@ def _read_members(
 
 
 def missing_bitmap(digests: bytes, present: Container[bytes]) -> bytes:
-    """A bit for each digest in `asked`, the lowest of a byte first: 1 if it isn't `there`. Empty
-    if all are."""
+    """Return a bitmap with a 1 for each of the concatenated `digests` that is not `present`.
+
+    The least significant bit of each byte comes first. The bitmap is empty if all digests are present.
+    """
     bits = 0
     for position in range(len(digests) // MEMBER_BYTES):
         if digests[position * MEMBER_BYTES : (position + 1) * MEMBER_BYTES] not in present:

@@ -1,7 +1,7 @@
-"""Extended attributes that go along with files: the user's own, access control lists and capabilities.
+"""Read, serialize and apply extended attributes: user attributes, POSIX ACLs and file capabilities.
 
-On the way, users and groups in a list (acl(5)) have names beside their numbers, and there they get the
-numbers of that machine.
+On the wire, each user and group in an ACL (see acl(5)) has a name as well as a numeric ID. The receiver maps
+the names to its own IDs.
 """
 
 from __future__ import annotations
@@ -18,22 +18,24 @@ _HEADER: Final = struct.Struct(">BI")
 
 _ACL_VERSION: Final = struct.pack("<I", 2)
 _ACL_KERNEL_ENTRY: Final = struct.Struct("<HHI")
-"""As the kernel has an entry: what it is for, rights, and whose."""
+"""An ACL entry in the kernel's format: tag, permissions and ID."""
 _ACL_WIRE_ENTRY: Final = struct.Struct(">HHIB")
 
 _USER: Final = 2
 _GROUP: Final = 8
-"""Entries for somebody who is named; all others are for the owner, the group and the rest."""
+"""Tags of the entries for a named user or group. The other tags are for the owner, the owning group and
+everyone else.
+"""
 
 ACL: Final = "system.posix_acl_access"
 _ACLS: Final = (ACL, "system.posix_acl_default")
 _SYSTEM_MANAGED: Final = frozenset(
     {"security.selinux", "security.SMACK64", "security.ima", "security.evm", "system.nfs4_acl"}
 )
-"""A machine gives them to every file, by its own rules."""
+"""Attributes that a host assigns to every file according to its own policy."""
 
 _UNPRIVILEGED_PREFIXES: Final = ("user.", "system.posix_acl_")
-"""What any sender may set; the rest can give rights, or belongs to a file system."""
+"""Attributes that any sender may set. The others can grant privileges or are specific to a file system."""
 
 
 def is_transferred(name: str) -> bool:
@@ -41,18 +43,20 @@ def is_transferred(name: str) -> bool:
 
 
 def read(path: str, *, follow: bool = False) -> bytes:
-    """Packed; nothing where there are none. `follow` a link that stands for what is held open, as
-    in /proc."""
+    """Return a file's packed attributes, or empty bytes if it has none.
+
+    Set `follow` if `path` is a link to an open file, as in /proc.
+    """
     try:
         names = os.listxattr(path, follow_symlinks=follow)
         return pack(_read_values(path, names, follow=follow)) if names else b""
     except OSError:
-        # A file system without any, or a file that is gone: that is told when it is read.
+        # The file system has no extended attributes, or the file is gone, which is reported when it is read.
         return b""
 
 
 def has_any(file: int | str) -> bool:
-    """Whether a file has some that may have to go. OSError."""
+    """Return whether a file has attributes that may have to be removed. May raise OSError."""
     try:
         return any(map(is_transferred, os.listxattr(file)))
     except OSError as error:
@@ -69,7 +73,7 @@ def _read_values(path: str, names: Iterable[str], *, follow: bool) -> Iterator[t
 
 
 def _acl_to_wire(acl: bytes) -> bytes:
-    """What is sent for a list as the kernel gives it."""
+    """Convert an ACL from the kernel's format to the wire format, adding user and group names."""
     parts: list[bytes] = []
     for kind, permissions, number in _ACL_KERNEL_ENTRY.iter_unpack(acl[len(_ACL_VERSION) :]):
         owner_name = owners.name_of(number, is_user=kind == _USER) if kind in (_USER, _GROUP) else b""
@@ -78,11 +82,13 @@ def _acl_to_wire(acl: bytes) -> bytes:
 
 
 def _acl_from_wire(data: bytes) -> bytes:
-    """The same list for this machine. ValueError."""
+    """Convert an ACL from the wire format to the kernel's, with local IDs. Raise ValueError if it is
+    truncated.
+    """
     entries: list[tuple[int, int, int]] = []
     offset = 0
     while offset < len(data):
-        # A head that is cut off counts as zeros.
+        # Pad a truncated entry with zeros; the length check below rejects it.
         kind, permissions, owner_id, length = _ACL_WIRE_ENTRY.unpack(
             data[offset : offset + _ACL_WIRE_ENTRY.size].ljust(_ACL_WIRE_ENTRY.size, b"\0")
         )
@@ -98,18 +104,24 @@ def _acl_from_wire(data: bytes) -> bytes:
 
 
 def _to_local(packed: bytes) -> dict[str, bytes]:
-    """Those that were packed, as this machine keeps them. ValueError."""
+    """Unpack attributes into the form in which this host stores them. Raise ValueError if they are
+    invalid.
+    """
     return {name: _acl_from_wire(value) if name in _ACLS else value for name, value in unpack(packed)}
 
 
 def matches(proc_path: str, packed: bytes) -> bool:
-    """Whether a file, by its path in /proc, has exactly these. ValueError."""
+    """Return whether a file, given by its path in /proc, has exactly these attributes.
+
+    Raises:
+        ValueError: `packed` is invalid.
+    """
     current = read(proc_path, follow=True)
     return current == packed or _to_local(current) == _to_local(packed)
 
 
 def pack(attributes: Iterable[tuple[str, bytes]]) -> bytes:
-    """Names with their values, each after both lengths."""
+    """Serialize each attribute as the lengths of its name and value, followed by the name and the value."""
     return b"".join(
         _HEADER.pack(len(os.fsencode(name)), len(value)) + os.fsencode(name) + value
         for name, value in attributes
@@ -131,7 +143,11 @@ def unpack(packed: bytes) -> Iterator[tuple[str, bytes]]:
 
 
 def apply(file: int | str, packed: bytes, *, super_user: bool) -> list[str]:
-    """Give a file exactly these. The names of those that it can't have here. ValueError."""
+    """Give a file exactly these attributes, and return the names of those that cannot be set on this host.
+
+    Raises:
+        ValueError: `packed` is invalid.
+    """
     attributes = _to_local(packed)
     permitted = {
         name: value
@@ -157,7 +173,7 @@ def apply(file: int | str, packed: bytes, *, super_user: bool) -> list[str]:
 
 
 def copy_acl(old_file: int | str, file: int | str) -> None:
-    """Give a file the access control list of the one that it replaces, if that has one."""
+    """Copy the ACL of `old_file`, if it has one, to the file that replaces it."""
     try:
         os.setxattr(file, ACL, os.getxattr(old_file, ACL))
     except OSError as error:

@@ -7,7 +7,7 @@ from dwcp_runtime.transport.extended_attributes import _acl_from_wire, _acl_to_w
 
 
 def kernel_acl(*entries):
-    """As the kernel has it, of kind, rights and whose."""
+    """Build an ACL in the kernel's format from (tag, permissions, ID) entries."""
     return struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in entries)
 
 
@@ -17,7 +17,7 @@ OWNER, MASK, OTHER = (1, 6, NO_ID), (16, 4, NO_ID), (32, 0, NO_ID)
 
 @pytest.fixture
 def names(monkeypatch):
-    """Users by number, as they are called on the sender's machine, and their numbers on this one."""
+    """Fake the user and group names on the sender, and the IDs that those names have on the receiver."""
     sender_names, local_ids = (
         {(1000, True): b"ada", (1000, False): b"staff"},
         {(b"ada", True): 3, (b"staff", False): 9},

@@ -1,4 +1,6 @@
-"""Which version of a file is sent, and what it may take the place of: what a sender says of both."""
+"""Identifies the version of a file that is sent, and the precondition for replacing a file at the
+receiver.
+"""
 
 from __future__ import annotations
 
@@ -9,17 +11,19 @@ from dataclasses import asdict, dataclass
 from typing import Any, Final, Self
 
 NOTHING: Final = "nothing"
-"""Only where no file has the name."""
+"""Store the file only if no file has that name."""
 ANYTHING: Final = "anything"
-"""Only where a file has it, whichever that is."""
+"""Store the file only if some file already has that name."""
 OLDER: Final = "older"
-"""Unless the file there was changed later: no copy takes the place of a newer original."""
+"""Store the file unless the existing one was modified later, so that a copy never replaces a newer
+original.
+"""
 
 TAG: Final = re.compile(r"[0-9a-f]+-[0-9a-f]+-[0-9a-f]+")
 
 
 def tag(status: os.stat_result) -> str:
-    """Stands for what a file has in it: another one as soon as it is written to or replaced."""
+    """Return an identifier of a file's content that changes whenever the file is written to or replaced."""
     return f"{status.st_ino:x}-{status.st_size:x}-{status.st_mtime_ns:x}"
 
 
@@ -27,7 +31,7 @@ def tag(status: os.stat_result) -> str:
 class Version:
     name: str
     modified: float
-    """When its content last changed, in seconds since 1970."""
+    """Unix time at which the content was last modified."""
     tag: str
 
     @classmethod
@@ -36,7 +40,7 @@ class Version:
 
     @classmethod
     def read(cls, fields: Any) -> Self:
-        """From plain values. ValueError for what is none."""
+        """Build a version from parsed JSON. Raise ValueError if a field is missing or has the wrong type."""
         try:
             name, modified, tag = fields["name"], fields["modified"], fields["tag"]
         except (KeyError, TypeError):
@@ -48,9 +52,11 @@ class Version:
 
 @dataclass(frozen=True, kw_only=True)
 class Origin:
+    """The payload of an ORIGIN frame: the version that is sent and what it may replace."""
+
     version: Version
     replaces: str = OLDER
-    """One of the words above, or the tag of the only file that it may take the place of."""
+    """`NOTHING`, `ANYTHING`, `OLDER`, or the tag of the only file that may be replaced."""
 
     def to_json(self) -> str:
         return json.dumps({**asdict(self.version), "replaces": self.replaces})

@@ -1,4 +1,4 @@
-"""The one error to report of several tasks that failed together."""
+"""Choose the one error to report when several tasks fail together."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 def first_error(group: BaseExceptionGroup[BaseException]) -> DwcpError:
-    """The DwcpError that says most: one that cannot be retried before one that can, then the peer's before
-    ours. `closed` comes last: when a task fails and closes the connection, the other tasks see only that."""
+    """Return the most informative error of a group.
+
+    Permanent errors rank above retryable ones, and then the peer's errors above local ones. `closed` ranks
+    last: when one task fails and closes the connection, the other tasks see only that it was closed.
+    """
     errors = [as_dwcp_error(error) for error in group.exceptions]
     return min(
         errors, key=lambda error: (error.code is ErrorCode.CLOSED, error.retryable, not error.from_peer)
@@ -15,7 +18,9 @@ def first_error(group: BaseExceptionGroup[BaseException]) -> DwcpError:
 
 
 def as_dwcp_error(error: BaseException) -> DwcpError:
-    """The error itself if it is a DwcpError, of several the first, else `internal` with it as its cause."""
+    """Convert any exception to a DwcpError. A group yields its `first_error`; an unexpected exception is
+    wrapped as `internal`.
+    """
     if isinstance(error, DwcpError):
         return error
     if isinstance(error, BaseExceptionGroup):

@@ -1,4 +1,4 @@
-"""What `run` of every kind of sender, getter and receiver does alike."""
+"""The run state that all senders, downloaders and receivers have in common."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 
 
 class Lifetime:
-    """Since when it runs, where it stands, and why it failed."""
+    """Tracks the state, elapsed time and error of one transfer."""
 
     def __init__(self, state: State = State.CONNECTING) -> None:
         self.state = state
@@ -22,7 +22,7 @@ class Lifetime:
         self._end: float | None = None
 
     async def run(self, work: Awaitable[None]) -> None:
-        """Do the work to its end. Raises CancelledError only."""
+        """Await `work` and record its outcome. Only CancelledError is raised."""
         self._begin = self._loop.time()
         try:
             await work
@@ -36,7 +36,9 @@ class Lifetime:
             self._end = self._loop.time()
 
     def progress_fields(self, last_error: DwcpError | None = None) -> dict[str, Any]:
-        """Those of `Progress`. `last` is why it has to connect again, if it does."""
+        """Return the corresponding fields of `Progress`. `last_error` is reported while the transfer is
+        reconnecting.
+        """
         error = self.error or (last_error if self.state is State.CONNECTING else None)
         return {
             "state": self.state,
@@ -51,5 +53,5 @@ class Lifetime:
 
     @property
     def elapsed(self) -> float:
-        """Seconds."""
+        """Seconds since the start, up to the end of the transfer."""
         return (self._loop.time() if self._end is None else self._end) - self._begin

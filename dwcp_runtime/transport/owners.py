@@ -1,4 +1,4 @@
-"""Users and groups of this machine, by number and by name."""
+"""Cached lookups between the names and numeric IDs of this host's users and groups."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from functools import lru_cache
 from typing import Final
 
 _CACHE_SECONDS: Final = 60
-"""How long an answer is good for: each may be a question to a directory service."""
+"""How long a result is cached. Each lookup may query a directory service."""
 
 
 def name_of(number: int, *, is_user: bool) -> bytes:
-    """What a user or a group is called here; empty where the number has no name."""
+    """Return the local name of a user or group, or empty bytes if the ID has no name."""
     return _cached_name(number, is_user, int(time.monotonic()) // _CACHE_SECONDS)
 
 
 def id_of(number: int, name: bytes, *, is_user: bool) -> int:
-    """Who has that name here, and where nobody has it, who has that number. Root is root everywhere."""
+    """Return the local ID for `name`, or `number` if the name is unknown. ID 0 (root) is never remapped."""
     return (
         _cached_id(number, name, is_user, int(time.monotonic()) // _CACHE_SECONDS)
         if number and name

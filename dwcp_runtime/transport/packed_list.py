@@ -1,5 +1,7 @@
-"""A list for what is told of each file at the end. There may be millions, whose names are much alike:
-compressed, each takes a few bytes."""
+"""A compressed list for per-file results.
+
+There may be millions of files with similar names. Compressed, each result takes only a few bytes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ _ITEMS_PER_CHUNK: Final = 512
 
 
 class PackedList(Generic[T]):
-    """It grows at its end, and is read from its beginning."""
+    """An append-only list of tuples that can only be read sequentially."""
 
     def __init__(self, items: Iterable[T] = ()) -> None:
         self._packed: list[bytes] = []

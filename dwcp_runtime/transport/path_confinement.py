@@ -1,5 +1,7 @@
-"""What names may reach in the folder that a receiver serves: judged is where a name leads once all links are
-followed, and never how it is written."""
+"""Confine paths to the directory that a receiver serves.
+
+A path is always checked by where it points after all symlinks are resolved, never by how it is spelled.
+"""
 
 from __future__ import annotations
 
@@ -12,20 +14,24 @@ from typing import Final
 from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 
 Place = tuple[str, ...]
-"""Path components below the folder. None at all for the folder itself."""
+"""Path components relative to the served directory. Empty for the directory itself."""
 
 RESERVED_NAMES: Final = frozenset({RECEIVER_DIR, RECOVERY_POINTS_DIR})
-"""What belongs to the receiver in the folder that it serves."""
+"""The top-level names that are reserved for the receiver."""
 
 _UPPERCASE_RECEIVER_DIR: Final = RECEIVER_DIR.upper()
 
 
 class PathRefusedError(Exception):
-    """Why a name can't be used, or nothing put there or removed, in words for people."""
+    """A path cannot be used, written or removed. The message gives the reason and is shown to the user."""
 
 
 def resolve_within(root: Path, parts: Sequence[str]) -> Place:
-    """Where a name leads in `folder`, which has no link in its own path. Raises RefusedError."""
+    """Resolve a path in `root`, which must itself be free of symlinks.
+
+    Raises:
+        PathRefusedError: The path points outside `root` or to the receiver's internal files.
+    """
     real_path = os.path.realpath(root.joinpath(*parts))
     if not Path(real_path).is_relative_to(root):
         raise PathRefusedError("a symlink in the path points outside the receiver's directory")
@@ -36,15 +42,17 @@ def resolve_within(root: Path, parts: Sequence[str]) -> Place:
 
 
 def check_open(root: Path, file: int, path: str) -> None:
-    """Raise RefusedError if `file`, which was opened by a path in the folder, lies elsewhere: since that
-    was judged, somebody may have put a link there."""
+    """Raise PathRefusedError if the open `file` is outside `root` or reserved.
+
+    A symlink may have been placed in `path` between the first check and opening the file.
+    """
     actual_path = os.readlink(f"/proc/self/fd/{file}")  # noqa: PTH115 - Path is too slow for each small file
     if actual_path != path:
         resolve_within(root, [actual_path])
 
 
 def is_reserved(root: Path, place: Place) -> bool:
-    """Whether a place without links is one of the receiver's own, or lies in it."""
+    """Return whether a resolved path is one of the receiver's reserved directories, or is inside one."""
     if not place:
         return False
     if place[0] in RESERVED_NAMES:
@@ -56,10 +64,11 @@ def is_reserved(root: Path, place: Place) -> bool:
         identity = _identity(current)
         if identity is None:
             break
-        # A file system may know a folder by several spellings, and a mount shows it at another place.
+        # A file system may accept several spellings of a directory's name, and a mount can expose it at
+        # another path.
         if identity in reserved:
             return True
-    # One that isn't there yet would be made under the other spelling.
+    # A reserved directory that does not exist yet would be created under the other spelling.
     return _casefolded(place[0]) in RESERVED_NAMES and _is_case_insensitive(root)
 
 
@@ -72,7 +81,7 @@ def _identity(path: str) -> tuple[int, int] | None:
 
 
 def _casefolded(name: str) -> str:
-    """As a file system writes it that takes several spellings for one: see utf8_strncasecmp of Linux."""
+    """Normalize a name as a case-insensitive file system does; see utf8_strncasecmp in Linux."""
     if name.isascii():
         return name.lower()
     visible = (each for each in unicodedata.normalize("NFKD", name) if unicodedata.category(each) != "Cf")

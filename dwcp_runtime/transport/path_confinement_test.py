@@ -44,7 +44,7 @@ def test_symlinks_within_the_root_are_followed(root):
 
 def test_case_variant_of_reserved_directory_is_reserved_on_case_insensitive_fs(root, monkeypatch):
     assert not path_confinement.is_reserved(root, ("Recovery-Points",))
-    # As a file system does it that takes both cases for one.
+    # Simulate a case-insensitive file system.
     stat = os.stat
     monkeypatch.setattr(os, "stat", lambda path, **options: stat(str(path).lower(), **options))
     lower = root.parent / "served"

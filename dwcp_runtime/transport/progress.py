@@ -1,5 +1,7 @@
-"""What a transfer tells of itself while it runs and when it ended: one shape for the progress bar, `--json`,
-the admin API and the metrics."""
+"""The progress of a running or finished transfer.
+
+The progress bar, `--json`, the admin API and the metrics all use this one structure.
+"""
 
 from __future__ import annotations
 
@@ -12,16 +14,16 @@ from dwcp_runtime.transport.file_version import Version
 
 
 class Limit(StrEnum):
-    """What keeps a transfer from being faster. Every moment of a transfer belongs to one of them."""
+    """The bottleneck of a transfer. Every moment of a transfer is attributed to exactly one."""
 
     LINK = "link"
-    """The network path between both ends."""
+    """The network path between the two sides."""
     RECEIVER_WINDOW = "receiver-window"
-    """The TCP receive window, which is too small for the path."""
+    """The TCP receive window is too small for the path."""
     SEND_BUFFER = "send-buffer"
-    """The TCP send buffer, which is too small for the path."""
+    """The TCP send buffer is too small for the path."""
     CPU = "cpu"
-    """The processors of either end, but for encoding."""
+    """The CPU on either side, excluding time spent encoding."""
     DISK_SOURCE = "disk-source"
     DISK_SINK = "disk-sink"
     ENCODER = "encoder"
@@ -40,50 +42,51 @@ FINAL_STATES: Final = frozenset({State.DONE, State.FAILED, State.CANCELLED})
 
 @dataclass(frozen=True, kw_only=True)
 class Progress:
-    """A transfer at one moment. Sizes are bytes, times seconds, rates bytes per second."""
+    """A snapshot of a transfer. Sizes are in bytes, times in seconds and rates in bytes per second."""
 
     transfer: str
-    """The transfer's id on the wire, in hexadecimal."""
+    """The transfer ID on the wire, in hexadecimal."""
     name: str
-    """Where the receiver stores the file."""
+    """The name under which the receiver stores the file."""
     peer: str
     direction: str
-    """`out` where this end sends the file, else `in`."""
+    """`out` if this side sends the file, otherwise `in`."""
     state: State
     size: int = 0
     durable: int = 0
     """Bytes of the file that the receiver has on disk."""
     resumed: int = 0
-    """Those of them that it had before this run."""
+    """The part of `durable` that the receiver already had before this run."""
     wire: int = 0
-    """Bytes of the frames that carried blocks, before TLS."""
+    """Bytes in the frames that carried blocks, excluding TLS overhead."""
     resent: int = 0
     """Bytes of the file that were sent more than once in this run."""
     duplicated: int = 0
-    """Those of them that were only late: at the end, what a slow stream still has goes by another one, too.
+    """The part of `resent` that was slow, not lost. Near the end, blocks in a slow stream are also sent on
+    another one.
     """
     begun: float | None = None
-    """In seconds since 1970."""
+    """Unix time at which the transfer started."""
     ended: float | None = None
-    """In seconds since 1970; None while it goes on."""
+    """Unix time at which the transfer ended; None while it is running."""
     version: Version | None = None
     elapsed: float = 0.0
     rate: float = 0.0
     """Bytes of the file that become durable per second."""
     streams: int = 0
-    """Data connections now; none once the transfer has ended."""
+    """The current number of data connections; 0 after the transfer has ended."""
     most_streams: int = 0
     lost_streams: int = 0
-    """Data connections that a sender lost before all blocks were on their way."""
+    """Data connections that the sender lost before all blocks had been sent."""
     source_changed: bool = False
-    """Whether the file was seen to be written to since the transfer began: it will fail at its end."""
+    """Whether the file was modified after the transfer began. If so, the transfer fails when it finishes."""
     baseline_used: bool | None = None
-    """Whether the receiver has the baseline that was given; None without one."""
+    """Whether the receiver has the given baseline; None if no baseline was given."""
     rtt: float = 0.0
     segments: int = 0
-    """TCP segments with data that a sender sent."""
+    """TCP data segments that the sender sent."""
     retransmits: int = 0
-    """Those of them that were sent again."""
+    """The number of `segments` that were retransmissions."""
     congestion: str = ""
     limit: Limit | None = None
     limited: dict[str, float] = field(default_factory=dict)
@@ -94,18 +97,18 @@ class Progress:
     block_wire: dict[str, int] = field(default_factory=dict)
     """Bytes that those blocks took on the wire, by codec."""
     encoding_failures: int = 0
-    """Blocks that could not be encoded, or whose check failed at the receiver, and that went as they are."""
+    """Blocks that were sent unencoded because encoding failed or the receiver could not verify them."""
     level: int | None = None
-    """The zstd level in use; None for raw."""
+    """The zstd level in use; None if blocks are sent uncompressed."""
     refused: int = 0
-    """Files of a bundle that a receiver could not store as they were sent."""
+    """Files in a bundle that the receiver could not store as they were sent."""
     error: str | None = None
-    """Why the transfer failed; while it is connecting, why it has to connect again."""
+    """Why the transfer failed or, in the `connecting` state, why it has to reconnect."""
     code: str | None = None
 
     @property
     def ratio(self) -> float:
-        """Bytes of the file made durable in this run for each byte sent; 0.0 before anything was sent."""
+        """Bytes of the file made durable in this run per byte sent; 0.0 until something has been sent."""
         return (self.durable - self.resumed) / self.wire if self.wire else 0.0
 
     def as_json(self) -> dict[str, Any]:
@@ -113,11 +116,11 @@ class Progress:
 
 
 class BlockTally:
-    """By codec: how many blocks, their bytes of the file, and those that they took on the wire."""
+    """Counts blocks, file bytes and wire bytes for each codec."""
 
     def __init__(self) -> None:
         self.failures = 0
-        """Blocks whose check failed at the receiver, and that went again as they are."""
+        """Blocks that failed verification at the receiver and were sent again unencoded."""
         self._blocks: Counter[str] = Counter()
         self._file: Counter[str] = Counter()
         self._wire: Counter[str] = Counter()
@@ -132,7 +135,7 @@ class BlockTally:
         return self._wire.total()
 
     def progress_fields(self) -> dict[str, Any]:
-        """Those of `Progress`."""
+        """Return the corresponding fields of `Progress`."""
         return {
             "blocks": dict(self._blocks),
             "block_file": dict(self._file),

@@ -1,11 +1,12 @@
-"""What goes at a receiver, whatever makes it necessary, and what stays and so stands in the way. Pure.
+"""Decide what is removed at a receiver, and what must stay and therefore blocks a new entry. No I/O.
 
-Both ends decide by it:
+Both sides use these rules:
 
-- With `--delete` the sender asks what is there. Patterns and `--max-delete` decide what goes, and exactly
-  that is removed: also what stands where a file has become a folder, or a folder a file.
-- What nobody has named, a receiver gives up only where a single thing goes: a file or link that stands where
-  a folder is to be, or an empty folder. So it is with rsync without `--delete` and `--force`.
+- With `--delete`, the sender lists the receiver's files. The filter patterns and `--max-delete` determine
+  what to remove, and exactly that is removed. This includes entries that are in the way because a file has
+  become a directory, or the reverse.
+- Without an explicit request, a receiver removes only single entries: a file or link where a directory is to
+  be created, or an empty directory. rsync does the same without `--delete` and `--force`.
 """
 
 from __future__ import annotations
@@ -20,43 +21,43 @@ from blake3 import blake3
 
 
 class Excluder(Protocol):
-    """See `Filters`."""
+    """The part of `Filters` that removal planning needs."""
 
     def excludes(self, name: str, *, is_directory: bool) -> bool: ...
 
 
 class SentDirectory(NamedTuple):
-    """A folder that is sent."""
+    """A local directory that is being sent."""
 
     filter_prefix: str
-    """What its members' names have before them for patterns."""
+    """The prefix that is added to member names before they are matched against the filter patterns."""
     members: dict[str, bool]
-    """Those that are sent, each with whether it is a folder."""
+    """The names of the members that are sent, each mapped to whether it is a directory."""
 
 
 class Tree(NamedTuple):
-    """A file, or a folder with all in it."""
+    """A file, or a directory with all its contents."""
 
     name: str
     digest: str | None
-    """Of what is in it, by `digest`. None for what is no folder."""
+    """The `digest` of a directory's contents. None for anything other than a directory."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RemovalPlan:
-    """What `--delete` removes."""
+    """The entries that `--delete` removes."""
 
     names: list[str] = field(default_factory=list)
-    """All of it: files, and folders behind what is in them."""
+    """Every name to remove. Directories come after their contents."""
     before: list[Tree] = field(default_factory=list)
-    """What something else is to take the place of."""
+    """Trees to remove first, because a new entry replaces them."""
     after: list[Tree] = field(default_factory=list)
-    """What only the receiver has. It goes when all else is there."""
+    """Trees that exist only at the receiver. They are removed after everything else has arrived."""
     refused: dict[str, str] = field(default_factory=dict)
-    """What can't be sent, since something there stays, and why."""
+    """Names that cannot be sent because an existing entry must stay, each with the reason."""
 
     reason: str = ""
-    """Why nothing goes, although something is to."""
+    """Why nothing is removed even though there are entries to remove; otherwise empty."""
 
     def add(self, other: RemovalPlan) -> None:
         self.names.extend(other.names)
@@ -65,7 +66,9 @@ class RemovalPlan:
         self.refused.update(other.refused)
 
     def limited(self, max_count: int) -> RemovalPlan:
-        """The same, or nothing at all where more than that would go."""
+        """Return this plan, or a plan that removes nothing if this one would remove more than `max_count`
+        entries.
+        """
         if len(self.names) <= max_count:
             return self
         return RemovalPlan(
@@ -77,12 +80,15 @@ class RemovalPlan:
 
 
 RemoteMembers = Mapping[str, Mapping[str, int]]
-"""What a receiver has: for each folder what is in it by its whole name, with kind and permissions."""
+"""The receiver's listing: maps each directory to the full names of its members and their modes."""
 
 
 def group_by_directory(listed: Iterable[Sequence[object]]) -> dict[str, dict[str, int]]:
-    """Of entries as a receiver lists them. The first with a name counts: of what is listed by itself, links
-    were followed."""
+    """Group a receiver's listing by parent directory.
+
+    The first entry for a name wins, because symlinks were followed for entries that were listed by their own
+    name.
+    """
     by_directory: dict[str, dict[str, int]] = {}
     for name, mode, *_ in listed:
         by_directory.setdefault(str(name).rpartition("/")[0], {}).setdefault(str(name), int(str(mode)))
@@ -92,9 +98,13 @@ def group_by_directory(listed: Iterable[Sequence[object]]) -> dict[str, dict[str
 def candidates(
     sent: Mapping[str, SentDirectory], remote: RemoteMembers, shadowed: set[str], *, follows_symlinks: bool
 ) -> Iterator[tuple[str, int, str, bool]]:
-    """What may have to go: name, mode, name for patterns, and whether something else comes in its place.
-    A receiver `follows` links unless an archive is sent; what they lead to is not the sender's to remove.
-    Names of folders for which there is such a link, or anything else, are added to `elsewhere`."""
+    """Yield the name, mode and filter path of each entry that may have to be removed, and whether it is being
+    replaced.
+
+    A receiver follows symlinks except in archive mode, and the sender must not remove what they point to. If
+    the receiver has a symlink or any other non-directory in place of a sent directory, the name is added to
+    `shadowed`.
+    """
     for name in sorted(sent):
         if name in shadowed or name.rpartition("/")[0] in shadowed:
             shadowed.add(name)
@@ -121,8 +131,11 @@ def plan(
     follows_symlinks: bool = False,
     exists_locally: Callable[[str], bool] = lambda name: False,
 ) -> RemovalPlan:
-    """What goes where the folders in `sent` are mirrored. `there` has also all that is in the candidates.
-    What `is_here` all the same stays: it couldn't be looked at, or comes from elsewhere."""
+    """Plan the removals that mirror the directories in `sent`.
+
+    `remote` must also list the full contents of the candidates. A name for which `exists_locally` is true is
+    kept: it could not be inspected, or it comes from another source path.
+    """
     result = RemovalPlan()
     for name, mode, path, is_replaced in candidates(
         sent, remote, shadowed, follows_symlinks=follows_symlinks
@@ -144,13 +157,17 @@ def plan(
 
 
 class _RemovalCollector:
+    """Walks one remote entry and collects the names that can be removed and those that a pattern excludes."""
+
     def __init__(self, remote: RemoteMembers, patterns: Excluder) -> None:
         self.names: list[str] = []
         self.excluded: list[str] = []
         self._remote = remote
         self._patterns = patterns
         self._complete_trees: list[tuple[bool, int, int]] = []
-        """What goes with all in it: whether it is a folder, and where in `names` that begins and ends."""
+        """Trees that are removed entirely: whether each is a directory, and its start and end index in
+        `names`.
+        """
 
     def add(self, name: str, mode: int, path: str) -> None:
         is_directory = stat.S_ISDIR(mode)
@@ -173,7 +190,7 @@ class _RemovalCollector:
 
 
 def is_below(name: bytes, roots: Container[bytes]) -> bool:
-    """Whether it is one of the `tops`, or lies in one."""
+    """Return whether `name` is one of `roots` or is inside one."""
     while name:
         if name in roots:
             return True
@@ -182,15 +199,19 @@ def is_below(name: bytes, roots: Container[bytes]) -> bool:
 
 
 def digest(names: Iterable[str]) -> str:
-    """Of the names of all that is in a folder, relative to it: by it nothing else goes."""
+    """Return a digest of the relative names of everything in a directory. It ensures that nothing else is
+    removed.
+    """
     return blake3(b"\0".join(sorted(map(os.fsencode, names)))).hexdigest(length=8)
 
 
 def replacement_refusal(
     existing_mode: int, incoming_mode: int, *, may_replace: bool, inside: Sequence[str] = ()
 ) -> str | None:
-    """Why what is `there` doesn't give way to what `comes`, where one of them is a folder; both are modes.
-    `inside` is what a folder has in it."""
+    """Return the reason why an incoming entry cannot replace an existing one, or None if it can.
+
+    One of the two must be a directory. `inside` lists the members of an existing directory.
+    """
     if not stat.S_ISDIR(existing_mode):
         return None if may_replace else "the name exists and is not a directory"
     if not may_replace or stat.S_ISDIR(incoming_mode):

@@ -11,7 +11,7 @@ KEEP_LOGS = (("*.log", False),)
 
 
 def plan(local, remote, *, patterns=(), max_count=100, follows_symlinks=False):
-    """Mirror the folder `top`: `here` are the names in it, with whether each is a folder."""
+    """Plan to mirror the directory `top`. `local` maps each name in it to whether it is a directory."""
     listed = [[f"top/{name}", mode] for name, mode in remote.items()]
     sent = {"top": SentDirectory("", local)}
     filters = Filters(parse_rules(patterns))

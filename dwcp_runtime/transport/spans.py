@@ -1,7 +1,7 @@
-"""A transfer in traces: what its two ends say of it, and its phases.
+"""Trace spans for transfers: the attributes that each side records, and the phases of a transfer.
 
-The sender tells the receiver its place in the trace, so that both ends are in one. A receiver of an older
-version knows nothing of that. Then the transfer's id, which both have, leads from one to the other.
+The sender passes its trace context to the receiver, so that both sides appear in one trace. Older receivers
+do not support this. In that case, use the transfer ID, which both sides record, to correlate their spans.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def record_sent(progress: Progress) -> None:
 
 
 def record_received(progress: Progress, parent: bytes | None) -> None:
-    """An incoming transfer that has ended. sender: its place in the trace, if it told that."""
+    """Record a finished incoming transfer. `parent` is the sender's trace context, if it sent one."""
     if traces.is_enabled():
         traces.record(
             "receive",

@@ -1,4 +1,8 @@
-"""What a receiver takes: names that never leave its folder, and sizes whose blocks both ends can remember."""
+"""Validate the name and size of a file to transfer.
+
+A name must stay inside the receiver's directory, and the number of blocks must be small enough for both sides
+to track.
+"""
 
 from __future__ import annotations
 
@@ -8,16 +12,16 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MAX_BLOCKS, MAX_NAME
 
 RECEIVER_DIR: Final = ".dwcp"
-"""The receiver's own folder below the one it serves: stages, journals, inventory."""
+"""The receiver's internal subdirectory, which holds stages, journals and the inventory."""
 
 RECOVERY_POINTS_DIR: Final = "recovery-points"
-"""The folder of the copies of machines, which only a `PointHandler` puts there."""
+"""The subdirectory for VM recovery points. Only a `PointHandler` may write to it."""
 
 INVENTORY_DIR: Final = f"{RECEIVER_DIR}/inventory"
-"""Where it keeps the indexes of its images."""
+"""The subdirectory in which the receiver stores the page indexes of its disk images."""
 
 MAX_COMPONENT_BYTES: Final = 255
-"""Bytes of one path component: NAME_MAX of Linux file systems."""
+"""Maximum length of one path component: NAME_MAX on Linux file systems."""
 
 _ALLOWED: Final = (
     f"a relative path of at most {MAX_NAME} bytes, with components of at most {MAX_COMPONENT_BYTES} bytes "
@@ -26,7 +30,7 @@ _ALLOWED: Final = (
 
 
 def reserved_for_points_message(name: str) -> str:
-    """Why a name is refused that nobody but a `PointHandler` may use."""
+    """Return the error message for a name that only a `PointHandler` may use."""
     return (
         f"{name!r} is in {RECOVERY_POINTS_DIR}/, which is reserved for VM recovery points sent by `dwcp protect`; use "
         "another name"
@@ -34,19 +38,24 @@ def reserved_for_points_message(name: str) -> str:
 
 
 def no_space_advice(name: str) -> str:
-    """What to do when there is no space for the file `name`."""
+    """Return advice for the user when there is not enough disk space for the file `name`."""
     if name.startswith(f"{RECOVERY_POINTS_DIR}/"):
         return "Lower `--keep`, delete recovery points or enlarge the replica store's volume"
     return "Free some space and send it again"
 
 
 def components(name: str, *, stored: bool = False) -> tuple[str, ...]:
-    """Relative to the folder that the receiver serves. DwcpError `bad-name` for what could lie outside of it
-    or in the receiver's own. A file that is `stored` may have control characters in its name, which no new
-    one gets."""
+    """Validate a name relative to the receiver's directory, and split it into path components.
+
+    Set `stored` for an existing file, whose name may contain control characters. New names may not.
+
+    Raises:
+        DwcpError: `bad-name` if the name is invalid, could point outside the directory, or is in the
+            receiver's internal subdirectory.
+    """
     parts = tuple(name.split("/"))
     for part in parts:
-        # What can't be used goes first: half of a surrogate pair can't be encoded.
+        # Check for unusable characters first, because a lone surrogate cannot be encoded.
         usable = part.isprintable() or (stored and _can_be_stored(part))
         if part in ("", ".", "..") or not usable or len(part.encode()) > MAX_COMPONENT_BYTES:
             raise DwcpError(
@@ -68,7 +77,7 @@ def _can_be_stored(part: str) -> bool:
 
 
 def check_size(name: str, *, size: int, block_size: int) -> None:
-    """DwcpError `limit` for a file of more blocks than either end remembers."""
+    """Raise DwcpError `limit` if the file has more blocks than either side can track."""
     blocks = -(-size // block_size)
     if blocks > MAX_BLOCKS:
         raise DwcpError(

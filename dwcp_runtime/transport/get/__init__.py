@@ -1,2 +1,6 @@
-"""A transfer whose receiver opens the connections: `Downloader` asks for a file and stores it, `GetServer` is
-asked and sends it. What moves the file is the sender and the receiver of every other transfer."""
+"""Downloads (`dwcp get`): transfers in which the receiver opens the connections.
+
+`Downloader` in `downloader` requests a file and stores it, and `GetServer` in `server` sends it. The data is
+moved by the same sender and receiver as in any other transfer. `readable_file` decides which files may be
+downloaded. Start reading at `downloader`.
+"""

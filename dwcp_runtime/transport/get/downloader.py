@@ -1,7 +1,8 @@
-"""Getting a file or a folder: a transfer whose receiver opens every connection.
+"""Download a file or a directory: a transfer in which the receiver opens every connection.
 
-One connection asks. When the sender wants another one, it says so by that, and this side opens it and hands
-it to a receiver as if it had been accepted.
+The first connection carries the request. When the sender needs another connection, it sends a CALL frame on
+the first one. This side then dials the sender and hands the new connection to a `Receiver`, as if it had been
+accepted.
 """
 
 from __future__ import annotations
@@ -39,22 +40,26 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Call, Frame, Get, Reply
 
 INDEX_DIR: Final = f"{RECEIVER_DIR}/older"
-"""Where the indexes of older versions lie while something is got."""
+"""The directory that holds the page indexes of existing files during a download."""
 
 SPARE_CONNECTIONS: Final = 16
-"""Connections beside the data connections: that of the transfer, and those that end while others begin."""
+"""Connections allowed in addition to the data connections: the control connection, and those that are still
+closing while others open.
+"""
 
 CLOSE_TIMEOUT_SECONDS: Final = 5.0
-"""Seconds that the sender has to end the connections once all is there."""
+"""Time that the sender has to close the connections after everything has arrived."""
 
 
 class BaseDownloader(ABC):
-    """Asks for something until it is there, as long as the request bears lost connections."""
+    """Repeats a download request until it is complete or the request's retry timeout expires."""
 
     description: str
-    """What messages call it."""
+    """How messages refer to the download."""
     is_one_file: bool
-    """What ends the transfer of one file is why it did not come; of several the others still do."""
+    """Whether an error in one transfer is the reason why the download failed. With several files, the others
+    continue.
+    """
 
     def __init__(self, request: GetRequest, *, dial: Dial) -> None:
         self._request = request
@@ -62,29 +67,29 @@ class BaseDownloader(ABC):
         self._loop = asyncio.get_running_loop()
         self._receiver: Receiver | None = None
         self._runs: list[Progress] = []
-        """Transfers that ended."""
+        """The final progress of each transfer that has ended."""
         self._channel: Channel | None = None
-        """By which it was asked."""
+        """The connection that carries the request."""
         self._local_error: DwcpError | None = None
-        """What this side ended the last transfer for."""
+        """The error with which this side ended the last transfer."""
         self._last_error: DwcpError | None = None
 
     @abstractmethod
     def _request_frame(self) -> Frame:
-        """What a new try begins with."""
+        """Return the frame that starts a new attempt."""
 
     @property
     @abstractmethod
     def _is_done(self) -> bool: ...
 
     def _on_response(self, response: Reply) -> None:  # noqa: B027 - unused for a single file
-        """What the sender says of what it sends."""
+        """Handle the sender's report on what it is sending."""
 
     def _on_transfer_ended(self, run: Progress) -> None:
         self._runs.append(run)
 
     async def _download(self, receiver: Receiver) -> None:
-        """To the end. DwcpError."""
+        """Run attempts until the download is complete. Raise DwcpError if it cannot be completed."""
         self._receiver = receiver
         retry = Retry(self._request.retry_timeout, self._loop.time())
         try:
@@ -108,12 +113,12 @@ class BaseDownloader(ABC):
 
     @property
     def _received_bytes(self) -> int:
-        """Bytes that came in transfers that ended."""
-        # One that got nothing may have ended before it knew what it had.
+        """Bytes received in the transfers that have ended."""
+        # A transfer that received nothing may have ended before it determined how much it could resume.
         return sum(run.durable - run.resumed for run in self._runs if run.wire)
 
     async def _attempt(self, receiver: Receiver) -> None:
-        """Ask once. DwcpError unless all is there."""
+        """Send the request once. Raise DwcpError unless the download is complete afterwards."""
         self._local_error = None
         peer = self._request.peer
         channel, agreement = await dial_and_negotiate(self._dial, Offer())
@@ -137,7 +142,7 @@ class BaseDownloader(ABC):
             raise self._local_error or disconnected
 
     async def _handle_calls(self, connection: FrameConnection, receiver: Receiver) -> None:
-        """Open the connections that the sender wants, until it ends the one by which it was asked."""
+        """Open the connections that the sender requests, until it closes the request connection."""
         tasks: set[asyncio.Task[None]] = set()
         try:
             while (frame := await connection.next_frame()) is not None:
@@ -151,7 +156,7 @@ class BaseDownloader(ABC):
                     case _:
                         pass
             if tasks:
-                # The sender has ended them, too. What this side ended them for is known when they are closed.
+                # The sender has closed these too. Any local error is known only after they have finished.
                 await asyncio.wait(tasks, timeout=CLOSE_TIMEOUT_SECONDS)
         finally:
             for task in list(tasks):
@@ -159,7 +164,7 @@ class BaseDownloader(ABC):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _serve_call(self, token: bytes, receiver: Receiver) -> None:
-        """One connection that the sender wanted, to its end."""
+        """Open one connection that the sender requested, and serve it until it closes."""
         with suppress(DwcpError):
             channel, _ = await dial_and_negotiate(self._dial, Offer(), first=Call(token=token))
             try:
@@ -173,7 +178,9 @@ class BaseDownloader(ABC):
 
 
 def clean_up(directory: Path, stored: Iterable[str]) -> None:
-    """Leave nothing beside the files that were `stored` but what the same command goes on with."""
+    """Remove the receiver's internal files for the `stored` files, keeping only what a repeated command needs
+    to resume.
+    """
     for name in stored:
         with suppress(OSError):
             stage_path(directory, name).with_suffix(".done").unlink(missing_ok=True)
@@ -183,8 +190,10 @@ def clean_up(directory: Path, stored: Iterable[str]) -> None:
 
 
 class Downloader(BaseDownloader):
-    """One file from one peer. Of an older version under its path only what changed is sent. `run` may be
-    called once."""
+    """Downloads one file from one peer. Call `run` only once.
+
+    If an older version exists at the destination path, only the changes are transferred.
+    """
 
     description = "the file"
     is_one_file = True
@@ -196,13 +205,16 @@ class Downloader(BaseDownloader):
         self._indexes = self._directory / INDEX_DIR / self._stage.name
         self._lifetime = Lifetime()
         self.compared = 0
-        """Bytes of the older version that were read so far, to know what need not be sent."""
+        """Bytes of the existing file that have been read so far to find out what does not need to be sent."""
         self.comparing = False
-        """Whether it is being read."""
+        """Whether the existing file is being read."""
 
     async def run(self) -> Progress:
-        """To the end. The outcome is in `state`, `code` and `error` of the progress; raises CancelledError
-        only. What has half arrived then waits for another getter of the same file."""
+        """Run the download and return its final progress, whose `state`, `code` and `error` give the outcome.
+
+        Only CancelledError is raised. The partial file is then kept, so that a later download of the same
+        file can resume.
+        """
         await self._lifetime.run(self._run())
         return self.progress()
 
@@ -222,7 +234,7 @@ class Downloader(BaseDownloader):
                 self.comparing = False
             receiver = Receiver(
                 self._directory,
-                # Nothing but this one file may come by connections to somebody who was only asked for it.
+                # The peer was asked for one file, so do not let it send anything else.
                 offer=Offer(capabilities=SINGLE_FILE),
                 streams=request.streams[1],
                 on_ended=self._on_transfer_ended,
@@ -236,10 +248,10 @@ class Downloader(BaseDownloader):
             clean_up(self._directory, [request.path.name] if self._is_done else [])
 
     def _index_existing_file(self) -> Inventory:
-        """Know what the older version has, if there is one. Its index is kept."""
+        """Index the pages of the existing file, if there is one. The index is stored on disk."""
         inventory = Inventory(self._directory, self._indexes)
         with suppress(OSError):
-            # Of a larger one no page would be known.
+            # The inventory would not hold any page of a larger file.
             if self._request.path.stat().st_blocks * 512 <= DEFAULT_MAX_PAGES * PAGE:
                 inventory.ensure_indexed(self._request.path, on_progress=self._on_index_progress)
         return inventory
@@ -285,8 +297,10 @@ class Downloader(BaseDownloader):
 
 
 def merge_attempts(runs: list[Progress]) -> Progress:
-    """The runs of one file. What one had stored is what the next one begins with."""
-    # One that got nothing may have ended before it knew what it had.
+    """Merge the progress of successive attempts at one file. Each attempt resumes from what the previous one
+    stored.
+    """
+    # An attempt that received nothing may have ended before it determined how much it could resume.
     resumed_bytes = [run.resumed for run in runs if run.resumed or run.wire]
     return replace(
         reduce(add_progress, runs), transfer=runs[-1].transfer, resumed=min(resumed_bytes, default=0)
@@ -295,19 +309,22 @@ def merge_attempts(runs: list[Progress]) -> Progress:
 
 @dataclass(kw_only=True)
 class DirectoryDownloadResult:
-    """What the sender said at the end."""
+    """The sender's final report on a directory download."""
 
     report: dict[str, Any] = field(default_factory=dict)
     skipped: list[tuple[str, str]] = field(default_factory=list)
-    """Paths at the sender, and why they didn't come."""
+    """The sender's paths that were not transferred, each with the reason."""
     changes: PackedList[tuple[str, str]] = field(default_factory=PackedList)
-    """What became of names in the folder: see `Change`."""
+    """What happened to each name in the directory; see `Change`."""
     ended: bool = False
 
 
 class DirectoryDownloader(BaseDownloader):
-    """What is in one folder there, into `request.path`, which is a folder that is there. `wishes` is how, as
-    the question `send` has it; with `deletes` the sender may remove what it doesn't have."""
+    """Downloads the contents of a remote directory into the existing directory `request.path`.
+
+    `options` holds additional fields of the `send` query. If `deletes` is among them, the sender may remove
+    local files that it does not have.
+    """
 
     description = "all files"
     is_one_file = False
@@ -318,7 +335,7 @@ class DirectoryDownloader(BaseDownloader):
         self.outcome = DirectoryDownloadResult()
 
     async def run(self) -> DirectoryDownloadResult:
-        """To the end. DwcpError."""
+        """Run the download and return the sender's report. Raise DwcpError if it fails."""
         directory = self._request.path
         receiver = Receiver(
             directory,
@@ -337,7 +354,7 @@ class DirectoryDownloader(BaseDownloader):
         return self.outcome
 
     def _request_frame(self) -> Ask:
-        # What was told at an earlier try is told again.
+        # The sender repeats everything that it reported in an earlier attempt.
         self.outcome = DirectoryDownloadResult()
         request = self._request
         query = {
@@ -366,7 +383,7 @@ class DirectoryDownloader(BaseDownloader):
 
     @property
     def received_wire_bytes(self) -> int:
-        """Bytes that came so far."""
+        """Bytes received on the wire so far."""
         transfers = self._receiver.progress() if self._receiver else ()
         running = [run for run in transfers if run.state not in FINAL_STATES]
         return sum(run.wire for run in [*self._runs, *running])

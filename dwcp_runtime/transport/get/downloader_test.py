@@ -22,12 +22,12 @@ from tests.fakes.transfer_ends import image, random_bytes, receiving, until
 
 MIB = 1 << 20
 SLOW = {"level": 0, "rate_limit": 80_000_000}
-"""A mebibyte takes a tenth of a second."""
+"""At this rate, one MiB takes a tenth of a second."""
 
 
 @asynccontextmanager
 async def serving(directory, **options):
-    """A receiver whose folder may be read."""
+    """Run a receiver that also serves downloads from its directory."""
     async with receiving(directory, **options) as ends:
         server = GetServer(directory, on_ended=ends.ended.append)
         ends.receiver.on_get = server.serve
@@ -40,7 +40,7 @@ def ends(tmp_path):
 
 
 def make_downloader(ends, name, path, **request):
-    """A getter that gives up soon, unless `request` says otherwise."""
+    """Return a downloader with a short retry timeout, unless `request` overrides it."""
     path.parent.mkdir(exist_ok=True)
     get_request = GetRequest(
         name=name, path=path, peer="test", **{"retry_timeout": 5.0, "streams": (1, 2), **request}
@@ -104,7 +104,7 @@ async def test_download_resumes_after_losing_connections(tmp_path, ends, lost):
     done = await running
     assert succeeded(done)
     assert (done.resumed, done.size) == (0, 8 * MIB)
-    # What was on its way at the cut goes again, and not what was on the disk.
+    # Data that was in flight is sent again, but data that was already on disk is not.
     assert done.wire < 8 * MIB + 4 * MIB
     assert (tmp_path / "got").read_bytes() == source.read_bytes()
     if lost == "the only stream":
@@ -113,7 +113,7 @@ async def test_download_resumes_after_losing_connections(tmp_path, ends, lost):
 
 
 async def test_file_modified_during_download_is_not_published(tmp_path, ends):
-    # Large enough that some of it is not on its way yet when the first blocks have arrived.
+    # Large enough that part of it has not been sent when the first blocks arrive.
     source = image(tmp_path / "there" / "disk.img", 16 * MIB)
     path = tmp_path / "here" / "disk.img"
     downloader = make_downloader(ends, "disk.img", path, **SLOW)
@@ -234,7 +234,7 @@ def test_merge_attempts_sums_counters_and_keeps_the_first_resumed_size():
     merged = merge_attempts(runs)
     assert (merged.durable, merged.resumed, merged.wire, merged.most_streams) == (100, 10, 100, 4)
     assert merged.blocks == {"raw": 3, "zstd": 3}
-    # One that was there already.
+    # The file was already complete.
     assert merge_attempts([attempt(durable=100, resumed=100)]).resumed == 100
 
 

@@ -1,4 +1,4 @@
-"""Which files of a folder may be read by those who may get them."""
+"""Decide which files and subdirectories of a served directory a client may download."""
 
 from __future__ import annotations
 
@@ -12,11 +12,14 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 def readable_file(directory: Path, name: str) -> Path:
-    """Where the file lies that `name` means in `folder`, without links.
+    """Return the real path of the file `name` in `directory`.
 
-    DwcpError `bad-name` for all that is no regular file in it, and for the receiver's own files. Links are
-    followed first and judged by where they lead. Whoever sends may make links, and exchange one before the
-    file is opened: so it is judged again then, see `SendRequest.within`.
+    Symlinks are resolved first, and their targets are checked. A sender can create symlinks and could swap
+    one before the file is opened, so the check is repeated on the open file; see `SendRequest.served_root`.
+
+    Raises:
+        DwcpError: `bad-name` if the target is not a regular file in `directory`, or is one of the receiver's
+            internal files.
     """
     path, mode = _resolve(directory, name)
     if stat.S_ISDIR(mode):
@@ -27,7 +30,7 @@ def readable_file(directory: Path, name: str) -> Path:
 
 
 def readable_directory(directory: Path, name: str) -> Path:
-    """The same for a folder."""
+    """Like `readable_file`, but for a subdirectory."""
     path, mode = _resolve(directory, name)
     if not stat.S_ISDIR(mode):
         raise _refused(name, "it is not a directory")

@@ -8,7 +8,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 @pytest.fixture
 def root(tmp_path):
-    """A folder with files, links and what else may lie there."""
+    """Create a served directory with regular files, symlinks, a FIFO and internal files."""
     directory = tmp_path / "served"
     (directory / "vm").mkdir(parents=True)
     (directory / "vm" / "disk.img").write_bytes(b"disk")

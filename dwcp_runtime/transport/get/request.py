@@ -1,4 +1,4 @@
-"""What a caller asks of a getter. `dwcp` imports it at its start, so it stands for itself."""
+"""The parameters of a download. This is a separate module because `dwcp` imports it at startup."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from pathlib import Path
 
 @dataclass(frozen=True, kw_only=True)
 class GetRequest:
-    """What to get and how. All but `path` is as in a request to send."""
+    """What to download and how. All fields except `path` correspond to those of `SendRequest`."""
 
     name: str
-    """The file or folder in the folder that the sender serves."""
+    """The file or directory, relative to the directory that the sender serves."""
     path: Path
-    """Where to store it, without links. Its folder is there."""
+    """The destination, with symlinks resolved. Its parent directory must exist."""
     peer: str
-    """What messages call the sender."""
+    """The sender's name in messages."""
     streams: tuple[int, int] = (1, 64)
     level: int = 9
     rate_limit: int | None = None

@@ -1,4 +1,4 @@
-"""The side that is asked for files: it listens, and sends what it is asked for."""
+"""The server side of downloads: accepts requests for files and directories, and sends them."""
 
 from __future__ import annotations
 
@@ -30,18 +30,24 @@ from dwcp_runtime.transport.wire.frames import Call, Get, Reply
 from dwcp_runtime.transport.wire.limits import ID, MAX_LEVEL, MAX_STREAMS
 
 MAX_DOWNLOADS: Final = 16
-"""Files that are sent at a time; each has its own buffers and threads."""
+"""Maximum number of concurrent downloads. Each has its own buffers and threads."""
 
 
 class ReverseDialer:
-    """Connections that the other side opens because it was asked to, for who is not the one that dials. Those
-    that have not come yet, by the secret that each has to show."""
+    """Obtains connections by asking the peer to open them, for a side that cannot dial the peer itself.
+
+    Pending connections are identified by a secret token that each one must present.
+    """
 
     def __init__(self) -> None:
         self._awaited: dict[bytes, asyncio.Future[Channel]] = {}
 
     async def dial(self, request: FrameConnection, plan: SocketOptions) -> Channel:
-        """Ask by `request` for a connection, and wait until it is there. DwcpError."""
+        """Send a CALL frame on `request`, and wait for the peer to connect.
+
+        Raises:
+            DwcpError: The request connection failed, or the peer did not connect in time.
+        """
         token = secrets.token_bytes(ID)
         pending: asyncio.Future[Channel] = asyncio.get_running_loop().create_future()
         self._awaited[token] = pending
@@ -51,7 +57,7 @@ class ReverseDialer:
                 channel = await pending
         except BaseException as error:
             if pending.done() and not pending.cancelled():
-                # It came in the moment in which this was given up.
+                # The connection arrived just as the wait was abandoned.
                 pending.result().close()
             if isinstance(error, TimeoutError):
                 raise timeout_error(
@@ -66,7 +72,11 @@ class ReverseDialer:
         return channel
 
     async def accept(self, channel: Channel, token: bytes) -> None:
-        """A connection that came, until it is closed by who asked for it. DwcpError if nobody did."""
+        """Hand an incoming connection to the `dial` call that requested it, and wait until it is closed.
+
+        Raises:
+            DwcpError: No call is waiting for this token.
+        """
         pending = self._awaited.get(token)
         if pending is None or pending.done():
             raise DwcpError(ErrorCode.UNKNOWN_TRANSFER, "no transfer is waiting for this connection")
@@ -75,7 +85,9 @@ class ReverseDialer:
 
 
 class GetServer:
-    """Sends the files of `folder` to whoever asks. `on_ended` is called with each last progress."""
+    """Serves downloads of the files in `root`. `on_ended` is called with the final progress of each
+    download.
+    """
 
     def __init__(self, root: Path, *, on_ended: Callable[[Progress], None]) -> None:
         self._root = root
@@ -87,7 +99,9 @@ class GetServer:
         self._idle.set()
 
     async def serve(self, connection: FrameConnection, frame: Get | Call, peer: str) -> None:
-        """See `OnGet`: a connection that asks for a file, or one that was asked for to send it."""
+        """Serve a connection that requests a file (GET), or one that this server requested (CALL). See
+        `OnGet`.
+        """
         if isinstance(frame, Call):
             await self._dialer.accept(connection.channel, frame.token)
             return
@@ -95,7 +109,7 @@ class GetServer:
             await self._send(connection, frame, peer)
 
     async def send_many(self, connection: FrameConnection, query: dict[str, Any], peer: str) -> None:
-        """Send what is in a folder: the question `send` of ASK."""
+        """Send the contents of a directory in response to a `send` query."""
         (name,) = query["send"]
         directory = await asyncio.to_thread(readable_directory, self._root, name)
         low, high = query.get("streams", (1, 64))
@@ -143,7 +157,7 @@ class GetServer:
 
     @asynccontextmanager
     async def _download_slot(self) -> AsyncIterator[None]:
-        """While something is sent. DwcpError where that can't begin now."""
+        """Hold one of the download slots. Raise DwcpError if none is free or the server is shutting down."""
         if self._stopping.is_set():
             raise _draining_error()
         if self._running >= MAX_DOWNLOADS:
@@ -158,7 +172,7 @@ class GetServer:
                 self._idle.set()
 
     async def interrupt(self) -> None:
-        """Send nothing more, and tell those who still get something to come back later."""
+        """Stop all downloads, and tell their clients to retry later."""
         self._stopping.set()
         await self._idle.wait()
 
@@ -180,7 +194,7 @@ class GetServer:
         await self._run(connection, sender, peer)
 
     async def _run(self, connection: FrameConnection, sender: Sender | MultiFileSender, peer: str) -> None:
-        """Run a sender to its end, or until who asked for it goes away. DwcpError."""
+        """Run a sender until it finishes or the client disconnects. Raise DwcpError if the download fails."""
         loop = asyncio.get_running_loop()
         sending = loop.create_task(sender.run())
         client_gone = loop.create_task(_wait_for_disconnect(connection, peer))
@@ -194,7 +208,7 @@ class GetServer:
             elif client_gone.done():
                 client_gone.result()
             else:
-                # Said here, since all connections are cut soon after `interrupt` has returned.
+                # Send the error now, because all connections are closed soon after `interrupt` returns.
                 await connection.fail(_draining_error())
         finally:
             for task in tasks:
@@ -204,7 +218,7 @@ class GetServer:
 
 
 async def _wait_for_disconnect(connection: FrameConnection, peer: str) -> None:
-    """Signs of life, until the DwcpError with which they end."""
+    """Consume keepalive frames until the connection ends, and then raise DwcpError."""
     while await connection.next_frame() is not None:
         pass
     raise DwcpError(ErrorCode.CLOSED, f"{peer} disconnected before it had received the file")

@@ -1,4 +1,4 @@
-"""The side that asks."""
+"""The client side of queries: asks a receiver to list or remove files, and collects its responses."""
 
 from __future__ import annotations
 
@@ -18,14 +18,18 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, Unsupported
 from dwcp_runtime.transport.wire.frames import Ask, Reply
 
 _MAX_QUERY_BYTES: Final = 48 * 1024
-"""Bytes of the names in one question."""
+"""Maximum size of the names in one query."""
 
 _DIGEST_BYTES: Final = 20
-"""That of a tree, quoted."""
+"""Size of a tree's digest as a quoted JSON string."""
 
 
 @dataclass(kw_only=True)
 class QueryResult:
+    """The merged responses to a query. `arriving` lists partial transfers, and `refused` has a name and a
+    reason for each failure.
+    """
+
     entries: list[list[Any]] = field(default_factory=list)
     arriving: list[list[Any]] = field(default_factory=list)
     removed: int = 0
@@ -34,21 +38,33 @@ class QueryResult:
 
 @dataclass(frozen=True, kw_only=True)
 class QueryClient:
-    """Asks a receiver that messages call `peer`. Lost connections are made again for `patience` seconds."""
+    """Sends queries to a receiver.
+
+    `peer` is the receiver's name in messages. Failed connection attempts are retried for `retry_timeout`
+    seconds.
+    """
 
     dial: Dial
     peer: str
     retry_timeout: float = 60.0
 
     async def query(self, kind: str, names: Sequence[str], **options: bool) -> QueryResult:
-        """Ask to `list` or to `remove` names. DwcpError."""
+        """List or remove `names`, depending on whether `kind` is `list` or `remove`.
+
+        Raises:
+            DwcpError: The receiver is unreachable, rejected the query or sent an invalid response.
+        """
         result = QueryResult()
         for batch in _batches(names):
             await self._send_query({kind: batch, **options}, result)
         return result
 
     async def remove(self, trees: Iterable[Tree]) -> QueryResult:
-        """Have exactly these removed, and nothing that has come to them meanwhile. DwcpError."""
+        """Remove exactly these trees, and nothing that was added to them after they were listed.
+
+        Raises:
+            DwcpError: The receiver is unreachable, rejected the query or sent an invalid response.
+        """
         result = QueryResult()
         digests = dict(trees)
         for batch in _batches(list(digests), extra_bytes=_DIGEST_BYTES):
@@ -101,11 +117,11 @@ async def _receive(connection: FrameConnection, peer: str, result: QueryResult) 
 
 
 def _batches(names: Sequence[str], *, extra_bytes: int = 0) -> list[list[str]]:
-    """As many names as fit a question, each with so many bytes `beside` it."""
+    """Split `names` into batches that each fit in one query, allowing `extra_bytes` per name."""
     batches: list[list[str]] = [[]]
     size = 0
     for name in names:
-        # A byte that is no UTF-8 takes six.
+        # A byte that is not valid UTF-8 takes six bytes in JSON.
         size += 6 * len(name) + 3 + extra_bytes
         if size > _MAX_QUERY_BYTES and batches[-1]:
             batches.append([])

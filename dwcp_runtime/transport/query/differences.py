@@ -1,4 +1,4 @@
-"""How the files of two sides differ. Pure."""
+"""Compare a local file listing with a remote one, for `dwcp check`. No I/O."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Difference(StrEnum):
 
 
 class FileSummary(NamedTuple):
-    """What is compared of a file, folder or link."""
+    """The properties by which a file, directory or symlink is compared."""
 
     mode: int
     size: int = 0
@@ -31,7 +31,10 @@ class FileSummary(NamedTuple):
 def find_differences(
     local: Mapping[str, FileSummary], remote: Mapping[str, FileSummary], *, attributes: bool
 ) -> list[tuple[str, Difference]]:
-    """By name. Of files that have the same content, `attributes` count or not."""
+    """Return the most significant difference for each name that differs, sorted by name.
+
+    Files with equal content but different attributes are reported only if `attributes` is set.
+    """
     result: list[tuple[str, Difference]] = []
     for name in sorted(local.keys() | remote.keys()):
         local_file, remote_file = local.get(name), remote.get(name)

@@ -1,4 +1,4 @@
-"""What a receiver has: files and folders, and what has half arrived."""
+"""List and remove files, directories and partial transfers in the directory that a receiver serves."""
 
 from __future__ import annotations
 
@@ -22,13 +22,15 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import clamp_file_time
 
 Entry = list[object]
-"""Name, mode, size, modified, user, group, where a link leads, digest as of SAME_SIZE."""
+"""Name, mode, size, modification time, user, group, symlink target, and the digest as in
+`Outcome.SAME_SIZE`.
+"""
 
 Refusals = list[tuple[str, str]]
-"""Names, and why there is no answer for them."""
+"""The names that could not be processed, each with the reason."""
 
 _FLUSH_BYTES: Final = 40 * 1024
-"""From here on an answer is sent: one more entry still fits."""
+"""Send a response once it exceeds this size. The frame has space for one more entry beyond it."""
 
 _NOT_FOUND: Final = "no such file or directory"
 
@@ -36,7 +38,11 @@ _NOT_FOUND: Final = "no such file or directory"
 def list_entries(
     root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool, digests: bool, itself: bool = False
 ) -> Iterator[Entry]:
-    """What lies under names: files, and what is in folders, or the folder `itself`."""
+    """Yield an entry for each named file, and for the members of each named directory.
+
+    With `itself`, a directory is listed instead of its members. With `deep`, subdirectories are listed
+    recursively. Names that cannot be listed are appended to `refusals`.
+    """
     places = BundlePaths(root)
     places.is_read_only = True
     try:
@@ -96,12 +102,14 @@ def describe_entry(path: Path, name: str, status: os.stat_result, *, digests: bo
 
 
 def _owner_name(number: int, *, is_user: bool) -> str:
-    """The name of a user or group, or its number where it has none."""
+    """Return the name of a user or group, or its numeric ID if it has no name."""
     return os.fsdecode(owners.name_of(number, is_user=is_user)) or str(number)
 
 
 def partial_transfers(root: Path) -> Iterator[list[object]]:
-    """What has half arrived: name or None, size, bytes that are there, seconds since 1970 of the last."""
+    """Yield each partial transfer as its name (or None), size, bytes received and Unix time of the last
+    write.
+    """
     for path in sorted((root / INCOMING).glob("*.journal")):
         with suppress(OSError):
             data = path.read_bytes()
@@ -122,7 +130,7 @@ def partial_transfers(root: Path) -> Iterator[list[object]]:
 
 
 def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) -> int:
-    """Remove files, if it is `deep` folders too, and what has half arrived. How many."""
+    """Remove files and partial transfers, and with `deep` also directories. Return the number removed."""
 
     def remove_one(places: BundlePaths, name: str) -> int:
         had_stage = _remove_stage(stage_path(root, name))
@@ -141,7 +149,10 @@ def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) 
 
 
 def remove_only(root: Path, trees: Iterable[Tree], refusals: Refusals) -> int:
-    """Remove just what a sender has found, each with its digest. How many files and folders."""
+    """Remove exactly the trees that a sender listed, verifying each by its digest.
+
+    Return the number of files and directories that were removed.
+    """
     digests = dict(trees)
 
     def remove_one(places: BundlePaths, name: str) -> int:
@@ -178,7 +189,11 @@ def _remove_each(
 
 
 def _remove_stage(stage: Path) -> bool:
-    """Whether something had half arrived. Raises RefusedError where it still does."""
+    """Remove the stage of a partial transfer, and return whether there was one.
+
+    Raises:
+        RefusedError: The transfer is still running.
+    """
     if not stage.with_suffix(".journal").exists():
         return False
     try:
@@ -189,7 +204,7 @@ def _remove_stage(stage: Path) -> bool:
 
 
 def json_chunks(key: str, entries: Iterable[object]) -> Iterator[str]:
-    """JSON objects that have the entries under a name, as many in each as fit a frame."""
+    """Yield JSON objects that list `entries` under `key`, each with as many entries as fit in a frame."""
     parts: list[str] = []
     size = 0
     for entry in entries:

@@ -1,4 +1,6 @@
-"""How a host gets its next certificate from the receiver that its last one lets in."""
+"""Certificate renewal: a host authenticates to a receiver with its current certificate and fetches the next
+one.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +19,18 @@ _KEY = "renew"
 
 
 class CannotRenewError(Exception):
-    """The receiver has no certificates for hosts."""
+    """The receiver does not provide host certificates."""
 
 
 async def request_certificate(dial: Dial, current: TlsFiles, peer: str) -> TlsFiles | None:
-    """What the receiver, which messages call `peer`, has for this host; None where that is what the host has.
-    Raises DwcpError and CannotRenewError."""
+    """Return the receiver's newest TLS files for this host, or None if they equal `current`.
+
+    `peer` is the receiver's name in messages.
+
+    Raises:
+        CannotRenewError: The receiver does not support renewal.
+        DwcpError: The connection failed, or the response was invalid.
+    """
     channel, agreement = await dial_and_negotiate(dial, Offer())
     try:
         if Capability.RENEWAL not in agreement.capabilities:
@@ -42,7 +50,9 @@ def is_renewal_request(ask: Ask) -> bool:
 
 
 def build_response(ask: Ask, newest: TlsFiles | None) -> Reply:
-    """newest: what there is for the host that asks."""
+    """Build the response to a renewal request. It contains the TLS files in `newest` unless the host already
+    has them.
+    """
     response: dict[str, object] = {"end": True}
     if newest is not None and newest.digest != _current_digest(ask):
         contents = (newest.certificate, newest.key, newest.authorities)

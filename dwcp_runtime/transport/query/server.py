@@ -1,4 +1,4 @@
-"""The side that is asked."""
+"""The server side of queries: validates an ASK frame and streams the response."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Reply
 
 SendMany = Callable[[FrameConnection, dict[str, Any], str], Awaitable[None]]
-"""Sends what is in a folder to the peer of that name, by connections that it opens."""
+"""Sends the contents of a directory to the named peer, over connections that the peer opens."""
 
 
 class QueryServer:
-    """Answers questions about `folder`. Without `send_many` no folder is sent."""
+    """Responds to queries about `root`. Directory downloads are served only if `send_many` is given."""
 
     def __init__(self, root: Path, *, send_many: SendMany | None = None) -> None:
         self._root = root.resolve()
         self._send_many = send_many
 
     async def serve(self, connection: FrameConnection, ask: Ask, peer: str) -> None:
-        """See `OnAsk`. DwcpError `malformed` for no question."""
+        """Handle one query; see `OnAsk`. Raise DwcpError `malformed` if the query is invalid."""
         query = _parse_query(ask.body)
         if "send" in query and self._send_many is not None:
             await self._send_many(connection, query, peer)
@@ -42,7 +42,7 @@ class QueryServer:
             await connection.send(Reply(body=chunks[0]))
 
     def _responses(self, query: dict[str, Any]) -> Iterator[str]:
-        """Runs in threads, one after another."""
+        """Yield the JSON responses to a query. Each step runs in a worker thread, one at a time."""
         refusals: remote_listing.Refusals = []
         deep = bool(query.get("deep"))
         if (names := query.get("remove")) is not None:
@@ -70,7 +70,7 @@ class QueryServer:
 
 
 def _parse_query(text: str) -> dict[str, Any]:
-    """DwcpError `malformed`."""
+    """Parse and validate a query. Raise DwcpError `malformed` if it is invalid."""
     try:
         query = json.loads(text)
         names = query.get("remove", query.get("list", query.get("send")))

@@ -1,31 +1,32 @@
-"""A transfer on the sender's side: `Sender` for one file, `MultiFileSender` for many.
+"""The sending side of a transfer: `Sender` for one file, `MultiFileSender` for directories and many files.
 
-    SendRequest ── Sender ─┬─ SendSession ─ SendSession ─ ...      one for each control connection
-                           ├─ FileState      what is known of each block; outlives the sessions
-                           └─ SendSteering   what was measured; outlives them too
+    SendRequest ── Sender ─┬─ SendSession ─ SendSession ─ ...      one per control connection
+                           ├─ FileState      state of each block; outlives the sessions
+                           └─ SendSteering   measurements; also outlives the sessions
 
-    a block:   Source ──> BlockFeed ──────> SendStream ──> receiver ──> Durable ──> FileState
-               reads      digest, encode    a socket       disk         control connection
+    one block  FileSource ──> BlockFeed ──────> SendStream ──> receiver ──> Durable ──> FileState
+               read           digest, encode    socket         disk         control connection
 
-To follow one block, read `block_feed`, `stream` and `session`, in this order: it is read and encoded, it goes
-over a data connection, and the receiver says that it has it. All else is a decision that one of them asks
-for, or what lies around them.
+To follow one block, read `block_feed`, `stream` and `session` in that order: the block is read and encoded,
+sent over a data connection, and acknowledged by the receiver. The other modules make decisions for these
+three or support them.
 
-1. `Sender` opens the source, cuts it into blocks, and begins sessions until the receiver has published the
-   file. A session that is lost costs what was on its way: the next one begins with what the receiver has.
-2. A session says HELLO and OPEN on its control connection. OPENED tells which blocks are there from an
-   earlier run or version, and `resume_by_content` marks those that are the same as durable.
-3. `BlockFeed` has worker threads read and encode the next blocks of `BlockSchedule`, a few ahead.
-   `KnownPages` asks before that what the receiver has elsewhere.
-4. `StreamSupervisor` holds as many data connections as are worth it. Each `SendStream` takes the next block that
-   is ready. Where the path is as near as a cable, a thread of the stream's own does all that for a while.
-5. Four times a second `SendSteering` feeds what it measured to pure decisions: how many streams
-   (`stream_controller`), how hard to compress (`encoding/level_choice`), what to tell the user that it waits
-   for (`bottleneck`).
-6. When all blocks are on their way, FINISH brings the digest of the whole. FINISHED is the receiver's word
-   that the file lies there under its name, and on disk.
+1. `Sender` opens the source, splits it into blocks, and starts sessions until the receiver has published the
+   file. A lost session costs only the data in flight: the next one resumes from what the receiver has.
+2. A session sends HELLO and OPEN on its control connection. OPENED announces the blocks that exist from an
+   earlier run or version, and `resume_by_content` marks the matching ones as durable.
+3. `BlockFeed` uses worker threads to read and encode the next few blocks of the `BlockSchedule`. Before that,
+   `KnownPages` queries which pages the receiver already has in other files.
+4. `StreamSupervisor` keeps as many data connections open as are useful. Each `SendStream` takes the next
+   block that is ready. On a path with very low latency, a stream prepares and sends blocks in one thread for
+   a while.
+5. Four times a second, `SendSteering` passes its measurements to functions without I/O. They choose the
+   number of streams (`stream_controller`) and the compression level (`encoding/level_choice`), and identify
+   the bottleneck to show to the user (`bottleneck`).
+6. When all blocks are in flight, FINISH carries the digest of the whole file. FINISHED confirms that the
+   receiver has the file on disk under its final name.
 
-`MultiFileSender` lists what lies below its paths (`listing`, `filters`), asks what of it the receiver lacks
-(`comparison`), sends large files as above, and small ones in bundles, which are files in memory to a `Sender`
-(`file_content`, `bundle_sender`).
+`MultiFileSender` lists the files under its paths (`listing`, `filters`) and queries which of them the
+receiver lacks (`comparison`). It sends large files as described above. It packs small ones into bundles,
+which a `Sender` sends as in-memory files (`file_content`, `bundle_sender`).
 """

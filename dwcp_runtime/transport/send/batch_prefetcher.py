@@ -1,4 +1,4 @@
-"""The next portions of a listing, which are looked for while earlier ones are compared and sent."""
+"""List the next batches of files while earlier batches are being compared and sent."""
 
 from __future__ import annotations
 
@@ -10,18 +10,23 @@ from typing import Final
 from dwcp_runtime.transport.send.listing import Batch
 
 PREFETCH_BATCHES: Final = 4
-"""So many are found while one question takes its round trips of 50 ms."""
+"""This many batches can be listed while one query completes its round trips at 50 ms RTT."""
 
 
 class BatchPrefetcher:
-    """`look` gives the portions in the order in which it is called, and None after the last. Close it."""
+    """Keeps several calls to `fetch` in progress. Call `close` when finished.
+
+    `fetch` must return batches in the order in which it is called, and None after the last one.
+    """
 
     def __init__(self, fetch: Callable[[], Awaitable[Batch | None]]) -> None:
         self._fetch = fetch
         self._pending = deque(asyncio.ensure_future(fetch()) for _ in range(PREFETCH_BATCHES))
 
     async def next(self, *, merge_ready: bool = False) -> Batch | None:
-        """None at the end. With `all_found` it has those in it that follow and need not be waited for."""
+        """Return the next batch, or None at the end. With `merge_ready`, merge in the following batches that
+        are already listed.
+        """
         batch = await self._pending[0]
         if batch is not None:
             self._advance()

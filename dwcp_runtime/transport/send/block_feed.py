@@ -1,4 +1,6 @@
-"""Reads and encodes the blocks that are to be sent, a few ahead of the streams that take them."""
+"""Read and encode the blocks of a file in worker threads, staying a few blocks ahead of the streams that send
+them.
+"""
 
 from __future__ import annotations
 
@@ -29,33 +31,36 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class ReadyBlock:
-    """`count` blocks from `start` on, encoded. More than one block only where all are zeros."""
+    """`count` encoded blocks, starting at block `start`. `count` exceeds 1 only for a run of zeros."""
 
     start: int
     count: int
     encoded: EncodedBlock
     buffer: memoryview | None
-    """What the encoded parts lie in: it goes back to the pool when they were sent. None if they don't."""
+    """The buffer that holds the encoded parts, or None if they do not use one. It returns to the pool after
+    sending.
+    """
     level: int | None = None
-    """The zstd level that was asked for; None for raw."""
+    """The requested zstd level; None for uncompressed."""
     seconds: float = 0.0
-    """CPU time that encoding took."""
+    """CPU time spent on encoding."""
 
 
 WORKERS: Final = max(2, min(8, processors.usable()))
-"""Blocks that are prepared at a time."""
+"""The number of blocks that are prepared concurrently."""
 
 MAX_ZERO_BLOCKS: Final = 1 << 16
-"""Most blocks of zeros in one frame, so that neither end works long for a single one."""
+"""Maximum number of zero blocks in one frame, so that neither side spends long on a single frame."""
 
 _HOLES_PER_BATCH: Final = 4096
-"""Holes that are looked for at a time: a file can have as many as blocks."""
+"""The number of holes to look up at once. A file can have as many holes as blocks."""
 
 
 class BlockFeed:
-    """Workers that read and encode, and a short queue of what is ready. Memory: the pool's buffers.
+    """Workers that read and encode blocks into a short queue. Memory use is bounded by the buffer pool.
 
-    `level` is asked for every block: a zstd level, or None for raw. `observe` hears what came of it.
+    `level` is called for each block and returns a zstd level, or None for no compression. `observe` is called
+    with each encoded block.
     """
 
     def __init__(
@@ -75,11 +80,11 @@ class BlockFeed:
         self.source_seconds = 0.0
         self.encoder_seconds = 0.0
         self.starved_seconds = 0.0
-        """Time that streams had no block to send."""
+        """Time during which streams had no block to send."""
         self.sending_seconds = 0.0
         """CPU time that threads spent sending, TLS included."""
         self.rejected_blocks: set[int] = set()
-        """Blocks that the receiver has refused: they go again without references."""
+        """Blocks that the receiver rejected. They are sent again without references."""
         self._file = file
         self._schedule = file.schedule
         self._source = source
@@ -88,7 +93,7 @@ class BlockFeed:
         self.threads = threads
         self.workers = workers
         self._window = max(16, MAX_UNCONFIRMED // file.block_size)
-        """Blocks that may be sent and not durable yet; a run of zeros counts as one."""
+        """Maximum number of blocks that are sent but not yet durable. A run of zeros counts as one."""
         self.level = level
         self.observe = observe
         self._sparse = sparse
@@ -99,19 +104,18 @@ class BlockFeed:
         self._wake = asyncio.Event()
         self._loop = asyncio.get_running_loop()
         self._waiting = 0
-        """Streams that wait for a block."""
+        """The number of streams that are waiting for a block."""
         self._bursts = 0
-        """Streams that prepare blocks themselves now."""
+        """The number of streams that are currently preparing their own blocks."""
         self._low_latency_streams = 0
-        """Streams over near paths."""
         self._failed: asyncio.Future[None] = self._loop.create_future()
 
     def wake(self) -> None:
-        """Let the workers look again: blocks went back to pending, or the window moved."""
+        """Wake the workers, because blocks became pending again or the window advanced."""
         self._wake.set()
 
     async def next(self, free: asyncio.Event) -> ReadyBlock:
-        """The next block for a stream, as soon as there is one while `free` is set."""
+        """Return the next block for a stream, waiting until one is ready while `free` is set."""
         while True:
             await free.wait()
             if not self._ready.empty():
@@ -128,7 +132,7 @@ class BlockFeed:
 
     @contextmanager
     def low_latency_stream(self) -> Iterator[None]:
-        """While a stream over a near path runs."""
+        """Register a stream on a low-latency path for the duration of the context."""
         self._low_latency_streams += 1
         try:
             yield
@@ -138,13 +142,15 @@ class BlockFeed:
 
     @property
     def _streams_prepare_blocks(self) -> bool:
-        """Whether streams prepare their blocks themselves: each in the thread that sends them, so there must
-        be as many as workers, and nothing to ask the receiver."""
+        """Whether streams prepare their own blocks, in the thread that sends them.
+
+        This requires at least as many low-latency streams as workers, and no page queries to the receiver.
+        """
         return self._low_latency_streams >= self.workers and self._known_pages is None
 
     @property
     def can_burst(self) -> bool:
-        """Whether there is something now that a stream may prepare itself."""
+        """Whether there is a block that a stream may prepare itself right now."""
         return (
             self._streams_prepare_blocks
             and self._bursts < self.workers
@@ -155,7 +161,7 @@ class BlockFeed:
 
     @asynccontextmanager
     async def burst(self) -> AsyncIterator[memoryview]:
-        """While a stream does that: a buffer for its blocks."""
+        """Provide a buffer to a stream while it prepares its own blocks."""
         self._bursts += 1
         try:
             buffer = await self.pool.acquire()
@@ -168,7 +174,7 @@ class BlockFeed:
             self._wake.set()
 
     def fail(self, error: Exception) -> None:
-        """End `run` with it: a stream could not prepare a block."""
+        """Make `run` raise `error`, because a stream could not prepare a block."""
         if not self._failed.done():
             self._failed.set_exception(error)
 
@@ -181,7 +187,7 @@ class BlockFeed:
             self.pool.release(ready.buffer)
 
     async def run(self) -> None:
-        """Work until cancelled. DwcpError when the source cannot be read."""
+        """Run the workers until cancelled. Fail with DwcpError if the source cannot be read."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._raise_on_failure())
             if self._sparse:
@@ -239,7 +245,9 @@ class BlockFeed:
             await self._enqueue(ready)
 
     def take(self) -> int | None:
-        """The next block, for who prepares it, in whatever thread."""
+        """Take the next block to prepare, or return None if there is none or the window is full.
+        Thread-safe.
+        """
         return self._schedule.take() if self._window_is_open else None
 
     @property
@@ -249,7 +257,7 @@ class BlockFeed:
     def prepare(
         self, index: int, buffer: memoryview, level: int | None, known: bytes | None = None
     ) -> ReadyBlock:
-        """Read and encode one block, in a thread. DwcpError when the source cannot be read."""
+        """Read and encode one block in a worker thread. Raise DwcpError if the source cannot be read."""
         begin = time.perf_counter()
         raw = buffer[: self._file.length(index)]
         offset = index * self._file.block_size

@@ -18,7 +18,7 @@ FREE.set()
 
 @pytest.fixture
 def make_feed(tmp_path):
-    """Opens feeds of files of so many blocks, each with its schedule."""
+    """Provide a factory that returns a feed and its schedule for a file with the given number of blocks."""
 
     @asynccontextmanager
     async def feeds():
@@ -69,7 +69,7 @@ async def test_burst_requires_as_many_low_latency_streams_as_workers(make_feed):
     with feed.low_latency_stream():
         assert feed.can_burst
         async with feed.burst():
-            # One worker's worth is on its way.
+            # There is one worker, so only one burst may run at a time.
             assert not feed.can_burst
         assert feed.can_burst
     assert not feed.can_burst

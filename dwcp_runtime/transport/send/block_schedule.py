@@ -1,11 +1,11 @@
-"""Which block goes next, which are on their way, which are safe. No I/O.
+"""Track which blocks are waiting, in flight and durable, and choose the next one to send. No I/O.
 
-A block is *pending* until it is *taken* to be encoded, *sent* from the moment a stream begins with it until
-the receiver has it on disk, then *durable*. When a stream dies, what it had sent may or may not have arrived:
-those blocks are *doubtful* and go again only if the receiver does not report them within `doubt` seconds, so
-that a cut costs the bytes that were really lost.
+A block is *pending* until it is *taken* for encoding. It is *sent* from the moment a stream starts to send it
+until the receiver has it on disk, and then it is *durable*. When a stream dies, the blocks that it sent may
+or may not have arrived. These blocks are *doubtful*: they are resent only if the receiver does not
+acknowledge them within a grace period, so an interruption costs only the bytes that were actually lost.
 
-Streams take and note blocks in threads of their own, so each step is taken alone.
+Streams take and update blocks from their own threads, so every update holds a lock.
 """
 
 from __future__ import annotations
@@ -25,20 +25,22 @@ _PENDING_RUN: Final = re.compile(b"\0+")
 _NOT_DURABLE_RUN: Final = re.compile(b"[^\3]+")
 
 _ALL_PENDING: Final = bytes(_DURABLE if state == _DURABLE else _PENDING for state in range(256))
-"""A table for `translate`: every block that is not durable becomes pending."""
+"""A table for `translate` that makes every block pending unless it is durable."""
 
 _ONCE: Final = 1
-"""Mark of a block that `duplicate` has made pending, and that was sent again since. It does so once only."""
+"""Marks a block that `duplicate` made pending and that has been resent since. A block is duplicated only
+once.
+"""
 
 _LATE: Final = 2
-"""Mark of a block that `duplicate` has made pending, and that was not sent again yet."""
+"""Marks a block that `duplicate` made pending and that has not been resent yet."""
 
 _NOT_LATE: Final = bytes(_ONCE if mark == _LATE else mark for mark in range(256))
-"""A table for `translate`: `_LATE` becomes `_ONCE`."""
+"""A table for `translate` that turns `_LATE` into `_ONCE`."""
 
 
 ACK_GRACE_SECONDS: Final = 1.0
-"""Seconds that the receiver has to report what a lost stream had sent."""
+"""Time that the receiver has to acknowledge the blocks that a lost stream had sent."""
 
 
 Params = ParamSpec("Params")
@@ -48,6 +50,8 @@ Result = TypeVar("Result")
 def _synchronized(
     method: Callable[Concatenate[BlockSchedule, Params], Result],
 ) -> Callable[Concatenate[BlockSchedule, Params], Result]:
+    """Decorate a method so that it holds the schedule's lock."""
+
     @wraps(method)
     def locked(self: BlockSchedule, /, *args: Params.args, **kwargs: Params.kwargs) -> Result:
         with self._lock:
@@ -57,17 +61,22 @@ def _synchronized(
 
 
 class BlockSchedule:
-    """The state of `count` blocks. Memory: three bytes a block, and what is on its way, where a run that went
-    by one frame counts as one block."""
+    """The state of `count` blocks.
+
+    It uses three bytes per block, plus one record per block in flight. A run that was sent in one frame needs
+    only one record.
+    """
 
     def __init__(self, count: int) -> None:
         self.count = count
         self.growing = False
-        """Whether more blocks will follow: then it is never `done`, and always `pending`."""
+        """Whether more blocks will be added. While this is set, the schedule is always `pending` and never
+        `done`.
+        """
         self.durable_count = 0
         self.resent = 0
         self.duplicated = 0
-        """Those of them that were late and not lost: `duplicate` made them pending."""
+        """The number of `resent` blocks that were slow, not lost: `duplicate` made them pending."""
         self._lock = threading.RLock()
         self._state = bytearray(count)
         self._next = 0
@@ -76,9 +85,11 @@ class BlockSchedule:
         self._sent = SentRuns()
         self._resend_queue: list[int] = []
         self._lost_runs: list[Run] = []
-        """What goes again, too, and was sent as one frame of zeros."""
+        """Runs to resend that were originally sent as one frame of zeros."""
         self._doubtful: list[tuple[float, list[Run]]] = []
-        """What lost streams had sent, and when it goes again unless the receiver reports it before."""
+        """The runs that lost streams had sent, each with the time at which they are resent unless
+        acknowledged.
+        """
 
     @property
     def done(self) -> bool:
@@ -92,16 +103,16 @@ class BlockSchedule:
 
     @property
     def unconfirmed(self) -> int:
-        """Blocks that a stream took and that are not durable yet."""
+        """The number of blocks that a stream has taken and that are not durable yet."""
         return self._sent.blocks
 
     @property
     def in_flight(self) -> int:
-        """Like `unconfirmed`, with each run counted as one."""
+        """Like `unconfirmed`, but each run counts as one."""
         return len(self._sent)
 
     def is_durable(self, start: int, count: int = 1) -> bool:
-        """Whether the receiver has all these blocks on disk."""
+        """Return whether the receiver has all of these blocks on disk."""
         return self._state.count(_DURABLE, start, start + count) == count
 
     def is_pending(self, index: int) -> bool:
@@ -113,7 +124,9 @@ class BlockSchedule:
 
     @_synchronized
     def oldest(self) -> dict[int | None, int]:
-        """By stream a block that it sent and that is not durable: the same one while none becomes durable."""
+        """Return one unacknowledged block for each stream. It stays the same until a block becomes
+        durable.
+        """
         return self._sent.first_by_stream()
 
     def was_sent(self, index: int) -> bool:
@@ -121,7 +134,9 @@ class BlockSchedule:
 
     @_synchronized
     def take(self) -> int | None:
-        """The next block to send, the lowest of those that go again first; None while there is none."""
+        """Take the next block to send, or return None if there is none. Blocks to resend come first, lowest
+        index first.
+        """
         while self._resend_queue:
             index = heapq.heappop(self._resend_queue)
             if self._state[index] == _PENDING:
@@ -137,7 +152,7 @@ class BlockSchedule:
 
     @_synchronized
     def take_run(self, start: int, count: int) -> list[Run]:
-        """Take those blocks of a range that are pending, as runs."""
+        """Take the pending blocks in a range, and return them as runs."""
         spans = [match.span() for match in _PENDING_RUN.finditer(self._state, start, start + count)]
         taken = [(first, end - first) for first, end in spans]
         for run in taken:
@@ -146,7 +161,7 @@ class BlockSchedule:
 
     @_synchronized
     def take_lost_run(self) -> Run | None:
-        """Take a run that was sent as one and goes again; None while there is none."""
+        """Take a run that was sent as one frame and must be resent, or return None if there is none."""
         while self._lost_runs:
             start, count = heapq.heappop(self._lost_runs)
             match = _PENDING_RUN.search(self._state, start, start + count)
@@ -160,7 +175,9 @@ class BlockSchedule:
 
     @_synchronized
     def mark_sending(self, stream: int, start: int, count: int = 1) -> None:
-        """A stream begins to send taken blocks, perhaps durable meanwhile."""
+        """Record that a stream is starting to send taken blocks. Some of them may have become durable in the
+        meantime.
+        """
         end = start + count
         self.resent += self._ever_sent.count(1, start, end)
         if late := self._marks.count(_LATE, start, end):
@@ -174,7 +191,9 @@ class BlockSchedule:
 
     @_synchronized
     def mark_durable(self, start: int, count: int = 1) -> int:
-        """The receiver has these blocks on disk. How many of them it did not have before."""
+        """Record that the receiver has these blocks on disk, and return how many of them are newly
+        durable.
+        """
         newly_durable = count - self._state.count(_DURABLE, start, start + count)
         if newly_durable:
             self._sent.remove_range(start, count)
@@ -184,8 +203,10 @@ class BlockSchedule:
 
     @_synchronized
     def resend(self, index: int) -> bool:
-        """What was sent of this block is of no use: send it again. False if it is not on its way: durable by
-        now, or about to be sent again anyway."""
+        """Queue a block for resending because the receiver could not use it.
+
+        Return False if the block is not in flight: it is already durable or about to be resent anyway.
+        """
         if self._state[index] != _SENT:
             return False
         self._sent.remove_range(index, 1)
@@ -194,23 +215,25 @@ class BlockSchedule:
 
     @_synchronized
     def send_failed(self, stream: int, start: int, count: int = 1) -> None:
-        """A stream could not send these blocks to their end: they go again, unless another one has them."""
+        """Requeue blocks that a stream could not send completely, unless another stream has taken them
+        over.
+        """
         self._requeue_of(stream, start, count)
 
     @property
     def pending(self) -> bool:
-        """Whether a block waits to be taken, or was taken and is on no stream yet."""
+        """Whether any block is waiting to be taken, or was taken but is not on a stream yet."""
         with self._lock:
             return self.growing or self.durable_count + self.unconfirmed < self.count
 
     @property
     def has_next(self) -> bool:
-        """Whether there is one to take."""
+        """Whether there is a block to take."""
         return bool(self._resend_queue) or self._state.find(_PENDING, self._next) >= 0
 
     @_synchronized
     def duplicate(self, stream: int) -> int:
-        """Make pending what a stream has sent and nobody confirmed, each block once. How many."""
+        """Make a stream's unacknowledged blocks pending again, at most once per block. Return how many."""
         runs = [run for run in self._sent.of_stream(stream) if not self._marks[run[0]]]
         for start, count in runs:
             self._marks[start : start + count] = bytes([_LATE]) * count
@@ -218,7 +241,9 @@ class BlockSchedule:
 
     @_synchronized
     def stream_lost(self, stream: int, now: float, *, grace: float = ACK_GRACE_SECONDS) -> None:
-        """A stream is gone: what it sent goes again unless the receiver reports it within `doubt` seconds."""
+        """Record that a stream has ended. Its blocks are resent unless they are acknowledged within `grace`
+        seconds.
+        """
         runs = self._sent.of_stream(stream)
         for run in runs:
             self._sent.remove_range(*run)
@@ -227,7 +252,9 @@ class BlockSchedule:
 
     @_synchronized
     def connection_lost(self) -> None:
-        """Everything is gone and the receiver will say what it has: all that is not durable is pending."""
+        """Make every block pending unless it is durable. The receiver reports what it has in the next
+        session.
+        """
         self._resend_queue, self._lost_runs, self._doubtful = [], [], []
         self._sent = SentRuns()
         self._state = self._state.translate(_ALL_PENDING)
@@ -236,7 +263,9 @@ class BlockSchedule:
 
     @_synchronized
     def mark_lost(self, index: int) -> bool:
-        """The receiver does not have this block any more. False if it never said that it had."""
+        """Requeue a durable block that the receiver no longer has. Return False if the block was not
+        durable.
+        """
         if self._state[index] != _DURABLE:
             return False
         self.durable_count -= 1
@@ -245,13 +274,15 @@ class BlockSchedule:
 
     @_synchronized
     def requeue_overdue(self, now: float) -> int:
-        """Make doubtful blocks pending whose time has come. How many."""
+        """Make doubtful blocks pending if their grace period has expired. Return how many."""
         due = [runs for deadline, runs in self._doubtful if deadline <= now]
         self._doubtful = [(deadline, runs) for deadline, runs in self._doubtful if deadline > now]
         return sum(self._requeue_of(None, *run) for runs in due for run in runs)
 
     def _requeue_of(self, stream: int | None, start: int, count: int) -> int:
-        """Make pending what a stream still has of a range; None has what is in doubt. How many blocks."""
+        """Make the blocks that `stream` still owns in a range pending, and return how many. None owns the
+        doubtful blocks.
+        """
         requeued = 0
         for first, length, owner in self._sent.remove_range(start, count):
             if owner == stream:
@@ -273,8 +304,10 @@ class BlockSchedule:
 
 
 class SentRuns:
-    """Runs that do not overlap, each with the stream that sent it, or None. Memory and time grow with the
-    runs, not with their blocks."""
+    """Non-overlapping runs of blocks, each with the stream that sent it, or None.
+
+    Memory and time grow with the number of runs, not with the number of blocks.
+    """
 
     def __init__(self) -> None:
         self.blocks = 0
@@ -290,7 +323,7 @@ class SentRuns:
         self.blocks += count
 
     def of_stream(self, stream: int) -> list[Run]:
-        """Those of a stream, ascending."""
+        """Return the runs of one stream in ascending order."""
         return [(start, self._runs[start][0]) for start in self._starts if self._runs[start][1] == stream]
 
     def first_by_stream(self) -> dict[int | None, int]:
@@ -300,7 +333,9 @@ class SentRuns:
         return first_blocks
 
     def remove_range(self, start: int, count: int) -> list[tuple[int, int, int | None]]:
-        """Take out a range: what runs had of it, as start, count and stream. Their rests stay."""
+        """Remove a range, and return the removed parts as (start, count, stream). The parts of runs outside
+        the range stay.
+        """
         end = start + count
         first = bisect_right(self._starts, start) - 1
         if first < 0 or self._starts[first] + self._runs[self._starts[first]][0] <= start:

@@ -40,7 +40,7 @@ def test_block_acknowledged_after_its_stream_was_lost_is_counted_once():
         schedule.mark_sending(1, schedule.take())
     schedule.stream_lost(1, now=0.0)
     schedule.mark_durable(0)
-    # Else FINISH would go ahead of the third block, with a root that doesn't know it.
+    # Otherwise FINISH would be sent before the third block, with a root digest that does not cover it.
     assert (schedule.unconfirmed, schedule.pending) == (1, True)
 
 
@@ -82,7 +82,8 @@ def test_duplicated_blocks_are_counted_separately_from_lost_ones():
     for index in take_all(schedule):
         schedule.mark_sending(3, index)
 
-    # Block 0 went for being late and for being lost, block 2 was late and went only when it was lost.
+    # Block 0 was resent once as slow and once as lost. Block 2 was slow, but was resent only after it was
+    # lost.
     assert (schedule.duplicated, schedule.resent) == (1, 3)
 
 
@@ -116,15 +117,16 @@ def test_memory_and_time_for_a_run_do_not_grow_with_its_length():
     seconds = time.thread_time() - begin
     _, peak_bytes = tracemalloc.get_traced_memory()
     tracemalloc.stop()
-    # A few bytes a block are copied at once, and no block is looked at by itself.
+    # A few bytes per block are copied in bulk, and no block is processed individually.
     assert peak_bytes < 3 * blocks
     assert seconds < 0.5
     assert (schedule.resent, schedule.duplicated, schedule.durable_count) == (blocks, blocks, 1)
 
 
 class Transfers(RuleBasedStateMachine):
-    """A sender whose streams die and whose receiver reports as it likes: no block is ever lost or
-    forgotten."""
+    """A sender whose streams die and whose receiver acknowledges in any order. No block may be lost or
+    forgotten.
+    """
 
     BLOCKS = 12
 

@@ -1,4 +1,4 @@
-"""What a sender reads blocks from: a file, or another thing that has a size and stays as it is."""
+"""The interface through which a sender reads blocks: a file, or any other unchanging data of known size."""
 
 from __future__ import annotations
 
@@ -10,44 +10,50 @@ from dwcp_runtime.transport.wire.runs import Run
 
 
 class BlockSource(ABC):
-    """Its methods are called in worker threads, several at once. What can't be read is a DwcpError. One that
-    says no more than it must is written to by nobody, has no holes, and is closed by who opened it."""
+    """A source of blocks. Its methods are called concurrently from worker threads and raise DwcpError on read
+    errors.
+
+    The default implementations describe a source that is never modified, has no holes, and is closed by the
+    code that opened it.
+    """
 
     size: int
     mode = 0o600
-    """Permission bits of the file that the receiver makes."""
+    """Permission bits of the file that the receiver creates."""
 
     @abstractmethod
     def transfer_id(self, name: str, block_size: int) -> bytes:
-        """16 bytes that are the same only for the same content under the same name."""
+        """Return a 16-byte ID that is equal only for the same content under the same name."""
 
     def known_digests(self, block_size: int) -> DigestTable | None:
-        """The digests that are known without reading, or None if there are none."""
+        """Return the block digests that are known without reading, or None if there are none."""
         return None
 
     def check_unchanged(self, sent: DigestTable, block_size: int) -> None:  # noqa: B027
-        """DwcpError `source-changed` if it was written to since it was opened, and what was sent may be of
-        several moments. `sent` has the digests of all blocks."""
+        """Raise DwcpError `source-changed` if the source was modified after it was opened.
+
+        The data that was sent could then be a mix of several states. `sent` has the digests of all blocks.
+        """
 
     def was_written(self) -> bool:
-        """The same, as far as it can be seen quickly."""
+        """Return whether the source was modified, as far as a quick check can detect."""
         return False
 
     def holes(self, block_size: int) -> Iterator[Run]:
-        """Runs of whole blocks that are zero and need no read."""
+        """Yield runs of whole blocks that are zero and do not need to be read."""
         return iter(())
 
     def stored_bytes(self) -> int:
-        """How much of it is no hole."""
+        """Return the number of bytes that are not in holes."""
         return self.size
 
     def is_hole(self, offset: int, length: int) -> bool:
-        """Whether `length` bytes from `offset` on are zero and need no read."""
+        """Return whether the `length` bytes at `offset` are zero and do not need to be read."""
         return False
 
     @abstractmethod
     def read(self, offset: int, into: memoryview) -> None:
-        """Fill `into` from `offset` bytes on."""
+        """Fill `into` with the bytes that start at `offset`."""
 
     def close(self) -> None:  # noqa: B027
-        """Nothing is read any more."""
+        """Release the source after the last read."""

@@ -1,7 +1,7 @@
-"""What kept a transfer from being faster, from times that were measured anyway. Pure.
+"""Identify the bottleneck of a transfer from timings that are measured anyway. No I/O.
 
-Seen from the sender of the file, which knows its own disk, encoder and sockets, and hears of the receiver by
-its reports.
+This runs on the sender, which measures its own disk, encoder and sockets, and gets the receiver's timings
+from its reports.
 """
 
 from __future__ import annotations
@@ -12,45 +12,46 @@ from typing import Final
 from dwcp_runtime.transport.progress import Limit
 
 SATURATED_SHARE: Final = 0.9
-"""Share of the time on the CPU from which a thread counts as the limit."""
+"""A thread counts as the bottleneck if it is on the CPU for at least this fraction of the time."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Interval:
-    """What happened in an interval. All times are seconds, those of several streams or workers added up."""
+    """The timings of one interval, in seconds. Times are summed over all streams or workers."""
 
     seconds: float
     streams: int
     starved: float = 0.0
-    """Streams had no block to send."""
+    """Time that streams had no block to send."""
     busy: float = 0.0
-    """Sockets had something to send (TCP_INFO)."""
+    """Time that sockets had data to send (TCP_INFO)."""
     rwnd_limited: float = 0.0
-    """Sockets waited for the receiver's window (TCP_INFO)."""
+    """Time that sockets waited for the receive window (TCP_INFO)."""
     sndbuf_limited: float = 0.0
-    """Sockets waited for send buffer (TCP_INFO)."""
+    """Time that sockets waited for space in the send buffer (TCP_INFO)."""
     reading: float = 0.0
-    """Workers read the source."""
+    """Time that workers spent reading the source."""
     encoding: float = 0.0
-    """Workers hashed and encoded."""
+    """Time that workers spent hashing and encoding."""
     loop_cpu: float = 0.0
-    """The event loop's thread was on the CPU, TLS included."""
+    """CPU time of the event loop's thread, including TLS."""
     sending: float = 0.0
-    """Threads that send were on the CPU, TLS included."""
+    """CPU time of the sending threads, including TLS."""
     sink: float = 0.0
-    """The receiver wrote and synced, as it reports."""
+    """Time that the receiver reports for writing and syncing."""
     decoding: float = 0.0
-    """The receiver decoded, as it reports."""
+    """Time that the receiver reports for decoding."""
     idle: float = 0.0
-    """The receiver did neither, as it reports. Without a report this and the two before are 0."""
+    """Time that the receiver reports as idle. Without a report, `sink`, `decoding` and `idle` are all 0."""
 
 
 def limit_of(interval: Interval) -> Limit:
-    """The one limit to which an interval belongs: where most of the streams' time went.
+    """Return the limit that accounts for most of the streams' time in an interval.
 
-    A receiver's full window is traced to what the receiver did meanwhile: its disk, its CPU (decoding), or
-    nothing, and then the window itself is too small for the path. Streams without a block are traced to what
-    the workers did: read, or encode; if neither, blocks wait for answers from afar, which is the link.
+    A full receive window is attributed to what the receiver was doing: writing to its disk, or decoding
+    (CPU). If it was idle, the window itself is too small for the path. Starved streams are attributed to what
+    the workers were doing: reading or encoding. If they did neither, blocks were waiting for responses from
+    the receiver, which counts as the link.
     """
     if interval.seconds > 0 and interval.loop_cpu >= SATURATED_SHARE * interval.seconds:
         return Limit.CPU
@@ -74,7 +75,9 @@ def limit_of(interval: Interval) -> Limit:
 
 @dataclass(kw_only=True)
 class LimitedTime:
-    """Seconds by limit since a transfer began. They add up to the time that was put in."""
+    """Seconds attributed to each limit since the transfer began. They sum to the length of all added
+    intervals.
+    """
 
     seconds: dict[Limit, float] = field(default_factory=lambda: dict.fromkeys(Limit, 0.0))
     last: Limit | None = None

@@ -14,9 +14,9 @@ def interval(**times):
         ({}, Limit.LINK),
         ({"starved": 3.0, "reading": 1.5, "encoding": 0.5}, Limit.DISK_SOURCE),
         ({"starved": 3.0, "reading": 0.5, "encoding": 1.5}, Limit.ENCODER),
-        # Blocks wait for the receiver's answers to questions: a round trip.
+        # Blocks wait a round trip for the receiver's responses to page queries.
         ({"starved": 3.0}, Limit.LINK),
-        # Workers are always at work; that alone limits nobody.
+        # Busy workers are not a bottleneck unless the streams are starved.
         ({"starved": 0.5, "reading": 2.0, "encoding": 2.0}, Limit.LINK),
         ({"rwnd_limited": 3.0, "sink": 0.9, "decoding": 0.1}, Limit.DISK_SINK),
         ({"rwnd_limited": 3.0, "sink": 0.1, "decoding": 0.2, "idle": 0.7}, Limit.RECEIVER_WINDOW),

@@ -1,4 +1,4 @@
-"""Sending bundles: small files together, or questions about files, as one file in memory."""
+"""Send bundles: small files, or queries about files, packed into one in-memory file."""
 
 from __future__ import annotations
 
@@ -23,15 +23,18 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, Unsupported
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Outcome, StoreFlags
 
 BundleItem = tuple[LocalEntry, bytes]
-"""What a bundle gets, and the content."""
+"""An entry to put in a bundle, and its content."""
 
 EntryOutcomes = list[tuple[int, Outcome, bytes]]
-"""What a receiver said of entries, by their places."""
+"""The receiver's results: the index of the entry, its outcome and a detail."""
 
 
 class BundleSender:
-    """Sends what is in a `listing`. What is refused is in `left`, if it `lists` them what the receiver
-    changes in `changes`."""
+    """Sends entries of `listing` in bundles.
+
+    Entries that the receiver refuses are recorded in `skipped`. With `list_changes`, the changes at the
+    receiver are recorded in `changes`.
+    """
 
     def __init__(
         self,
@@ -46,10 +49,10 @@ class BundleSender:
         self.skipped: dict[SkippedEntry, None] = {}
         self.changes = ChangeLog()
         self.supports_trees = True
-        """Whether the receiver does, as far as is known."""
+        """Whether the receiver supports TREES. Assumed until it turns out not to."""
         self.supports_links = True
         self.touched: set[bytes] = set()
-        """Folders in which something has changed, which has changed their time."""
+        """Directories whose modification time has changed because a member changed."""
         self._request = request
         self._listing = listing
         self._dry_run = dry_run
@@ -58,7 +61,9 @@ class BundleSender:
         self._progress = progress
 
     async def run(self, request: SendRequest, *, carries_content: bool) -> Sender:
-        """Send one file, whose bytes count as those of the user's files if it `carries` them."""
+        """Send one file and return its sender. With `carries_content`, its bytes count toward the progress of
+        the user's files.
+        """
         sender = Sender(request, dial=self._dial)
         with self._progress.watch(sender, carries_content=carries_content):
             await sender.run()
@@ -67,8 +72,11 @@ class BundleSender:
     async def query(
         self, files: Sequence[LocalEntry], extra_flags: BundleFlags = NO_FLAGS, *, context_count: int = 0
     ) -> EntryOutcomes:
-        """Send entries without contents. `more` goes to a receiver that knows trees. Of the first, `known`,
-        no changes count."""
+        """Send entries without their contents, and return the receiver's results.
+
+        `extra_flags` is sent only to a receiver that supports TREES. Changes to the first `context_count`
+        entries are not recorded.
+        """
         return await self.send(
             [(each, b"") for each in files], extra_flags=extra_flags, context_count=context_count
         )
@@ -81,7 +89,7 @@ class BundleSender:
         extra_flags: BundleFlags = NO_FLAGS,
         context_count: int = 0,
     ) -> EntryOutcomes:
-        """Send one bundle. What the receiver said of the entries."""
+        """Send one bundle, and return the receiver's results for its entries."""
         if self.supports_trees:
             if self._listing.archive:
                 extra_flags |= BundleFlags.EXTENDED
@@ -105,8 +113,10 @@ class BundleSender:
         return await self._send_as(plain, NO_FLAGS, needs=NONE, carries_content=carries_content)
 
     async def link(self, files: Sequence[LocalEntry]) -> list[int]:
-        """Have the receiver give files that it has other names. The places of those that have to be sent all
-        the same."""
+        """Have the receiver create hard links to files that it already has.
+
+        Return the indices of the files whose content must be sent anyway.
+        """
         if self.supports_trees and self.supports_links:
             items = [
                 (
@@ -139,7 +149,7 @@ class BundleSender:
         if StoreFlags.PREALLOCATE in self._request.store_flags:
             flags |= BundleFlags.PREALLOCATE
         entries = [(local.entry, content) for local, content in items]
-        # A stage has the name of its bundle: the next try finds it, and other bundles have others.
+        # The stage is named after its bundle, so a retry finds it and other bundles use other stages.
         names_digest = blake3(b"\0".join([entry.name for entry, _ in entries])).hexdigest(length=4)
         with _bundle_file(entries, flags) as path:
             request = replace(
@@ -185,7 +195,7 @@ class BundleSender:
 
 @contextmanager
 def _bundle_file(items: Sequence[tuple[Entry, bytes]], flags: BundleFlags) -> Iterator[Path]:
-    """The path of a bundle of these entries with their contents, as long as the context lasts."""
+    """Write these entries and their contents to an in-memory bundle, and yield its path."""
     descriptor = os.memfd_create("bundle", os.MFD_CLOEXEC)
     with os.fdopen(descriptor, "wb", buffering=1 << 20) as file:
         file.write(bundle.pack_header(flags, entries=len(items)))
@@ -193,6 +203,7 @@ def _bundle_file(items: Sequence[tuple[Entry, bytes]], flags: BundleFlags) -> It
             file.write(bundle.pack(entry, flags))
             file.write(content)
         file.flush()
-        # Nobody else can write to it. With the time of now a sender would wait until that has passed.
+        # No other process can write to this file. With a current modification time, the sender would wait for
+        # the clock to tick.
         os.utime(descriptor, (0, 0))
         yield Path(f"/proc/self/fd/{descriptor}")

@@ -1,4 +1,4 @@
-"""What a command changes at the receiver, for those who want it listed. Pure."""
+"""Collect the changes that a command makes at the receiver, so that they can be listed. No I/O."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from typing import Final
 from dwcp_runtime.transport.packed_list import PackedList
 
 MAX_UNSORTED: Final = 32768
-"""Changes from which on they are sorted and packed."""
+"""Once this many changes have accumulated, they are sorted and compressed."""
 
 
 class Change(StrEnum):
-    """What becomes of a file, folder or link at the receiver."""
+    """What happens to a file, directory or link at the receiver."""
 
     CONTENT = "send"
     NEW = "make"
@@ -26,11 +26,13 @@ class Change(StrEnum):
 
 
 class ChangeLog:
-    """They are noted in any order and read by name. Of one name, the last that was noted counts."""
+    """Changes that are recorded in any order and iterated by name. The last change recorded for a name
+    wins.
+    """
 
     def __init__(self) -> None:
         self.removed: set[bytes] = set()
-        """What goes there, also where something else gets its name."""
+        """Names that are removed at the receiver, including those that a new entry replaces."""
         self._unsorted: dict[bytes, Change] = {}
         self._sorted: list[PackedList[tuple[bytes, str]]] = []
 
@@ -44,7 +46,7 @@ class ChangeLog:
 
     def __iter__(self) -> Iterator[tuple[str, Change]]:
         by_name = itemgetter(0)
-        # Equal names come from a merge in the order of its lists.
+        # `heapq.merge` yields equal names in the order of its inputs.
         recorded = heapq.merge(*self._sorted, sorted(self._unsorted.items()), key=by_name)
         last = ([*same][-1] for _, same in groupby(recorded, key=by_name))
         removed = [(name, Change.REMOVED) for name in sorted(self.removed)]

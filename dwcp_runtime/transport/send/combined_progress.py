@@ -1,4 +1,4 @@
-"""The transfers that a command needs for many files, as one: what its user sees."""
+"""Combine the progress of all transfers of a multi-file command into the one progress that the user sees."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ _SUMMED_MAPPINGS: Final = ("limited", "blocks", "block_file", "block_wire")
 
 
 class CombinedProgress:
-    """Adds up transfers to `peer`, which together are called `name`. Sizes are bytes of files."""
+    """Sums the transfers to `peer` and reports them under `name`. Sizes are bytes of file content."""
 
     def __init__(self, *, name: str, peer: str) -> None:
         self.size = 0
         self._done = 0
         self._ended = Progress(transfer="", name=name, peer=peer, direction="out", state=State.DONE)
-        """The transfers that have ended."""
+        """The sum of the transfers that have ended."""
         self._running: dict[Sender, bool] = {}
-        """Those that run, and whether they carry contents of files."""
+        """The running transfers, each mapped to whether it carries file content."""
 
     @contextmanager
     def watch(self, sender: Sender, *, carries_content: bool) -> Iterator[None]:
@@ -43,20 +43,20 @@ class CombinedProgress:
                 and ended.state is not State.DONE
                 and (not sender.error or sender.error.retryable)
             ):
-                # It waits at the receiver for the next try.
+                # The receiver keeps this data for the next attempt.
                 self._done += ended.durable
 
     def record_sent(self, size: int) -> None:
-        """The receiver has files that it got from this command."""
+        """Count files that this command sent to the receiver."""
         self._done += size
 
     def record_already_present(self, size: int) -> None:
-        """The receiver had files before."""
+        """Count files that the receiver already had."""
         self._done += size
         self._ended = replace(self._ended, resumed=self._ended.resumed + size)
 
     def snapshot(self, elapsed: float) -> Progress:
-        """All of it. The state is that of what runs."""
+        """Return the combined progress. Its state reflects the running transfers."""
         total, arrived = self._ended, self._done
         state, errors = State.CONNECTING, []
         for sender, carries_content in self._running.items():
@@ -81,7 +81,9 @@ class CombinedProgress:
 
 
 def add_progress(before: Progress, other: Progress) -> Progress:
-    """Two transfers as one: counters are added, and the rest is as the other one has it."""
+    """Sum the counters of two transfers. The ID and name come from `before`, and the remaining fields from
+    `other`.
+    """
     sums = {name: getattr(before, name) + getattr(other, name) for name in _SUMMED_FIELDS}
     by_kind = {
         name: dict(Counter(getattr(before, name)) + Counter(getattr(other, name)))

@@ -1,4 +1,6 @@
-"""What of a listing the receiver lacks: whole folders are compared first, then files, one by one."""
+"""Find the entries of a listing that the receiver lacks. Whole directories are compared first, then
+individual files.
+"""
 
 from __future__ import annotations
 
@@ -19,25 +21,32 @@ from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 
 COMPARE_BATCH_BYTES: Final = 1 << 30
-"""Bytes of files that are compared at a time, or one file: when a connection is lost, this begins anew."""
+"""Compare files in batches of about this size, or one larger file. A batch starts over if the connection is
+lost.
+"""
 
 MIN_FILES_FOR_DIRECTORY_DIGESTS: Final = 1000
-"""Files from which on whole folders are compared first, which takes a few round trips."""
+"""Compare whole directories first only if there are at least this many files, because it takes a few round
+trips.
+"""
 
 MEMBER_QUERIES_PER_BUNDLE: Final = 1024
-"""Entries about the members of folders in one bundle, each of up to 8 KiB."""
+"""The number of member queries in one bundle. Each takes up to 8 KiB."""
 
 
 class Comparison:
-    """Small files with the size and time of those at the receiver are the same, unless `checksum` is set."""
+    """Compares local files with the receiver's.
+
+    Small files with the same size and modification time count as unchanged, unless `checksum` is set.
+    """
 
     def __init__(
         self, listing: Listing, bundles: BundleSender, progress: CombinedProgress, *, checksum: bool
     ) -> None:
         self.unchanged = 0
-        """Files that the receiver had."""
+        """The number of files that the receiver already had."""
         self.unchanged_by_time = 0
-        """Those of them whose content nobody has compared: size and time are the same."""
+        """The number of `unchanged` files that matched by size and modification time only, not by content."""
         self._listing = listing
         self._bundles = bundles
         self._progress = progress
@@ -45,13 +54,17 @@ class Comparison:
 
     def record_unchanged(self, sizes: Sequence[int], *, by_time: bool = False) -> None:
         self.unchanged += len(sizes)
-        # Of an empty one there is nothing to compare.
+        # An empty file has no content to compare.
         self.unchanged_by_time += len(sizes) - sizes.count(0) if by_time else 0
         self._progress.record_already_present(sum(sizes))
 
     async def compare_directories(self, batch: Batch) -> list[LocalDirectory]:
-        """Find out which folders of an archive are others at the receiver, where that is worth asking. Those
-        that are the same forget all but their large files. The result is to be asked about by `members`."""
+        """In archive mode, find out which directories differ at the receiver, if there are enough files to
+        make it worthwhile.
+
+        Unchanged directories drop all members except large files. Return the directories to pass to
+        `compare_members`.
+        """
         listing = self._listing
         if not listing.archive or self._checksum or listing.files < MIN_FILES_FOR_DIRECTORY_DIGESTS:
             return []
@@ -72,7 +85,8 @@ class Comparison:
                     () if not directory.is_absent and remote_digest == directory.digest else None
                 )
         for directory in batch.directories:
-            # Behind a link of that name there may be the same by chance.
+            # If the parent is a symlink at the receiver, its target may contain an identical directory by
+            # chance.
             if directory.parent and directory.parent.is_absent:
                 directory.is_unchanged, directory.is_absent, directory.changed_members = False, True, None
         self._record_unchanged_members(batch.directories)
@@ -82,7 +96,7 @@ class Comparison:
         return [each for each in queried if each.changed_members is None and not each.is_absent]
 
     def _record_unchanged_members(self, directories: Sequence[LocalDirectory]) -> None:
-        """Count the small files that aren't known as different, in folders of which that is known."""
+        """Count the unchanged small files in those directories whose changed members are known."""
         sizes = [
             status.st_size
             for directory in directories
@@ -93,12 +107,12 @@ class Comparison:
         self.record_unchanged(sizes, by_time=True)
 
     async def compare_members(self, directories: Sequence[LocalDirectory]) -> None:
-        """Of folders that the receiver has, too, find out which members are others there."""
+        """Find out which members differ in directories that exist on both sides."""
         queried: list[tuple[set[int], int]] = []
         queries: list[LocalEntry] = []
         for directory in directories:
             names = [os.fsencode(name) for name, _, _ in directory.members]
-            # Of names that are one for some file systems, all are looked at.
+            # If some names could collide on a case-insensitive file system, check every member individually.
             entries = [] if colliding_names(names) else self._listing.member_queries(directory)
             different: set[int] = set()
             if entries:
@@ -115,15 +129,17 @@ class Comparison:
         self._record_unchanged_members(directories)
 
     async def find_missing(self, files: Sequence[LocalEntry]) -> list[tuple[LocalEntry, bytes]]:
-        """Have folders and links made, and hear which files the receiver lacks, each with the digest of what
-        lies there if that has the same size."""
+        """Have the receiver create directories and links, and return the files that it lacks.
+
+        Each file comes with the digest of the receiver's version, if that has the same size.
+        """
         missing: list[tuple[LocalEntry, bytes]] = []
-        # The receiver has just made these folders.
+        # These files are in directories that the receiver is only now creating.
         new = [file for file in files if _is_new(file)]
         queried = [file for file in files if not _is_new(file)] if new else files
         first = 0
         while first < len(queried):
-            # With the folders around it: a file has no place where one of them could not be made.
+            # Include the ancestors, because a file cannot be stored if one of them could not be created.
             ancestors = queried[first].ancestors()
             chunk = queried[first : first + MAX_BUNDLED - len(ancestors)]
             missing += await self._find_missing_in_bundle(ancestors, chunk)
@@ -140,7 +156,7 @@ class Comparison:
         self, ancestors: Sequence[LocalEntry], files: Sequence[LocalEntry]
     ) -> list[tuple[LocalEntry, bytes]]:
         entries = [*ancestors, *files]
-        # Folders stay open to their owner until all is in them.
+        # Directories stay fully accessible to their owner until all their members have arrived.
         queried = [
             each.with_entry(each.entry._replace(mode=each.entry.mode | 0o700))
             if each.entry.is_directory
@@ -161,7 +177,7 @@ class Comparison:
                 directory = entries[index].directory
                 if directory is not None and entries[index].entry.is_directory:
                     directory.is_created = True
-        # These have the size and the time of those at the receiver.
+        # These files have the same size and modification time at the receiver.
         same_size_and_time = [i for i, each in enumerate(entries) if each.entry.is_file and i not in reported]
         compared = [i for i in same_size_and_time if self._checksum or entries[i].entry.size >= LARGE_BYTES]
         assumed_unchanged = [entries[i].entry.size for i in set(same_size_and_time).difference(compared)]
@@ -172,7 +188,7 @@ class Comparison:
         ]
 
     async def find_different_content(self, files: Sequence[LocalEntry]) -> list[int]:
-        """The places of those files of which the receiver has another content, or none."""
+        """Return the indices of the files that are missing or have different content at the receiver."""
         different: list[int] = []
         first = 0
         for chunk in _split_by_size(files):
@@ -185,9 +201,9 @@ class Comparison:
         return different
 
     async def _contents_match(self, files: Sequence[LocalEntry]) -> list[bool | None]:
-        """Whether the receiver has files with their content; None for what it refuses."""
+        """Return for each file whether the receiver has the same content, or None if it refused the file."""
         queried = [each.with_entry(each.entry._replace(modified=NO_TIME)) for each in files]
-        # Both sides read at the same time.
+        # Both sides read their files concurrently.
         outcomes, local_digests = await asyncio.gather(
             self._bundles.query(queried), asyncio.to_thread(self._digests, files)
         )
@@ -198,12 +214,16 @@ class Comparison:
         return matches
 
     def _digests(self, files: Sequence[LocalEntry]) -> list[str | None]:
-        """None for what can't be read now: sending it says why."""
+        """Return each file's digest, or None if it is unreadable. The error is reported when the file is
+        sent.
+        """
         within = self._listing.served_root
         return [content_digest(each.path, each.entry.size, served_root=within) for each in files]
 
     async def find_overwritten(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
-        """Those that another one has taken the place of: some file systems take two names for one."""
+        """Return the files that another file overwrote because the receiver's file system treats their names
+        as equal.
+        """
         groups = colliding_names([each.entry.name for each in files])
         positions = [position for group in groups for position in group]
         overwritten: list[LocalEntry] = []
@@ -213,14 +233,14 @@ class Comparison:
                 zip(chunk, await self._contents_match([files[position] for position in chunk]), strict=True)
             )
             for group in groups:
-                # Where none is known to be there, an older receiver has not looked.
+                # If no file in the group matches, the receiver is an older version that did not compare them.
                 if any(matches.get(position) for position in group):
                     overwritten += [files[position] for position in group if matches.get(position) is False]
         return overwritten
 
 
 def _split_by_size(files: Sequence[LocalEntry]) -> Iterator[list[LocalEntry]]:
-    """In order, cut after each COMPARED_BYTES."""
+    """Split `files` in order, ending each batch once it reaches COMPARE_BATCH_BYTES."""
     batch: list[LocalEntry] = []
     size = 0
     for file in files:
@@ -234,6 +254,6 @@ def _split_by_size(files: Sequence[LocalEntry]) -> Iterator[list[LocalEntry]]:
 
 
 def _is_new(local: LocalEntry) -> bool:
-    """Whether it is a small file in a folder that the receiver hasn't."""
+    """Return whether this is a small file in a directory that the receiver does not have."""
     entry, directory = local.entry, local.directory
     return directory is not None and directory.is_absent and entry.is_file and entry.size < LARGE_BYTES

@@ -1,4 +1,4 @@
-"""What tests of senders share."""
+"""Shared helpers for sender tests."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from tests.fakes.transfer_ends import until
 
 
 async def start_transfer(sender: Any, durable: int = 0) -> asyncio.Task[Progress]:
-    """The running transfer, once the receiver has more than so many bytes."""
+    """Start a transfer, and return its task once the receiver has more than `durable` bytes on disk."""
     running: asyncio.Task[Progress] = asyncio.ensure_future(sender.run())
     await until(lambda: sender.progress().durable > durable)
     return running
 
 
 def succeeded(progress: Progress) -> bool:
-    """Whether it is; else what went wrong is shown."""
+    """Assert that the transfer succeeded, so that a failure shows its error, and return True."""
     assert (progress.state, progress.error) == (State.DONE, None)
     return True

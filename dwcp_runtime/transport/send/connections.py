@@ -1,4 +1,4 @@
-"""The connections of a sender: the control connection, and data connections before they join a transfer."""
+"""A sender's connections: the control connection, and data connections until they join a transfer."""
 
 from __future__ import annotations
 
@@ -21,19 +21,24 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Cancel, Drain, Frame
 
 MAX_IDLE_SECONDS: Final = HANDSHAKE_TIMEOUT_SECONDS / 2
-"""Seconds after which connections that wait for their use are given up. A receiver ends a connection without
-ATTACH after `HANDSHAKE_TIMEOUT_SECONDS`, and blocks that were on their way by it would be lost."""
+"""Discard a connection that has been waiting unused for this long.
+
+A receiver closes a connection that has not sent ATTACH after `HANDSHAKE_TIMEOUT_SECONDS`, and any blocks in
+flight on it would be lost.
+"""
 
 MAX_JOINING: Final = 64
-"""Most data connections of a transfer that wait to be let in. A receiver has room for 256 of them, whoever
-they are from, and turns the rest away."""
+"""Maximum number of a transfer's data connections that may be waiting for acceptance.
+
+A receiver allows 256 such connections from all senders together, and rejects the rest.
+"""
 
 GreetedConnection = tuple[Channel, Agreement]
-"""A connection after HELLO."""
+"""A connection after the HELLO exchange."""
 
 
 class ControlConnection(FrameConnection):
-    """A connection to the receiver that the user knows as `name`."""
+    """The control connection to a receiver. `name` is the receiver's name in messages."""
 
     def __init__(self, channel: Channel, agreement: Agreement, *, name: str) -> None:
         super().__init__(channel, agreement, ConnectionRole.CONTROL_FROM_RECEIVER)
@@ -51,21 +56,23 @@ class ControlConnection(FrameConnection):
 
 
 class ControlConnectionCache:
-    """Keeps at most one control connection from one part of a recovery point to the next."""
+    """Keeps at most one control connection open between the parts of a recovery point."""
 
     def __init__(self) -> None:
         self._cached: ControlConnection | None = None
         self._cached_at = 0.0
 
     def put(self, connection: ControlConnection) -> bool:
-        """Leave a connection to the next transfer. False if there is one already."""
+        """Store a connection for the next transfer. Return False if one is already stored."""
         if self._cached is not None:
             return False
         self._cached, self._cached_at = connection, asyncio.get_running_loop().time()
         return True
 
     def take(self) -> ControlConnection | None:
-        """The connection, if there is one that the receiver still waits at."""
+        """Return the stored connection, or None if there is none or the receiver may have stopped waiting on
+        it.
+        """
         cached, self._cached = self._cached, None
         if cached is not None and asyncio.get_running_loop().time() - self._cached_at > MAX_IDLE_SECONDS:
             cached.channel.close()
@@ -73,14 +80,14 @@ class ControlConnectionCache:
         return cached
 
     async def close(self) -> None:
-        """No transfer follows."""
+        """Close the stored connection after the last transfer."""
         cached, self._cached = self._cached, None
         if cached is not None:
             await cached.channel.close_gracefully()
 
 
 class DataConnections:
-    """Makes connections up to HELLO, with sockets as `plan` says at the time."""
+    """Opens data connections and exchanges HELLO. `plan` is called for each one to get its socket options."""
 
     def __init__(self, dial: Dial, *, offer: Offer, plan: Callable[[], SocketOptions]) -> None:
         self._dial = dial
@@ -90,8 +97,11 @@ class DataConnections:
 
     @contextmanager
     def predial(self, count: int) -> Iterator[None]:
-        """Make so many, at most `MAX_JOINING`, beside the control connection, while the receiver opens its stage:
-        several round trips less to wait for. Those that nobody took are closed at the end."""
+        """Open `count` connections, at most `MAX_JOINING`, in parallel with the control connection.
+
+        They are set up while the receiver opens its stage, which saves several round trips. Unused
+        connections are closed when the context exits.
+        """
         loop = asyncio.get_running_loop()
         self._predialed = [loop.create_task(self._greet()) for _ in range(min(count, MAX_JOINING))]
         stale = loop.call_later(MAX_IDLE_SECONDS, self._drop_predialed)

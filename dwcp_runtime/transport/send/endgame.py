@@ -1,7 +1,8 @@
-"""The end of a transfer: which streams still take a block, and whose blocks are sent again by others. Pure.
+"""Near the end of a transfer, decide which streams may take another block and whose blocks to duplicate. No
+I/O.
 
-A stream that loss has slowed down can need seconds for a block that its neighbours send in a tenth of one.
-While there are many blocks that costs nothing; the last ones decide when the whole file is there.
+A stream that loss has slowed down can take seconds for a block that the other streams send in a tenth of a
+second. This costs nothing while many blocks remain, but the last blocks determine when the file is complete.
 """
 
 from __future__ import annotations
@@ -11,33 +12,37 @@ from dataclasses import dataclass
 from typing import Final
 
 SLACK_SECONDS: Final = 0.25
-"""Seconds by which a stream may be later than the others: what is known of it can be as old as that."""
+"""A stream may finish this much later than the others, because its measurements can be this old."""
 
 TOLERANCE_FACTOR: Final = 1.25
 """A stream may take this many times as long as the others, since rates vary."""
 
 MIN_SPEEDUP_FACTOR: Final = 2.0
-"""A block is sent twice if it comes so many times faster by an idle stream."""
+"""Duplicate a block only if an idle stream would deliver it this many times faster."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class StreamLoad:
-    """What one stream still has to carry."""
+    """The backlog and rate of one stream."""
 
     stream: int
     waiting: float
-    """Bytes that it took and that the peer's kernel has not acknowledged."""
+    """Bytes that the stream has taken and that the peer's kernel has not acknowledged."""
     rate: float
-    """Bytes per second while it had something to send; 0 where that is not known yet."""
+    """Bytes per second while the stream had data to send; 0 if not known yet."""
 
     def seconds_to_deliver(self, extra_bytes: float = 0.0) -> float:
-        """Seconds until `more` bytes would be there too; none for a stream of which nothing is known."""
+        """Return the seconds needed to deliver the backlog plus `extra_bytes`, or 0 if the rate is
+        unknown.
+        """
         return (self.waiting + extra_bytes) / self.rate if self.rate > 0 else 0.0
 
 
 def streams_to_hold(loads: Sequence[StreamLoad], *, untaken: float, block: int) -> frozenset[int]:
-    """Streams that would still be busy with another block when the others have sent all: `left` bytes that no
-    stream has taken, and what they have taken. Never all of them."""
+    """Return the streams that would still be sending another block after the others have finished everything.
+
+    `untaken` is the number of bytes that no stream has taken yet. The result never includes all streams.
+    """
     rate = sum(load.rate for load in loads)
     if rate <= 0:
         return frozenset()
@@ -47,9 +52,11 @@ def streams_to_hold(loads: Sequence[StreamLoad], *, untaken: float, block: int) 
 
 
 def streams_to_duplicate(loads: Sequence[StreamLoad], *, block: int) -> frozenset[int]:
-    """With nothing left to take: streams whose blocks would be there sooner if idle ones sent them again.
+    """Return the streams whose blocks would arrive sooner if idle streams resent them. Use this when no block
+    is left to take.
 
-    An idle stream of which nothing is known counts as fast: a short transfer ends before any rate was seen.
+    An idle stream with an unknown rate counts as fast, because a short transfer ends before any rate is
+    measured.
     """
     idle = [load for load in loads if load.waiting <= 0]
     if not idle:

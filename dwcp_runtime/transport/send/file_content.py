@@ -1,4 +1,4 @@
-"""Reading whole files: small ones for a bundle, and any for its digest."""
+"""Read whole files: small files to put in a bundle, and files of any size to compute their digest."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
 
 READ_AHEAD_FILES: Final = 256
-"""Files that are read ahead at a time."""
+"""The number of files to prefetch at once."""
 
 _READ_AHEAD_BYTES: Final = 128 << 10
-"""Of each. From there on the kernel reads ahead by itself."""
+"""Bytes to prefetch from each file. Beyond that, the kernel's own readahead takes over."""
 
 _MAX_READ_ATTEMPTS: Final = 3
-"""How often a file is read that is written to meanwhile."""
+"""How many times to read a file that is being modified."""
 
 
 def _open(path: Path | str, *, follow: bool) -> int:
@@ -28,7 +28,9 @@ def _open(path: Path | str, *, follow: bool) -> int:
 
 
 def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
-    """Have the disk fetch files side by side. Else each small one waits for the disk by itself."""
+    """Ask the kernel to prefetch files in parallel. Otherwise each small file would wait for the disk
+    separately.
+    """
     for path in paths:
         try:
             file = _open(path, follow=follow)
@@ -37,15 +39,18 @@ def read_ahead(paths: Iterable[str], *, follow: bool) -> None:
             finally:
                 os.close(file)
         except OSError:
-            # It is told when the file is read.
+            # The error is reported when the file is read.
             continue
 
 
 def read_small_file(
     path: str, *, follow: bool, served_root: Path | None = None
 ) -> tuple[os.stat_result, bytes]:
-    """A small file as it was at one moment, if it lies `within` that folder. OSError, also where it is
-    written to all the time."""
+    """Return the status and a consistent snapshot of the content of a small file.
+
+    Raises:
+        OSError: The file is unreadable, is outside `served_root`, or keeps being modified.
+    """
     file = _open(path, follow=follow)
     try:
         _check_confined(served_root, file, path)
@@ -54,8 +59,8 @@ def read_small_file(
             if not stat.S_ISREG(before.st_mode) or before.st_size > 2 * LARGE_BYTES:
                 break
             content = os.pread(file, before.st_size, 0)
-            # Read twice without a difference, it was all there at the moment between. A log may have grown
-            # since.
+            # If two reads are equal, the file had this content at the moment between them. A log file may
+            # have grown since.
             if len(content) == before.st_size and content == os.pread(file, before.st_size, 0):
                 return before, content
             before = os.fstat(file)
@@ -65,7 +70,7 @@ def read_small_file(
 
 
 def _check_confined(served_root: Path | None, file: int, path: str) -> None:
-    """Raise OSError for what isn't in a folder that is served."""
+    """Raise OSError if the open file is not in the served directory."""
     try:
         if served_root is not None:
             check_open(served_root, file, path)
@@ -76,7 +81,9 @@ def _check_confined(served_root: Path | None, file: int, path: str) -> None:
 def content_digest(
     path: Path | str, size: int, *, follow: bool = True, served_root: Path | None = None
 ) -> str | None:
-    """What both ends compare contents by. None for what can't be read, or isn't `within` that folder."""
+    """Return the digest by which both sides compare contents, or None if the file is unreadable or outside
+    `served_root`.
+    """
     try:
         file = _open(path, follow=follow)
         try:

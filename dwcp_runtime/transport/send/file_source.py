@@ -1,4 +1,7 @@
-"""The file that is sent: its identity, its holes, its blocks. Reads block; they belong in a worker thread."""
+"""Read blocks from a regular file or block device, and detect modifications during the transfer.
+
+All reads block, so call them in a worker thread.
+"""
 
 from __future__ import annotations
 
@@ -28,24 +31,25 @@ _IDENTITY = struct.Struct(">QQQqq")
 
 
 TICK_SECONDS: Final = 0.01
-"""The kernel's clock for the times of files moves at least that often: CONFIG_HZ is 100 or more."""
+"""The kernel's clock for file timestamps advances at least this often, because CONFIG_HZ is 100 or more."""
 
 _RECENT_SECONDS: Final = 1.0
-"""Who wrote to a file so lately may still do."""
+"""A file that was modified this recently may still have an active writer."""
 
 _MAX_SETTLE_ATTEMPTS: Final = 6
-"""How often to look for a moment in which nobody writes to the file, before it counts as written to."""
+"""How many times to try to find a moment without writes before the file counts as modified."""
 
 
 class FileSource(BlockSource):
-    """A regular file or block device opened for reading. DwcpError `io` when it cannot be read, and for a
-    device that is mounted for writing, unless `force_mounted`.
+    """A regular file or block device that is open for reading.
 
-    A change while it is sent is seen by the file's time, and by the device's counters of writes. What is
-    written through a mapping moves the time only where the page was clean: `page_mkwrite` in
-    Documentation/filesystems/locking.rst of Linux. So a transfer begins in a moment in which all pages are.
+    A modification during the transfer is detected by the file's modification time and by the device's write
+    counters. A write through mmap updates the time only if the page was clean; see `page_mkwrite` in Linux's
+    Documentation/filesystems/locking.rst. A transfer therefore starts at a moment when all pages are clean.
 
-    What isn't `within` a folder that is served is refused: DwcpError `bad-name`.
+    Raises:
+        DwcpError: `io` if the file cannot be read, or if it is a device that is mounted read-write and
+            `force_mounted` is not set. `bad-name` if the file is not within `served_root`.
     """
 
     def __init__(self, path: Path, *, force_mounted: bool = False, served_root: Path | None = None) -> None:
@@ -79,17 +83,19 @@ class FileSource(BlockSource):
         self._initial_counters = self._counters()
 
     def _settle(self) -> None:
-        """Find a moment from which on every write shows: a sync cleans the pages, and while it did, none was
-        written to. Where there is none, the file is being written to.
+        """Find a moment after which every write is detectable: a sync has cleaned all pages, with no write
+        during the sync.
 
-        A write first moves the time, and may then wait for the disk while a sync passes it by. So two syncs
-        in a row are to be calm where somebody has written lately."""
+        If there is no such moment, the file counts as being modified. A write updates the modification time
+        first, and may then wait for the disk while a sync overtakes it. A recently modified file therefore
+        needs two quiet syncs in a row.
+        """
         self._stat = os.fstat(self._file)
         quiet_syncs = 0
         for _ in range(_MAX_SETTLE_ATTEMPTS):
             age = time.time() - self._stat.st_mtime
             if 0 <= age < TICK_SECONDS:
-                # A write in the same tick of the clock would not move the file's time.
+                # A write in the same clock tick would not change the modification time.
                 time.sleep(TICK_SECONDS)
             _sync(self._file)
             before, self._stat = self._stat, os.fstat(self._file)
@@ -115,17 +121,19 @@ class FileSource(BlockSource):
         try:
             return _sectors_written(self._stat.st_rdev)
         except OSError:
-            # Such as in a container without /sys: only the node's time is left.
+            # For example, in a container without /sys. Only the device node's modification time can be used
+            # then.
             return ()
 
     @property
     def status(self) -> os.stat_result:
-        """As it was when it was opened, which is what is sent."""
+        """The file's status when it was opened, which is the version that is sent."""
         return self._stat
 
     def transfer_id(self, name: str, block_size: int) -> bytes:
-        """16 bytes that stay the same when the same unchanged file is sent again under the same name, so that
-        both ends can be started again and go on."""
+        """Return a 16-byte ID that stays the same for an unchanged file and name, so that both sides can
+        resume after a restart.
+        """
         status = self._stat
         identity = _IDENTITY.pack(
             self.size, status.st_dev, status.st_ino, clamp_file_time(status.st_mtime_ns), block_size
@@ -145,8 +153,11 @@ class FileSource(BlockSource):
             )
 
     def _has_only_grown(self, sent: DigestTable, block_size: int) -> bool:
-        """Whether it has more now, and what was sent is still there, such as in a log: read twice without a
-        difference, it was all there at the moment between."""
+        """Return whether the file was only appended to, like a log.
+
+        The sent range is read again. If both reads match, the file had that content at the moment between
+        them.
+        """
         if self._is_device or os.fstat(self._file).st_size <= self.size:
             return False
         for index, offset in enumerate(range(0, self.size, block_size)):
@@ -157,7 +168,9 @@ class FileSource(BlockSource):
         return True
 
     def was_written(self) -> bool:
-        """Whether the file was written to since it was opened, as far as that can be seen without a sync."""
+        """Return whether the file was modified after it was opened, as far as can be detected without a
+        sync.
+        """
         same_state = _size_and_mtime(os.fstat(self._file)) == _size_and_mtime(self._stat)
         return self._is_busy or not same_state or self._counters() != self._initial_counters
 
@@ -171,7 +184,11 @@ class FileSource(BlockSource):
         return next_data_offset(self._file, offset, self.size) >= offset + length
 
     def read(self, offset: int, into: memoryview) -> None:
-        """Fill `into` from `offset` bytes on. DwcpError `source-changed` if the file ends before, `io`."""
+        """Fill `into` with the bytes that start at `offset`.
+
+        Raises:
+            DwcpError: `source-changed` if the file is now too short, or `io` if it cannot be read.
+        """
         try:
             complete = read_into(self._file, offset, into)
         except OSError as error:
@@ -186,16 +203,16 @@ class FileSource(BlockSource):
 
 
 def _size_and_mtime(status: os.stat_result) -> tuple[int, int]:
-    """What moves when a file is written to."""
+    """Return the status fields that change when a file is written to."""
     return status.st_size, status.st_mtime_ns
 
 
 def _sync(file: int) -> None:
-    """Have the file's time tell of every write so far. OSError."""
+    """Sync a file, so that its modification time reflects every write so far. May raise OSError."""
     try:
         os.fsync(file)
     except OSError as error:
-        # squashfs, erofs and others that are only read know no sync, and need none.
+        # Read-only file systems such as squashfs and erofs neither support nor need fsync.
         if error.errno != errno.EINVAL or not os.fstatvfs(file).f_flag & os.ST_RDONLY:
             raise
 
@@ -204,35 +221,45 @@ _SYS_DEV_BLOCK: Final = Path("/sys/dev/block")
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 
 _SECTOR_FIELDS: Final = (6, 13)
-"""Fields of `stat` from 0 on: sectors written, sectors discarded. A sync is a write without sectors."""
+"""Zero-based fields of the sysfs `stat` file: sectors written and sectors discarded. A sync is a write
+without sectors.
+"""
 
 
 def _sectors_written(device: int) -> tuple[int, ...]:
-    """Counters that grow with each write to the device with this number, through whichever node: the time of
-    a node moves only for writes through that one. See Documentation/admin-guide/iostats.rst of Linux. For a
-    partition, writes to its whole disk count, too. Raises OSError where the kernel has no counters."""
+    """Return counters that grow with every write to a device, through any device node.
+
+    A node's modification time changes only for writes through that node. For a partition, writes to the whole
+    disk are counted too. See Linux's Documentation/admin-guide/iostats.rst.
+
+    Raises:
+        OSError: The kernel does not expose counters for the device.
+    """
     directory = (_SYS_DEV_BLOCK / _major_minor(device)).resolve()
     counters = _read_counters(directory)
     if not (directory / "partition").exists():
         return counters
     disk = _read_counters(directory.parent)
     parts = [_read_counters(part.parent) for part in directory.parent.glob("*/partition")]
-    # The disk counts what goes to its partitions as its own.
+    # The disk's counters include the writes to its partitions, so subtract those.
     return counters + tuple(disk_total - sum(each) for disk_total, *each in zip(disk, *parts, strict=True))
 
 
 def _mounted_for_writing(device: int) -> str | None:
-    """Where it, a partition of it, or a volume on top is mounted for writing, as far as this process sees."""
+    """Return where the device, one of its partitions or a volume on top of it is mounted read-write, or None.
+
+    Only mounts that are visible to this process are found.
+    """
     numbers = set(_stacked_devices(_major_minor(device)))
     for line in _MOUNTS.read_text(errors="surrogateescape").splitlines():
-        # proc_pid_mountinfo(5): fields, a hyphen, the file system's type, its source and its options.
+        # See proc_pid_mountinfo(5): fields, a hyphen, then the file system's type, source and options.
         mount, _, file_system = line.partition(" - ")
         fields, (_, source, options, *_) = mount.split(), [*file_system.split(), "", "", ""]
         if "rw" not in options.split(","):
             continue
         number = fields[2]
         with suppress(OSError):
-            # Some file systems, such as Btrfs, have a number of their own.
+            # Some file systems, such as Btrfs, report a device number of their own.
             number = (
                 _major_minor(Path(_unescaped(source)).stat().st_rdev) if source.startswith("/") else number
             )
@@ -242,7 +269,7 @@ def _mounted_for_writing(device: int) -> str | None:
 
 
 def _stacked_devices(number: str) -> Iterator[str]:
-    """The device itself, its partitions, and what is built of them."""
+    """Yield the numbers of the device, its partitions and the devices that are built on them."""
     yield number
     directory = _SYS_DEV_BLOCK / number
     for above in (*directory.glob("*/partition"), *directory.glob("holders/*/dev")):
@@ -259,5 +286,5 @@ def _major_minor(device: int) -> str:
 
 
 def _unescaped(text: str) -> str:
-    """Spaces and the like are written as octal numbers."""
+    """Decode the octal escapes that mountinfo uses for spaces and similar characters."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), text)

@@ -18,7 +18,7 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 
 @pytest.fixture
 def sparse(tmp_path):
-    """Data in blocks 2 and 5 of eight blocks and a bit."""
+    """Open a file of eight full blocks and a short one, with data only in blocks 2 and 5."""
     path = tmp_path / "disk.img"
     with path.open("wb") as file:
         for index in (2, 5):
@@ -38,7 +38,7 @@ def test_is_hole_agrees_with_the_runs_of_holes(sparse):
 
 
 def changed(source):
-    """Whether the source says that it was written to."""
+    """Return whether the source detects that it was modified."""
     try:
         source.check_unchanged(DigestTable(), MIN_BLOCK)
     except DwcpError as error:
@@ -49,7 +49,7 @@ def changed(source):
 
 @pytest.fixture
 def mapped(tmp_path):
-    """A mapping of `disk.img`."""
+    """Create `disk.img` and map it into memory."""
     path = tmp_path / "disk.img"
     path.write_bytes(bytes(1 << 20))
     with path.open("r+b") as file, mmap(file.fileno(), 0) as mapping:
@@ -57,7 +57,7 @@ def mapped(tmp_path):
 
 
 def test_write_through_an_existing_mmap_is_detected(tmp_path, mapped):
-    # The page is dirty when the source is opened: without a sync its next write would go unnoticed.
+    # The page is dirty when the source is opened. Without a sync, the next write to it would go unnoticed.
     mapped[0] = 1
     with closing(FileSource(tmp_path / "disk.img")) as source:
         assert not changed(source)
@@ -66,7 +66,7 @@ def test_write_through_an_existing_mmap_is_detected(tmp_path, mapped):
 
 
 def writing_during_syncs(monkeypatch, mapped, times):
-    """A writer whose writes fall between the sync of a file and the look at it."""
+    """Simulate a writer that writes between each sync and the following `fstat`."""
     sync, remaining = os.fsync, list(range(times))
 
     def sync_then_write(file):

@@ -1,4 +1,4 @@
-"""What a sender knows of the file's blocks from one session to the next, and counts for its progress."""
+"""The sender's per-block state and progress counters, which persist across sessions."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.runs import Run
 
 _MAX_BYTES_PER_BLOCK: Final = 19
-"""A digest, and three bytes of the schedule."""
+"""One digest, plus three bytes in the schedule."""
 
 
 class FileState:
-    """The schedule, the digests known so far and the counters of one transfer. Bytes."""
+    """The block schedule, the digests known so far and the counters of one transfer. Sizes are in bytes."""
 
     def __init__(self, *, size: int, block_size: int) -> None:
         self.size = size
@@ -30,38 +30,40 @@ class FileState:
         self.durable = 0
         """Bytes that the receiver has on disk."""
         self.gained = 0
-        """Like `durable`, but it never falls. While it grows there is progress."""
+        """Like `durable`, but never decreases. The transfer is making progress as long as this grows."""
         self.resumed = 0
         """Bytes that the receiver had before this run."""
         self.lost_streams = 0
         self.baseline_used: bool | None = None
-        """Whether the receiver has the baseline that was given; None before it said so, and without one."""
+        """Whether the receiver has the given baseline; None until it has responded, or if there is no
+        baseline.
+        """
         self.source_changed = False
-        """Whether the file was written to since the transfer began."""
+        """Whether the file was modified after the transfer began."""
         self.may_be_published = False
-        """Whether a session that ended had said FINISH and did not hear what came of it."""
+        """Whether a session ended after it sent FINISH but before it received the result."""
         self.tally = BlockTally()
 
     @property
     def resent(self) -> int:
-        """Bytes sent more than once, the last block counted as a whole one."""
+        """Bytes sent more than once. The last block counts as a full block."""
         return self.schedule.resent * self.block_size
 
     @property
     def duplicated(self) -> int:
-        """Bytes of `resent` that were only late: they went by a second stream beside a slow one."""
+        """The part of `resent` that was slow, not lost, and was also sent on a second stream."""
         return self.schedule.duplicated * self.block_size
 
     def grow(self, size: int) -> None:
-        """There are more whole blocks by now, which come to so many bytes."""
+        """Extend the file to `size` bytes, which must be a whole number of blocks."""
         new_blocks = size // self.block_size - self.schedule.count
         self.digests.resize(self.digests.count + new_blocks)
         self.size = size
-        # From now on threads take them.
+        # Do this last, because other threads can take the new blocks immediately.
         self.schedule.extend(new_blocks)
 
     def set_final_size(self, size: int) -> None:
-        """The file has `size` bytes, and its last block was filled up."""
+        """Set the real size of a file whose last block was padded."""
         self.size = size
         self.durable = min(self.durable, size)
 
@@ -69,7 +71,7 @@ class FileState:
         return min(self.block_size * count, self.size - index * self.block_size)
 
     def confirm(self, run: Run) -> int:
-        """The receiver has these blocks on disk. How many bytes of them it did not have before."""
+        """Record that the receiver has these blocks on disk, and return the number of newly durable bytes."""
         start, count = run
         last = start + count - 1
         shortfall = 0 if self.schedule.is_durable(last) else self.block_size - self.length(last)
@@ -79,7 +81,7 @@ class FileState:
         return new_bytes
 
     def confirm_all_except(self, changes: Sequence[Run]) -> None:
-        """The receiver has these blocks as they were, and of all others the content of now."""
+        """Record that the receiver has the current content of every block except those in `changes`."""
         present = bytearray(b"\1" * self.schedule.count)
         for start, count in changes:
             present[start : start + count] = bytes(count)
@@ -91,8 +93,11 @@ class FileState:
         self.requeue_missing(present)
 
     def requeue_missing(self, present: bytes | bytearray) -> None:
-        """The receiver has exactly the blocks whose byte is not 0: what it had and lost goes again, as after
-        a crash of a machine whose disk had promised too much."""
+        """Requeue each durable block whose byte in `present` is 0.
+
+        A receiver can lose acknowledged blocks, for example if its host crashes and its disk had confirmed
+        writes too early.
+        """
         if present.count(0) + self.schedule.durable_count == self.schedule.count:
             return
         for index, is_present in enumerate(present):
@@ -104,7 +109,7 @@ class FileState:
         self.tally.add(encoded.codec.label, count=count, file=self.length(start, count), wire=wire)
 
     def cancellation_error(self, peer: str) -> DwcpError:
-        """How the transfer ends by the wish of this side."""
+        """Return the error for a transfer that was cancelled locally."""
         message = "the transfer was cancelled locally"
         if self.may_be_published:
             message += (
@@ -113,7 +118,7 @@ class FileState:
         return DwcpError(ErrorCode.CANCELLED, message)
 
     def digest(self, index: int) -> bytes | None:
-        """None while the block was never read."""
+        """Return the digest of a block, or None if the block has not been read yet."""
         stored = self.digests.get(index)
         return None if stored == UNKNOWN else stored
 

@@ -1,7 +1,8 @@
-"""Which files are left out, by patterns as rsync means them. Pure.
+"""Match file names against `--include` and `--exclude` patterns with rsync's semantics. No I/O.
 
-The rules are those of "PATTERN MATCHING RULES" in rsync(1), and where that says nothing, of `rule_matches` in
-its exclude.c: filters_test asks the real one. A character is a byte, as there.
+The rules follow "PATTERN MATCHING RULES" in rsync(1) and, where that is silent, `rule_matches` in rsync's
+exclude.c. The tests compare the results with the real rsync. As in rsync, patterns match bytes, not
+characters.
 """
 
 from __future__ import annotations
@@ -29,25 +30,26 @@ _CLASSES: Final = {
 }
 
 _NEVER_MATCHES: Final = r"(?!)"
-"""Matches nothing."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Rule:
-    """One --include or --exclude."""
+    """One `--include` or `--exclude` pattern."""
 
     includes: bool
     directories_only: bool
     component_count: int
-    """Against how many of the last names in the path it is matched; 0 for all."""
+    """The number of trailing path components to match against; 0 for the whole path."""
     trailing_slash: bool
-    """Whether folders are matched with a slash at their end."""
+    """Whether a slash is appended to directory names before matching."""
     leading_slash: bool
-    """Whether the path is matched with a slash before it."""
+    """Whether a slash is prepended to the path before matching."""
     pattern: re.Pattern[str]
 
     def matches(self, name: str, *, is_directory: bool) -> bool:
-        """Whether it is about a file or folder. `name` is its path below what is sent."""
+        """Return whether the rule applies to a file or directory. `name` is its path relative to the transfer
+        root.
+        """
         name = _as_latin1(name)
         if self.directories_only and not is_directory:
             return False
@@ -60,13 +62,13 @@ class Rule:
 
 
 class Filters:
-    """The first rule that matches decides; what none matches is sent."""
+    """An ordered list of rules. The first match wins, and a name that matches no rule is sent."""
 
     def __init__(self, rules: Sequence[Rule] = ()) -> None:
         self.rules = rules
 
     def excludes(self, name: str, *, is_directory: bool) -> bool:
-        """Whether it is left out, a folder with all that is in it."""
+        """Return whether the entry is excluded. Excluding a directory excludes all its contents."""
         for rule in self.rules:
             if rule.matches(name, is_directory=is_directory):
                 return not rule.includes
@@ -74,7 +76,7 @@ class Filters:
 
 
 def parse_rules(lines: Iterable[tuple[str, bool]]) -> list[Rule]:
-    """Of patterns, each with whether it includes; `+ `, `- ` and `!` are those of rsync."""
+    """Parse (pattern, includes) pairs. The prefixes `+ ` and `- ` and the pattern `!` work as in rsync."""
     rules: list[Rule] = []
     for text, includes in lines:
         if text == "!":
@@ -87,7 +89,7 @@ def parse_rules(lines: Iterable[tuple[str, bool]]) -> list[Rule]:
 
 
 def patterns_in_file(text: str) -> list[str]:
-    """The patterns in a file: a line each, but for empty ones and those that begin with `#` or `;`."""
+    """Return the patterns in a file, one per line. Skip empty lines and lines that start with `#` or `;`."""
     lines = text.removeprefix("\ufeff").replace("\r\n", "\n").split("\n")
     return [line for line in lines if line and line[0] not in "#;"]
 
@@ -104,7 +106,7 @@ def parse_rule(pattern: str, *, includes: bool) -> Rule:
     body = pattern[1:] if anchored else pattern
     expression = _to_regex(body) if has_wildcards else re.escape(body)
     if has_double_star and not anchored and not starts_with_double_star:
-        # It may begin at any name in the path.
+        # The match may start at any path component.
         expression = f"(?:.*/)?{expression}"
     return Rule(
         includes=includes,
@@ -117,7 +119,7 @@ def parse_rule(pattern: str, *, includes: bool) -> Rule:
 
 
 def _as_latin1(text: str) -> str:
-    """A text that has a character for each byte of the name."""
+    """Return a string that has one character for each byte of the name."""
     return text if text.isascii() else os.fsencode(text).decode("latin-1")
 
 
@@ -145,7 +147,9 @@ def _to_regex(pattern: str) -> str:
 
 
 def _parse_character_class(pattern: str, position: int) -> tuple[str, int]:
-    """The set of characters that begins at `at`, behind its bracket, and where it ends."""
+    """Translate the character class that starts at `position`, just after its `[`. Return the regex and the
+    end position.
+    """
     inverted = pattern[position : position + 1] in ("!", "^")
     position += inverted
     ranges: list[str] = []
@@ -181,7 +185,7 @@ def _parse_character_class(pattern: str, position: int) -> tuple[str, int]:
         position += 1
     if position >= len(pattern):
         return _NEVER_MATCHES, position
-    # Ranges that are empty match nothing.
+    # Empty ranges match nothing.
     if not ranges:
         return ("[^/]" if inverted else _NEVER_MATCHES), position + 1
     return f"(?!/)[{'^' if inverted else ''}{''.join(ranges)}]", position + 1

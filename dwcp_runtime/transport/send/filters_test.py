@@ -1,4 +1,4 @@
-"""The patterns of --exclude and --include, beside the real rsync."""
+"""Compare the handling of `--exclude` and `--include` patterns with the real rsync."""
 
 import os
 import random
@@ -26,7 +26,7 @@ def tree(tmp_path_factory):
 
 
 def included_names(top, filters, prefix=""):
-    """What is sent, folders with a slash at their end."""
+    """Return the names that would be sent. Directory names end with a slash."""
     included = set()
     for entry in os.scandir(top / prefix):
         name = f"{prefix}{entry.name}"

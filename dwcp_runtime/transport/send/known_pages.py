@@ -1,4 +1,4 @@
-"""The sender's questions about what the receiver already has, asked well before the answers are needed."""
+"""Query which pages of a file the receiver already has, well before the encoder needs the responses."""
 
 from __future__ import annotations
 
@@ -18,25 +18,28 @@ if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
 MAX_CONSECUTIVE_MISSES: Final = 32
-"""Answers in a row without a known page after which the receiver is taken not to know this file."""
+"""After this many consecutive responses without a known page, assume that the receiver does not have this
+file.
+"""
 
 _BLOCKS_PER_PROBE: Final = 32
-"""One block in so many is still asked for after that: the receiver may know another part of the file."""
+"""After that, still query one in this many blocks, because the receiver may have another part of the file."""
 
 _RESPONSE_TIMEOUT_SECONDS: Final = 10.0
-"""Seconds to wait for an answer before a block goes without references."""
+"""Time to wait for a response before a block is sent without references."""
 
 _NOT_QUERIED: Final = 0
-"""Stands in a QUERY for the fingerprint of a page that the baseline has."""
+"""In a QUERY, replaces the fingerprint of a page that the baseline has."""
 
 
 class KnownPages:
-    """Asks for blocks in the order in which they will be sent, at most `ahead` before the encoder, for those
-    of their pages that `baseline` does not have. With `written` only what it names is read and asked for: of
-    the rest the receiver has what the source has.
+    """Queries blocks in sending order, at most `ahead` blocks ahead of the encoder.
 
-    The scan reads each block once more than sending alone would; the page cache makes that cheap. Memory: one
-    block for the scan and an answer of a bit per page for each block ahead.
+    Pages that are in `baseline` are not queried. If `written` is given, only the ranges that it returns are
+    read and queried; the receiver already has the rest.
+
+    The scan reads each block one extra time, which the page cache makes cheap. It uses one block of memory,
+    plus one bit per page for each block that it is ahead.
     """
 
     def __init__(
@@ -58,27 +61,33 @@ class KnownPages:
         self._baseline = baseline
         self._written = written
         self._unchanged: dict[int, int] = {}
-        """By block, until the answer: a bit for each page that the receiver has for sure."""
+        """For each block that awaits a response, a bitmap of the pages that the receiver is certain to
+        have.
+        """
         self._responses: dict[int, asyncio.Future[bytes | None]] = {}
-        """By block, from the question until the encoder has taken the answer."""
+        """The response for each block, from the time of the query until the encoder takes it."""
         self._awaited: set[int] = set()
-        """Blocks whose answer the encoder waits for."""
-        # Blocks that the scan has come to and the encoder has not, whether they were asked for or not: else
-        # a scan that rarely asks would be at the end of the file before the first answer.
+        """Blocks whose response the encoder is waiting for."""
+        # Blocks that the scan has reached but the encoder has not, including blocks that were not queried.
+        # Otherwise a scan that rarely queries would reach the end of the file before the first response.
         self._ahead_of_encoder: set[int] = set()
         self._ahead = ahead or max(4, MAX_QUERY_AHEAD // file.block_size)
         self._wake = asyncio.Event()
         self._scanned = 0
-        """The first block that the scan has not come to."""
+        """The first block that the scan has not reached."""
         self._misses = 0
         self._skipped = 0
         self._unqueried: set[int] = set()
-        """Blocks that were not asked for, because no answer before them had a known page."""
+        """Blocks that were not queried because the preceding responses had no known page."""
         self._revisit: list[int] = []
-        """Those of them that are worth a question after all."""
+        """Unqueried blocks that turned out to be worth a query."""
 
     async def run(self) -> None:
-        """Scan the file, and again what turned out to be worth it, until cancelled. DwcpError."""
+        """Scan the file, and revisit unqueried blocks when that becomes worthwhile, until cancelled.
+
+        Raises:
+            DwcpError: The source cannot be read, or a query cannot be sent.
+        """
         buffer = page_buffer(self._block_size)
         while True:
             await self._wait_for_encoder(buffer)
@@ -103,14 +112,14 @@ class KnownPages:
             await self._wake.wait()
 
     def _is_worthwhile(self) -> bool:
-        """A question costs bytes on the wire, and a block has to be read for it."""
+        """Return whether to query the next block. A query costs bandwidth and an extra read of the block."""
         if self._misses < MAX_CONSECUTIVE_MISSES:
             return True
         self._skipped = (self._skipped + 1) % _BLOCKS_PER_PROBE
         return self._skipped == 0
 
     def _next_block(self) -> int | None:
-        """The next one that is due. Holes that are on their way by themselves cost no time to pass over."""
+        """Return the next block to scan. Holes are sent separately, and skipping them costs no time."""
         awaited = [index for index in self._awaited if index >= self._scanned]
         pending = self._schedule.next_pending(self._scanned)
         return min(awaited if pending is None else [*awaited, pending], default=None)
@@ -119,8 +128,7 @@ class KnownPages:
         while True:
             await self._query_revisited(buffer)
             if len(self._ahead_of_encoder) >= self._ahead:
-                # Holes are sent without a question. Their blocks are not pending any more, and must not count
-                # here.
+                # Holes are sent without a query. Their blocks are no longer pending and must not count here.
                 self._ahead_of_encoder = {index for index in self._ahead_of_encoder if self._is_due(index)}
             if len(self._ahead_of_encoder) < self._ahead:
                 return
@@ -147,7 +155,7 @@ class KnownPages:
             self._resolve(index, None)
 
     def _scan(self, index: int, buffer: memoryview) -> tuple[int, ...]:
-        """The fingerprints to ask for: none where every page is zero or in the baseline."""
+        """Return the fingerprints to query, or none if every page is zero or in the baseline."""
         block = buffer[: min(self._block_size, self._source.size - index * self._block_size)]
         self._source.read(index * self._block_size, block)
         if is_zero(block):
@@ -159,7 +167,7 @@ class KnownPages:
         return tuple(queried) if any(each not in (_NOT_QUERIED, ZERO_FINGERPRINT) for each in queried) else ()
 
     def _scan_written(self, index: int, buffer: memoryview) -> tuple[int, ...]:
-        """Zeros for the pages that have not changed."""
+        """Return the fingerprints of a block's written pages, with zero for each unchanged page."""
         assert self._written is not None
         begin = index * self._block_size
         end = min(begin + self._block_size, self._source.size)
@@ -175,11 +183,11 @@ class KnownPages:
         return tuple(queried)
 
     def on_response(self, frame: Answer) -> None:
-        """The receiver's answer; one that nobody waits for is dropped."""
+        """Handle a response from the receiver. A response that is no longer needed is dropped."""
         self._misses += 1
         if any(frame.known):
             self._misses = 0
-            # What was passed over around this block may well be known, too.
+            # The receiver may also have the unqueried blocks near this one.
             self._revisit.extend(sorted(self._unqueried, reverse=True))
             self._unqueried.clear()
             self._wake.set()
@@ -192,7 +200,9 @@ class KnownPages:
         self._resolve(frame.index, known)
 
     async def get(self, index: int) -> bytes | None:
-        """The answer for a block, once: None if it was not asked for or no answer came in time."""
+        """Wait for and consume a block's response. Return None if the block was not queried or the response
+        timed out.
+        """
         waiting = self._responses.get(index)
         if waiting is None:
             if index < self._scanned:
@@ -211,7 +221,7 @@ class KnownPages:
             self.skip(index)
 
     def skip(self, index: int) -> None:
-        """A block goes without references: its answer is not needed, and the scan may go on."""
+        """Discard a block's response because it is not needed, and let the scan advance."""
         self._responses.pop(index, None)
         self._unqueried.discard(index)
         self._ahead_of_encoder.discard(index)

@@ -18,7 +18,7 @@ KNOWN, UNKNOWN = b"\xff" * (PAGES // 8), bytes(PAGES // 8)
 
 
 class FakeReceiver:
-    """Knows the blocks for which `knows` is true, and answers each question soon."""
+    """Has the blocks for which `knows` returns true, and responds to each query promptly."""
 
     def __init__(self, knows):
         self.knows = knows
@@ -36,7 +36,7 @@ class FakeReceiver:
 
 @asynccontextmanager
 async def scanning(path, knows, *, content=None, baseline=None):
-    """A scan of random blocks that goes on beside the test."""
+    """Scan a file of random blocks in the background."""
     path.write_bytes(os.urandom(BLOCKS * MIN_BLOCK) if content is None else content)
     source = FileSource(path)
     receiver = FakeReceiver(knows)
@@ -53,7 +53,7 @@ async def scanning(path, knows, *, content=None, baseline=None):
 
 
 async def next_response(schedule, pages):
-    """What the encoder gets for the next block."""
+    """Take the next block, and return its index and the response that the encoder would get."""
     index = schedule.take()
     async with asyncio.timeout(5):
         return index, await pages.get(index)
@@ -72,7 +72,7 @@ async def test_scan_stays_within_its_lookahead_when_it_rarely_queries(tmp_path):
 async def test_known_page_after_misses_resumes_queries_for_all_remaining_blocks(tmp_path):
     begin = MAX_CONSECUTIVE_MISSES + 5
     async with scanning(tmp_path / "disk.img", lambda index: index >= begin) as (schedule, pages, receiver):
-        # Where the first rare question falls depends on how soon the fruitless answers came.
+        # The position of the first probe depends on how quickly the misses arrived.
         responses = [await next_response(schedule, pages) for _ in range(begin // 2)]
         while begin not in receiver.queried:
             await asyncio.sleep(0.001)

@@ -1,5 +1,7 @@
-"""What lies under the paths of a command, and the names that it gets at the receiver. There may be millions
-of files, so it comes in portions."""
+"""List the files under a command's source paths, and determine their names at the receiver.
+
+There may be millions of files, so the listing is produced in batches.
+"""
 
 from __future__ import annotations
 
@@ -20,25 +22,29 @@ from dwcp_runtime.transport.send.filters import Filters
 from dwcp_runtime.transport.wire.limits import clamp_file_time
 
 BATCH_ENTRIES: Final = 8192
-"""Files from which on a portion ends: a folder is never cut."""
+"""A batch ends once it has at least this many entries. A directory is never split between batches."""
 
 
 class SourcePath(NamedTuple):
-    """A path, and the name at the receiver, empty for its folder itself."""
+    """A local path and its name at the receiver. An empty name means the receiver's top-level directory."""
 
     path: str
     name: str
     filter_path: str
-    """Its name for filters."""
+    """The path that the filter patterns are matched against."""
 
     @classmethod
     def from_argument(cls, path: str, name: str) -> SourcePath:
-        """As with rsync: patterns see the last name of what was typed, and nothing of `PATH/`."""
+        """Build a source from a command-line path. As in rsync, patterns see its last component, or nothing
+        for `PATH/`.
+        """
         filter_path = path.rpartition("/")[2]
         return cls(path, name, "" if filter_path in (".", "..") else filter_path)
 
     def descendant(self, name: str) -> SourcePath | None:
-        """What has this name at the receiver. None where that isn't below it."""
+        """Return the source that is stored as `name` at the receiver, or None if `name` is not under this
+        source.
+        """
         if self.name and f"{name}/".startswith(f"{self.name}/"):
             rest = name[len(self.name) + 1 :]
         elif self.name:
@@ -52,57 +58,59 @@ class SourcePath(NamedTuple):
 
 @dataclass(kw_only=True, slots=True, eq=False)
 class LocalDirectory:
-    """A folder that is sent, and what is known of it at the receiver."""
+    """A directory to send, and what is known about its state at the receiver."""
 
     path: str
     name: str
-    """At the receiver. Empty for the receiver's folder itself."""
+    """The name at the receiver. Empty for the receiver's top-level directory."""
     parent: LocalDirectory | None = None
-    """The one that it is in. None for one that was typed."""
+    """None for a directory that was given on the command line."""
     status: os.stat_result
     filter_prefix: str
-    """What its members' names have before them for filters."""
+    """The prefix that is added to member names before they are matched against the filter patterns."""
     extended: bytes = b""
     members: list[Member] = field(default_factory=list)
     digest: bytes = b""
-    """Of `members`, in an archive."""
+    """The digest of `members`, in archive mode."""
     is_readable: bool = True
     may_collide: bool = False
-    """Whether some file systems take another folder's name for that of this one, or of one around it."""
+    """Whether its name, or an ancestor's, could collide with another directory's on some file systems."""
     is_unchanged: bool = False
-    """Whether it is there with all that is in it."""
+    """Whether the receiver has this directory with all its members."""
     is_absent: bool = False
     is_created: bool = False
-    """Whether the receiver has made it for this transfer."""
+    """Whether the receiver created the directory during this transfer."""
     changed_members: Collection[int] | None = None
-    """Places of members that are others there. None where any may be."""
+    """Indices of the members that differ at the receiver. None if any of them may differ."""
     local_entry: LocalEntry | None = None
-    """What is asked about the folder itself, once it is."""
+    """The entry for the directory itself, once it has been expanded for a query."""
 
 
 class LocalEntry(NamedTuple):
-    """A file, folder or link of this machine."""
+    """A local file, directory or link."""
 
     path: str
     entry: Entry
     directory: LocalDirectory | None = None
-    """The one that it is in, or for a folder itself. None for a file that was typed."""
+    """The containing directory or, for a directory, the directory itself. None for a file given on the
+    command line.
+    """
     hard_link_to: bytes = b""
-    """Under which name the same file came before, if it has several."""
+    """For a file with several hard links, the name under which it was first listed."""
 
     def with_entry(self, entry: Entry) -> LocalEntry:
-        """The same with another entry."""
+        """Return a copy with a different `entry`."""
         return LocalEntry(self.path, entry, self.directory, self.hard_link_to)
 
     def ancestors(self) -> list[LocalEntry]:
-        """Of the folders that it is in, what was asked. The outermost is the first."""
+        """Return the entries of the ancestor directories that have been expanded, outermost first."""
         parent = self.directory.parent if self.directory and self.entry.is_directory else self.directory
         return [each.local_entry for each in reversed([*_self_and_ancestors(parent)]) if each.local_entry]
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class SkippedEntry:
-    """What isn't at the receiver as it should be, and why."""
+    """A path that was not transferred as requested, and the reason."""
 
     path: str
     reason: str
@@ -110,14 +118,14 @@ class SkippedEntry:
 
 @dataclass(kw_only=True, slots=True)
 class Batch:
-    """So much of a listing as is worked on at a time."""
+    """The part of a listing that is processed at one time."""
 
     top_level: list[LocalEntry] = field(default_factory=list)
-    """What is no folder, and in none."""
+    """Source paths that are not directories."""
     directories: list[LocalDirectory] = field(default_factory=list)
-    """Each before those that are in it."""
+    """Parents come before their subdirectories."""
     completed: list[LocalDirectory] = field(default_factory=list)
-    """Those of this portion and of earlier ones of which no more will come."""
+    """Directories from this or earlier batches whose contents have now been listed completely."""
     _count: int = 0
 
     def add(self, directory: LocalDirectory) -> None:
@@ -148,7 +156,9 @@ _KINDS: Final = {
 
 
 def attribute_kinds(extended: bytes) -> set[str]:
-    """What an older receiver doesn't take of a file, folder or link."""
+    """Return the kinds of extended attributes in `extended`, to report what an older receiver does not
+    accept.
+    """
     return {_KINDS.get(name, OTHER_ATTRIBUTES) for name, _ in extended_attributes.unpack(extended)}
 
 
@@ -164,25 +174,28 @@ class _Owners(NamedTuple):
 
 @dataclass(kw_only=True)
 class Listing:
-    """Looks through paths. An `archive` has links and devices as they are; else links are followed, and only
-    files and folders count. What `filters` leave out isn't there."""
+    """Walks the source paths, omitting what `filters` exclude.
+
+    In `archive` mode, symlinks and devices are listed as they are. Otherwise symlinks are followed, and only
+    files and directories are listed.
+    """
 
     archive: bool
     filters: Filters = field(default_factory=Filters)
     served_root: Path | None = None
-    """The folder that is served: links are followed where they lead to what may be reached in it."""
+    """The served directory, if any. Symlinks are followed only if their targets are accessible within it."""
     skipped: list[SkippedEntry] = field(default_factory=list)
     dropped_metadata: Counter[str] = field(default_factory=Counter)
-    """What an archive doesn't carry: for each kind of it, how many files, folders and links have it."""
+    """For each kind of metadata that could not be preserved, the number of entries that have it."""
     files: int = 0
     size: int = 0
     is_empty: bool = True
     _owners: dict[tuple[int, int], _Owners] = field(default_factory=dict)
     _first_names: dict[tuple[int, int], str] = field(default_factory=dict)
-    """Of the files of an archive that have several, by device and inode."""
+    """In archive mode, the first name of each file with several hard links, by device and inode."""
 
     def batches(self, sources: Iterable[SourcePath]) -> Iterator[Batch]:
-        """What lies under paths."""
+        """Walk the sources depth-first, and yield the listing in batches."""
         batch = Batch()
         for source in sources:
             directory = self._list_source(source, batch)
@@ -200,10 +213,13 @@ class Listing:
         yield batch
 
     def _list_source(self, source: SourcePath, batch: Batch) -> LocalDirectory | None:
-        """The folder that was typed; all else goes into the portion."""
+        """Return the directory that `source` names. If it is not a directory, add it to `batch` and return
+        None.
+        """
         path, name, filter_path = source
         try:
-            # A Path would lose the slash by which a link to a folder means the folder.
+            # `Path` would drop the trailing slash that makes a symlink to a directory mean the directory
+            # itself.
             status = os.stat(path, follow_symlinks=not self.archive)  # noqa: PTH116
             is_directory = stat.S_ISDIR(status.st_mode)
             if filter_path and self.filters.excludes(filter_path, is_directory=is_directory):
@@ -229,7 +245,7 @@ class Listing:
         return None
 
     def _read_directory(self, directory: LocalDirectory) -> list[LocalDirectory]:
-        """Find its members. Those that are folders."""
+        """Read a directory's members, and return its subdirectories."""
         is_excluded = self._exclusion_check(directory.filter_prefix)
         try:
             if self.archive:
@@ -242,7 +258,7 @@ class Listing:
             self._skip(directory.path, error)
             directory.is_readable = False
             return []
-        # Comprehensions: there may be millions of files.
+        # Use comprehensions for speed, because there may be millions of files.
         sizes = [status.st_size for _, status, _ in directory.members if stat.S_ISREG(status.st_mode)]
         self.files += len(sizes)
         self.size += sum(sizes)
@@ -275,7 +291,7 @@ class Listing:
     def _members_following_symlinks(
         self, directory: LocalDirectory, is_excluded: Callable[[str, bool], bool] | None
     ) -> Iterator[Member]:
-        """What is in a folder where links are followed."""
+        """Yield a directory's members, following symlinks."""
         ancestors = {(each.status.st_dev, each.status.st_ino) for each in _self_and_ancestors(directory)}
         with os.scandir(directory.path) as scan:
             listed = sorted(scan, key=lambda member: member.name)
@@ -302,7 +318,7 @@ class Listing:
                 self.skipped.append(SkippedEntry(path=member.path, reason=str(error)))
 
     def record_dropped_attributes(self, batch: Batch) -> None:
-        """Note that the receiver takes no extended attributes."""
+        """Count the extended attributes in a batch as dropped, because the receiver does not accept them."""
         for local in batch.top_level:
             self.dropped_metadata.update(attribute_kinds(local.entry.extended))
         for directory in batch.directories:
@@ -312,7 +328,9 @@ class Listing:
                 self.dropped_metadata.update(attribute_kinds(extended))
 
     def expand(self, batch: Batch) -> list[LocalEntry]:
-        """Each folder, before what is in it: what may be another one there, and large files in any case."""
+        """Return the entries that may differ at the receiver, plus all large files. Directories precede their
+        members.
+        """
         entries = list(batch.top_level)
         for directory in batch.directories:
             changed = () if directory.is_unchanged else directory.changed_members
@@ -328,7 +346,8 @@ class Listing:
             ):
                 entry = self._entry(directory.path, directory.name, directory.status, directory.extended)
                 if parent is not None:
-                    # A link that has the name of the outermost folder is the receiver's own, and followed.
+                    # Only subdirectories may replace a symlink. One in place of the top directory belongs to
+                    # the receiver and is followed.
                     allowed = self._may_replace(directory.filter_prefix.removesuffix("/"), is_directory=False)
                     content = ContentMode.INLINE if self.archive else entry.content
                     entry = entry._replace(content=content).replacing(allowed=allowed)
@@ -351,16 +370,19 @@ class Listing:
         return entries
 
     def directory_query(self, directory: LocalDirectory) -> LocalEntry:
-        """What asks whether all that is in a folder is there."""
+        """Return the entry that queries whether the receiver has all members of a directory."""
         entry = self._entry(directory.path, directory.name, directory.status, directory.extended)
-        # What lies behind a link that it replaces is not what it has.
+        # If the directory replaces a symlink, the contents of the symlink's target must not count as present.
         entry = entry if directory.parent is None else entry.replacing()
         return LocalEntry(
             path=directory.path, entry=entry._replace(link=directory.digest, content=ContentMode.PRESENT)
         )
 
     def member_queries(self, directory: LocalDirectory) -> list[Entry]:
-        """What asks which members of a folder are there. None where it has others by now."""
+        """Return the entries that query which members of a directory the receiver has.
+
+        The list is empty if the directory's members have changed since it was listed.
+        """
         try:
             members, digests = directory_digest.digest_members(
                 directory.path, self._label, is_excluded=self._exclusion_check(directory.filter_prefix)
@@ -378,7 +400,9 @@ class Listing:
         ]
 
     def _exclusion_check(self, filter_prefix: str) -> Callable[[str, bool], bool] | None:
-        """What the filters leave out of a folder, whose members have `below` before their names for them."""
+        """Return a predicate for the excluded members of the directory with this prefix, or None if there are
+        no rules.
+        """
         if not self.filters.rules:
             return None
         excludes = self.filters.excludes
@@ -395,7 +419,9 @@ class Listing:
         return self._owners.setdefault((user, group), _Owners(user_name, group_name, label))
 
     def _may_replace(self, filter_path: str, *, is_directory: bool) -> bool:
-        """Whether what the receiver may have under a name is not what the filters leave out."""
+        """Return whether an existing entry of this name and type may be replaced, because no pattern excludes
+        it.
+        """
         return not self.filters.rules or not self.filters.excludes(filter_path, is_directory=is_directory)
 
     def _skip(self, path: str, error: OSError) -> None:
@@ -403,7 +429,7 @@ class Listing:
 
     def _entry(self, path: str, name: str, status: os.stat_result, extended: bytes = b"") -> Entry:
         if stat.S_ISBLK(status.st_mode) and not self.archive:
-            # Its content, as for a single PATH.
+            # Send the device's content, as when it is the only PATH.
             return Entry(os.fsencode(name), stat.S_IFREG | 0o600, size=_size_of_device(path))
         if not self.archive:
             size = status.st_size if stat.S_ISREG(status.st_mode) else 0
@@ -433,19 +459,19 @@ def _size_of_device(path: str) -> int:
 
 
 def _self_and_ancestors(directory: LocalDirectory | None) -> Iterator[LocalDirectory]:
-    """A folder and those that it is in."""
+    """Yield a directory and then its ancestors, innermost first."""
     while directory is not None:
         yield directory
         directory = directory.parent
 
 
 def exists_locally(name: str, sources: Iterable[SourcePath], filters: Filters) -> bool:
-    """Whether any of the sources has what would be called so at the receiver, or may have it."""
+    """Return whether any source has, or may have, an entry that would be stored as `name` at the receiver."""
     return any(
         source.name.startswith(f"{name}/")
         or (
             (descendant := source.descendant(name)) is not None
-            # Nobody knows what would be in something that is gone.
+            # If the source itself is missing, there is no way to know what it would contain.
             and (_exists(descendant, filters) or not os.path.lexists(source.path))
         )
         for source in sources
@@ -465,8 +491,10 @@ def _exists(source: SourcePath, filters: Filters) -> bool:
 
 
 def colliding_names(names: Iterable[bytes]) -> list[list[int]]:
-    """Groups of two or more names that some file systems take for one, by their places: they differ only by
-    case or by how an accent is written."""
+    """Return groups of indices of names that some file systems treat as equal.
+
+    Such names differ only in case or in Unicode normalization. Each group has at least two members.
+    """
     folded = [name.lower() if name.isascii() else _casefolded(name) for name in names]
     if len(set(folded)) == len(folded):
         return []

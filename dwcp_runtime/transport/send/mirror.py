@@ -1,4 +1,4 @@
-"""Finds out what a receiver has that `--delete` removes."""
+"""Query the receiver's directories to find the entries that `--delete` removes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ from dwcp_runtime.transport.send.listing import LocalDirectory, SourcePath, exis
 
 
 class MirrorPlanner:
-    """Looks at folders at the receiver, each after those that it is in."""
+    """Plans removals one batch of directories at a time. Parents must be passed before their
+    subdirectories.
+    """
 
     def __init__(
         self,
@@ -30,10 +32,13 @@ class MirrorPlanner:
         self._shadowed: set[str] = set()
 
     async def plan(self, directories: Sequence[LocalDirectory]) -> RemovalPlan:
-        """See `removal.plan`. DwcpError."""
+        """Return the removal plan for these directories; see `removal.plan`. Raise DwcpError if a query
+        fails.
+        """
         sent: dict[str, SentDirectory] = {}
         for directory in directories:
-            # Of one that couldn't be read, or that is new there, nothing can be too much.
+            # There is nothing to remove from a directory that is unreadable, unchanged or new at the
+            # receiver.
             if directory.is_readable and not directory.is_unchanged and not directory.is_absent:
                 members = sent.setdefault(directory.name, SentDirectory(directory.filter_prefix, {})).members
                 members.update({name: stat.S_ISDIR(status.st_mode) for name, status, _ in directory.members})

@@ -1,5 +1,8 @@
-"""Sending folders and many files: the receiver says what it lacks, small files travel in bundles, and each
-large one as a transfer of its own."""
+"""Send directories and multiple files.
+
+The receiver reports which files it lacks. Small files are then sent in bundles, and each large file as a
+separate transfer.
+"""
 
 from __future__ import annotations
 
@@ -54,34 +57,39 @@ from dwcp_runtime.transport.wire.limits import MAX_BUNDLED
 T = TypeVar("T")
 
 BUNDLE_BYTES: Final = 32 << 20
-"""Bytes of files in one bundle, which lies in memory; the last file may go beyond."""
+"""Bytes of file content in one bundle, which is held in memory. The last file may exceed this limit."""
 
 MAX_CONCURRENT_LARGE_FILES: Final = 4
-"""Large files that are sent at a time: each spends a few round trips on its beginning and end."""
+"""Send several large files at once, because each one spends a few round trips on starting and finishing."""
 
 _PER_FILE_ERRORS: Final = frozenset(
     {ErrorCode.SOURCE_CHANGED, ErrorCode.BAD_NAME, ErrorCode.LIMIT, ErrorCode.IO, ErrorCode.ROOT_MISMATCH}
 )
-"""Errors that concern a single file: the others go on."""
+"""Errors that affect only one file. The other files are still sent."""
 
 _OLD_RECEIVER: Final = "the receiver runs an older version that accepts only regular files"
 
 
 class MultiFileSender:
-    """Sends `sources`, paths with their names at the receiver. `request` says how, and what to call all of
-    it. `run` may be called once. What didn't get there is in `left`.
+    """Sends `sources`, which are pairs of a local path and a name at the receiver. Call `run` only once.
 
-    What `filters` leave out isn't sent. If it is `dry`, nothing is: `changes` has what would be.
+    Entries that could not be transferred are listed in `skipped`.
 
-    With `deletes`, what only the receiver has in the folders that are sent is removed, if there is no more
-    of it than so many files and folders.
+    Memory use is a few listing batches and three bundles, regardless of the number of files. In addition, the
+    sender remembers files with several hard links, the entries to remove and, with `list_changes`, a few
+    bytes per change.
 
-    Of an `archive`, small files with the size and time of those at the receiver are taken as the same, unless
-    `checksum` is set.
-
-    Memory is that of a few portions of the listing and of three bundles, however many files there are. Beside
-    that it remembers files with several names, what is to be removed, and if it `lists` changes a few bytes
-    of each."""
+    Args:
+        request: The transfer options, and the name of the transfer as a whole.
+        archive: Preserve attributes, and treat small files with the same size and modification time as
+            unchanged.
+        checksum: Compare small files by content, even in archive mode.
+        filters: Patterns for the entries to exclude.
+        dry_run: Send nothing, and record in `changes` what would be sent.
+        list_changes: Record the changes at the receiver in `changes`.
+        max_deletes: If set, remove entries that only the receiver has in the sent directories, provided that
+            there are no more than this many.
+    """
 
     def __init__(
         self,
@@ -118,19 +126,21 @@ class MultiFileSender:
         self._disk_lock = asyncio.Lock()
         self._removal = RemovalPlan()
         self._blocked: set[bytes] = set()
-        """Names for which there is no room yet, or never, since something else is there."""
+        """Names that cannot be sent yet, or at all, because another entry is in the way at the receiver."""
         self._mirrored: dict[str, LocalEntry] = {}
-        """Folders in which something is to be removed, and those around: their attributes come last."""
+        """Directories from which entries will be removed, and their ancestors. Their attributes are set
+        last.
+        """
         self._sending: asyncio.Task[None] | None = None
-        """The last bundle: the next one is read meanwhile."""
+        """The task that sends the latest bundle. The next bundle is read in the meantime."""
         self._colliding: list[LocalEntry] = []
-        """Files whose names some file systems take for those of others."""
+        """Files whose names could collide with others on some file systems."""
         self._one_by_one = False
-        """Whether the receiver doesn't know bundles."""
+        """Whether files are sent separately because the receiver does not support bundles."""
 
     @property
     def error(self) -> DwcpError | None:
-        """Why it failed."""
+        """The error with which the transfer failed, if any."""
         return self._lifetime.error
 
     @property
@@ -143,17 +153,17 @@ class MultiFileSender:
 
     @property
     def unchanged_by_time(self) -> int:
-        """Those of them whose content nobody has compared: size and time are the same."""
+        """The number of `unchanged` files that matched by size and modification time only, not by content."""
         return self._comparison.unchanged_by_time
 
     @property
     def changes(self) -> Iterable[tuple[str, Change]]:
-        """What the receiver gets, by its name there."""
+        """The changes at the receiver, by their names at the receiver."""
         return self._bundles.changes
 
     @property
     def dropped_metadata(self) -> dict[str, int]:
-        """What an archive doesn't carry, by kind, and of how many files."""
+        """For each kind of metadata that could not be preserved, the number of files that have it."""
         return dict(sorted(self._listing.dropped_metadata.items()))
 
     @property
@@ -161,7 +171,9 @@ class MultiFileSender:
         return [*self._listing.skipped, *self._bundles.skipped]
 
     async def run(self) -> Progress:
-        """To the end. The outcome is in the progress and in `left`; raises CancelledError only."""
+        """Send everything and return the final progress; see also `skipped`. Only CancelledError is
+        raised.
+        """
         await self._lifetime.run(self._run())
         return self.progress()
 
@@ -185,7 +197,9 @@ class MultiFileSender:
                 )
 
     async def _send_all(self, sources: Iterable[SourcePath]) -> None:
-        """While one portion is sent, the receiver compares the next one, and others are looked for here."""
+        """Run the pipeline: while one batch is sent, the receiver compares the next one, and further batches
+        are listed.
+        """
         batches = self._listing.batches(sources)
         prefetcher = BatchPrefetcher(lambda: self._run_disk_work(next, batches, None))
         comparing = asyncio.ensure_future(self._next_compared_batch(prefetcher))
@@ -198,8 +212,11 @@ class MultiFileSender:
             await asyncio.gather(comparing, prefetcher.close(), return_exceptions=True)
 
     async def _next_compared_batch(self, prefetcher: BatchPrefetcher) -> Batch | None:
-        """What is to be sent next. Each step takes round trips, so where little has changed, several portions
-        are asked about at once, and what is left of them goes together."""
+        """Return the next batch to send, after comparing its directories with the receiver's.
+
+        Each step takes round trips. If little has changed, several batches are therefore queried at once, and
+        their remaining entries are merged into one batch.
+        """
         batch = await prefetcher.next()
         if batch is None:
             return None
@@ -217,8 +234,10 @@ class MultiFileSender:
         return joined
 
     async def _run_disk_work(self, work: Callable[..., T], *args: Any) -> T:
-        """Look for files or read them in a thread, one at a time: two would hand Python's lock to and fro at
-        each file, which takes longer than to wait."""
+        """List or read files in a worker thread, one call at a time.
+
+        Two threads would contend for the GIL at every file, which is slower than waiting.
+        """
         async with self._disk_lock:
             return await asyncio.to_thread(work, *args)
 
@@ -233,7 +252,7 @@ class MultiFileSender:
         elif self._listing.archive and not self._bundles.supports_trees:
             self._listing.record_dropped_attributes(batch)
         for directory in batch.directories:
-            # Those that they are in stay known.
+            # Free the members. The directory itself is still referenced as a parent.
             directory.members = []
 
     async def _send_changes(self, batch: Batch) -> None:
@@ -252,8 +271,9 @@ class MultiFileSender:
     async def _send_contents(
         self, missing: Sequence[tuple[LocalEntry, bytes]], completed: Sequence[LocalDirectory] = ()
     ) -> None:
-        """Send files, each with the digest that the receiver told, and give folders that have `ended` their
-        attributes."""
+        """Send files, each given with the digest that the receiver reported, and set the attributes of
+        `completed` directories.
+        """
         large = [each for each, _ in missing if each.entry.size >= LARGE_BYTES]
         if self._dry_run:
             for index in await self._comparison.find_different_content(large):
@@ -264,14 +284,14 @@ class MultiFileSender:
         )
         items = await self._next_bundle(small)
         while small:
-            # Files are read while others are sent.
+            # Read the next bundle while the previous one is being sent.
             await self._start_bundles(items)
             items = await self._next_bundle(small)
         last += [each for directory in completed if (each := self._entry_to_restore(directory))]
         await self._start_bundles([*items, *((each, b"") for each in last)])
 
     async def _link(self, files: Sequence[tuple[LocalEntry, bytes]]) -> list[tuple[LocalEntry, bytes]]:
-        """Have files made that are others under another name. Those whose content has to be sent."""
+        """Have the receiver create hard links, and return the files whose content must be sent instead."""
         await self._wait_for_bundle()
         missing: list[tuple[LocalEntry, bytes]] = []
         for first in range(0, len(files), MAX_BUNDLED):
@@ -289,7 +309,7 @@ class MultiFileSender:
         return missing
 
     def _entry_to_restore(self, directory: LocalDirectory) -> LocalEntry | None:
-        """What gives a folder its attributes again. None where nothing has changed them."""
+        """Return the entry that restores a directory's attributes, or None if nothing has changed them."""
         local = directory.local_entry
         if local is None or not self._listing.archive or directory.name in self._mirrored:
             return None
@@ -298,7 +318,7 @@ class MultiFileSender:
         return local if is_touched or local.entry.mode & 0o700 != 0o700 else None
 
     async def _start_bundles(self, items: Sequence[BundleItem]) -> None:
-        """Begin to send bundles, each once the one before is there."""
+        """Start sending `items` in bundles, each after the previous bundle has arrived."""
         for first in range(0, len(items), MAX_BUNDLED):
             await self._wait_for_bundle()
             self._sending = asyncio.ensure_future(self._send_bundle(items[first : first + MAX_BUNDLED]))
@@ -308,7 +328,7 @@ class MultiFileSender:
             await self._sending
 
     async def _plan_removal(self, batch: Batch) -> None:
-        """Note what is to be removed in these folders, and what has to wait for that."""
+        """Record what to remove from the batch's directories, and which entries must wait for that."""
         plan = await self._mirror.plan(batch.directories)
         self._removal.add(plan)
         self._blocked |= {os.fsencode(name) for name in (*plan.refused, *(each.name for each in plan.before))}
@@ -319,7 +339,7 @@ class MultiFileSender:
                 self._mirrored |= {os.fsdecode(each.entry.name): each for each in ancestors}
 
     async def _remove(self, removal: RemovalPlan) -> None:
-        """Remove what only the receiver has, and send what something there was in the way of."""
+        """Remove the entries that only the receiver has, and send the entries that they were blocking."""
         if removal.reason:
             self._bundles.skip("--delete", removal.reason)
         self._bundles.changes.removed |= {os.fsencode(each) for each in removal.names}
@@ -342,7 +362,7 @@ class MultiFileSender:
                     self._bundles.record_change(each.entry.name, change)
         else:
             await self._send_all(waiting)
-        # They were counted before.
+        # These files were already counted.
         self._listing.files, self._listing.size = files, size
         self._progress.size = size
         await self._wait_for_bundle()
@@ -352,7 +372,7 @@ class MultiFileSender:
             await self._start_bundles([(each, b"") for each in self._mirrored.values()])
 
     async def _remove_trees(self, trees: Sequence[Tree]) -> list[tuple[str, str]]:
-        """What wasn't removed, and why."""
+        """Remove trees at the receiver, and return the names that were not removed, each with the reason."""
         if self._dry_run or not trees:
             return []
         refused = (await self._query_client.remove(trees)).refused
@@ -363,8 +383,11 @@ class MultiFileSender:
         return refused
 
     async def _next_bundle(self, small: deque[tuple[LocalEntry, bytes]]) -> list[BundleItem]:
-        """The files of the next bundle, taken from `small`, where each has the digest that the receiver told.
-        Those whose content it has go without that, for their attributes."""
+        """Take the files for the next bundle from `small`, which pairs each file with the receiver's digest.
+
+        In archive mode, a file whose content the receiver already has is included without content, to set its
+        attributes.
+        """
         items, unchanged_sizes = await self._run_disk_work(self._read_bundle, small)
         self._comparison.record_unchanged(unchanged_sizes)
         for local, _ in items:
@@ -373,7 +396,9 @@ class MultiFileSender:
         return items
 
     def _read_bundle(self, small: deque[tuple[LocalEntry, bytes]]) -> tuple[list[BundleItem], list[int]]:
-        """The same, with the sizes of the files that the receiver has."""
+        """Do the disk work of `_next_bundle`. Also return the sizes of the files that the receiver already
+        has.
+        """
         items: list[BundleItem] = []
         unchanged_sizes: list[int] = []
         size, ahead, follow = 0, 0, not self._listing.archive
@@ -420,10 +445,10 @@ class MultiFileSender:
         self._progress.record_sent(sum(len(content) for _, content in items))
 
     async def _send_separately(self, files: Sequence[LocalEntry]) -> list[LocalEntry]:
-        """Send files as transfers of their own. Those with which something is still to be done there."""
+        """Send each file as a separate transfer, and return those that still need an entry in a bundle."""
         if self._request.rate_limit or self._request.current_rate_limit():
             await self._wait_for_bundle()
-        # What the user limits is limited for all of them together.
+        # A rate limit applies to all files together, so send them one at a time.
         low, high = self._request.streams
         concurrency = (
             1
@@ -440,7 +465,9 @@ class MultiFileSender:
     async def _send_large(
         self, local: LocalEntry, request: SendRequest, slots: asyncio.Semaphore
     ) -> Entry | None:
-        """Send one of them. What is still to be done with it, as an entry of a bundle."""
+        """Send one file separately. Return the bundle entry that sets its attributes or its real name, if one
+        is needed.
+        """
         entry = local.entry
         name = os.fsdecode(entry.name)
         is_printable = name.isprintable()
@@ -461,14 +488,14 @@ class MultiFileSender:
         else:
             self._comparison.unchanged += 1
         if self._listing.archive and sender.status is not None:
-            # It may have changed since it was listed.
+            # The file may have changed since it was listed.
             entry = entry.with_status(sender.status, entry.content)
         if not is_printable:
             return entry._replace(content=ContentMode.PRESENT, link=os.fsencode(name))
         return entry._replace(content=ContentMode.PRESENT) if self._listing.archive else None
 
     async def _send_one_by_one(self, batch: Batch) -> None:
-        """To a receiver that doesn't know bundles."""
+        """Send a batch to a receiver that does not support bundles."""
         if self._listing.archive:
             self._bundles.skip("--archive", f"{_OLD_RECEIVER}, without their timestamps and owners")
         if self._dry_run or self._max_deletes is not None:
@@ -494,7 +521,7 @@ class MultiFileSender:
 
 
 def _possibly_colliding(files: Sequence[LocalEntry]) -> list[LocalEntry]:
-    """Those whose names some file systems may take for those of others."""
+    """Return the files whose names could collide with others on some file systems."""
     indices = {index for group in colliding_names(each.entry.name for each in files) for index in group}
     return [
         each

@@ -31,7 +31,7 @@ def source_dir(tmp_path):
 
 @pytest.fixture
 def source_tree(source_dir):
-    """Small files, one large between them, an empty one, an empty folder."""
+    """Create small files, one large file, an empty file and an empty directory."""
     (source_dir / "a/empty").mkdir(parents=True)
     for number in range(20):
         image(source_dir / "a" / f"{number}.txt", 1000 + number, seed=number)
@@ -46,7 +46,7 @@ def make_sender(ends, directory, *, name="there", archive=False, **options):
 
 
 async def send_tree(ends, directory, **options):
-    """The sender after it has sent the folder."""
+    """Send the directory, assert that the transfer succeeded, and return the sender."""
     sender = make_sender(ends, directory, **options)
     progress = await sender.run()
     assert (progress.state, progress.error) == (State.DONE, None)
@@ -77,7 +77,7 @@ async def test_directory_arrives_complete_and_resend_transfers_only_changes(
 
 
 def change_keeping_size_and_mtime(path):
-    """Other content, with the size and the time of before."""
+    """Change a file's content without changing its size or modification time."""
     before = path.stat()
     path.write_bytes(bytes(before.st_size - 1) + b"x")
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -92,7 +92,7 @@ async def test_change_with_same_size_and_mtime_is_detected_in_large_files_or_wit
     change_keeping_size_and_mtime(source_tree / "a/3.txt")
     change_keeping_size_and_mtime(source_tree / "b.img")
     again = await send_tree(ends, source_tree, archive=True)
-    # All but the large file, and the empty one, of which there is nothing to compare.
+    # The 20 exclude the large file and the empty file, which has no content to compare.
     assert (again.files, again.unchanged, again.unchanged_by_time) == (22, 21, 20)
     target_dir = tmp_path / "there/there"
     assert (target_dir / "b.img").read_bytes() == (source_tree / "b.img").read_bytes()
@@ -112,7 +112,7 @@ async def test_identical_large_file_is_compared_and_not_rewritten(
     target_dir = tmp_path / "there/there"
     shutil.copytree(source_tree, target_dir)
     if not reports_roots:
-        # As a receiver of an older version, which then gets it once more.
+        # Simulate an older receiver, which gets the file again.
         monkeypatch.setattr(unpack, "file_root", lambda file, **options: None)
     async with receiving(tmp_path / "there") as ends:
         before = (target_dir / "b.img").stat().st_ino
@@ -128,7 +128,7 @@ async def test_file_overwritten_by_case_collision_is_reported(tmp_path, ends, so
     source_dir = tmp_path / "here"
     (source_dir / "a/3.TXT").write_bytes(b"other")
     assert (await send_tree(ends, source_tree, archive=True)).skipped == []
-    # As a file system that takes capitals for small letters.
+    # Simulate a case-insensitive file system.
     monkeypatch.setattr(BundlePaths, "resolve", lambda self, name: find(self, name.lower()))
     sender = make_sender(ends, source_tree, archive=True, name="small", checksum=True)
     assert (await sender.run()).state is State.DONE
@@ -163,7 +163,7 @@ def test_small_file_is_reread_after_a_torn_read(tmp_path, monkeypatch):
     contents = [b"old new", b"new new"]
 
     def torn(file, size, offset):
-        # The time stays as it is.
+        # As with a write through mmap, the modification time does not change.
         return contents.pop(0) if contents else read(file, size, offset)
 
     monkeypatch.setattr(os, "pread", torn)
@@ -188,7 +188,7 @@ async def test_interrupted_directory_transfer_reports_durable_bytes_and_resumes(
 
 async def test_small_files_are_sent_in_one_bundle(ends, source_tree):
     await send_tree(ends, source_tree)
-    # The question, the large file, and all others.
+    # One transfer each for the query, the large file and all other files.
     await until(lambda: len(ends.completed) == 3)
 
 
@@ -216,7 +216,7 @@ async def test_bundle_is_rejected_up_front_without_space_for_both_bundle_and_fil
 async def test_bundle_target_directory_is_not_read_as_a_disk_image(tmp_path, source_tree, caplog):
     async with receiving(tmp_path / "there") as ends:
         for number in range(1, 5):
-            # One of these bundles is about as long as the folder itself.
+            # One of these bundles has about the same size as the directory itself.
             for more in range(4**number):
                 (source_tree / f"a/{number}-{more}").write_bytes(b"")
             await send_tree(ends, source_tree)
@@ -281,7 +281,7 @@ async def test_disk_failure_while_unpacking_publishes_no_file_and_retry_resends_
     tmp_path, ends, source_tree, monkeypatch
 ):
     with monkeypatch.context() as patched:
-        # The question finds folders to make, which is the other sync.
+        # Create the directories first. Otherwise the query would create them, which also syncs.
         (tmp_path / "there/there/a/empty").mkdir(parents=True)
         patched.setattr(unpack, "sync_file_system", Mock(side_effect=OSError(errno.EIO, "broken")))
         failed = make_sender(ends, source_tree)

@@ -1,4 +1,4 @@
-"""What a receiver with TREES adds to sending folders."""
+"""Tests of directory transfers that need a receiver with the TREES capability."""
 
 import errno
 import itertools
@@ -48,7 +48,7 @@ async def send_tree(ends, directory, *, archive=True, **options):
 
 
 def tree_state(top):
-    """Names, kinds, permissions, times and contents of all in a folder."""
+    """Return the name, mode, modification time and content of everything in a directory."""
     return {
         path.relative_to(top).as_posix(): (
             path.lstat().st_mode,
@@ -153,7 +153,7 @@ async def test_extended_attributes_are_preserved_or_reported_as_dropped_by_old_r
 
 
 def acl(*, user):
-    """That of a file which another user may read: acl(5), and posix_acl_xattr.h of Linux."""
+    """Return an ACL that lets another user read a file; see acl(5) and posix_acl_xattr.h in Linux."""
     entries = [(1, 6, -1), (2, 4, user), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
     return b"\2\0\0\0" + b"".join(
         tag.to_bytes(2, "little")
@@ -354,7 +354,8 @@ async def test_hard_links_are_preserved_and_snapshots_send_no_content(tmp_path, 
         assert {(target_dir / each / name).stat().st_ino for each in "123"} == {
             (target_dir / "1" / name).stat().st_ino
         }
-    # A neighbour puts another file in the first one's place, of the same size: nothing is linked to that.
+    # Another process replaces the first file with one of the same size. Nothing may be linked to the
+    # replacement.
     snapshot("4")
     other = image(tmp_path / "other", 100, seed=5)
     other.rename(target_dir / "1/small")

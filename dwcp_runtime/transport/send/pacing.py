@@ -1,11 +1,13 @@
-"""What is done about BBR: how fast the streams of a transfer may pace together, and when more help. Pure.
+"""Cap the pacing rate of BBR streams, and detect random packet loss, under which more streams help. No I/O.
 
-BBR takes the fastest it was acknowledged for its bandwidth. Several streams that begin together each double
-their rate until all of them see no more, and what a recovery from loss releases at once counts as speed: over
-1 Gbit/s, 150 ms and one packet in a hundred lost, eight streams were seen to pace at 4.4 Gbit/s together, and
-to send every packet 1.6 times. A stream that waits for its next block and then has it at once is as wrong.
-What was delivered says better what the path carries, and the queue before its narrowest link says whether
-more than that was sent.
+BBR takes the highest acknowledged rate as its bandwidth. Streams that start together each double their rate
+until none of them gains any more, and the burst that follows loss recovery counts as bandwidth too. On a 1
+Gbit/s link with 150 ms RTT and 1% loss, eight streams were measured pacing at 4.4 Gbit/s in total and sending
+each packet 1.6 times. A stream that waits for its next block and then gets it all at once overestimates in
+the same way.
+
+The delivered rate is a better estimate of the path's capacity, and the queue at the bottleneck link shows
+whether more than that was sent.
 """
 
 from __future__ import annotations
@@ -18,88 +20,109 @@ from dwcp_runtime.transport.connection.tcp_info import TcpInfo
 Stream = TypeVar("Stream", bound=Hashable)
 
 FAIR_FACTOR: Final = 1.5
-"""Each stream may always pace at this many times its equal part of what the path carries, to probe."""
+"""To probe for bandwidth, each stream may always pace at this multiple of its equal share of the path's
+rate.
+"""
 
 OWN_RATE_FACTOR: Final = 2.0
-"""Each stream may pace at this many times what it delivered itself, to make up for slower ones."""
+"""To make up for slower streams, each stream may pace at this multiple of its own delivered rate."""
 
 GROWTH_FACTOR: Final = 1.25
-"""While a path carries this many times more than before, it is still being filled, as in BBR."""
+"""As in BBR, the path is still filling while its rate grows by at least this factor."""
 
 QUEUE_SHARE: Final = 0.1
-"""Share of the round trip that packets should wait in the queue. With some packets there the path is never
-idle, and a queue that has room for a fifth of a round trip does not overflow."""
+"""The target queueing delay, as a fraction of the RTT.
+
+With some packets queued, the path is never idle, and a queue that holds a fifth of an RTT does not overflow.
+"""
 
 MIN_QUEUE_SECONDS: Final = 0.005
-"""Seconds that packets should wait there at least: a busy CPU alone costs a millisecond or two."""
+"""The minimum target queueing delay. A busy CPU alone adds one or two milliseconds."""
 
 CORRECTION_PER_SECOND: Final = 1.5
-"""How strongly the rate is corrected: by this share of itself for each second of queue too much or too few.
-The effect is seen up to 0.4 s later, at a round trip of 150 ms, and until then the rate is corrected again:
-from about 4 on the queue would swing."""
+"""The controller's gain: the fraction by which the rate changes per second of deviation from the target
+delay.
+
+At 150 ms RTT, a correction takes up to 0.4 s to show, and the rate keeps being corrected until then. With a
+gain of about 4 or more, the queue would oscillate.
+"""
 
 DRAIN_SHARE: Final = 0.92
-"""Share of what the path carries that is always sent, however long the queue is."""
+"""The fraction of the path's rate that is always allowed, however long the queue is."""
 
 DRAIN_SECONDS: Final = 4.0
-"""Seconds that a queue has to come down to twice what is wanted: at `DRAIN_SHARE` one of 300 ms does. If it
-stays longer, others fill it, and for as long again this transfer takes its part of the path as they do."""
+"""Time allowed for the queue to drain to twice its target. At `DRAIN_SHARE`, a 300 ms queue drains in this
+time.
+
+If the queue stays longer, other flows are filling it. This transfer then competes with them for its share for
+the same length of time.
+"""
 
 MIN_PEAK_SHARE: Final = 0.75
-"""Share of the rate of the last minute below which the rate does not fall: round trips also grow when a CPU
-is busy, and then the path carries as much as before."""
+"""The rate never falls below this fraction of the last minute's peak. A busy CPU also increases the RTT,
+although the path's capacity is unchanged.
+"""
 
 _EMPTY_ROUND_TRIPS: Final = 2.0
-"""Round trips without a queue after which the path is being filled again, if they take `_EMPTY_SECONDS`."""
+"""Start filling the path again after this many round trips without a queue, but not before
+`_EMPTY_SECONDS`.
+"""
 
 _EMPTY_SECONDS: Final = 0.25
-"""Seconds without a queue that it takes at least."""
+"""The minimum time without a queue before the path is filled again."""
 
 _SMOOTH_HALF_LIFE_SECONDS: Final = 0.25
-"""After so many seconds the smoothed rate has made half of a change."""
+"""Half-life of the smoothed rate."""
 
 _BEST_HALF_LIFE_SECONDS: Final = 8.6
-"""After so many seconds the best rate of a single look counts half."""
+"""Half-life of the best rate in a single sample."""
 
 _PEAK_HALF_LIFE_SECONDS: Final = 35.0
-"""After so many seconds the best smoothed rate counts half."""
+"""Half-life of the best smoothed rate."""
 
 
 class PacingCaps:
-    """Feed it what each stream delivered; it gives a cap for each, or none while the path is being filled.
-    Rates are bytes per second, times seconds.
+    """Computes a pacing cap for each stream from its delivered rate. There are no caps while the path is
+    still filling.
 
-    A queue says that the path is full: without one there is room, however little the streams were seen to
-    gain. Where packets are lost at random BBR ends its start early, and a cap at what it reached by then
-    would keep it there. `begin` is what all may pace at together before anything is known of the path, where
-    what is sent twice costs more than the time to find its rate; None leaves that to BBR.
+    Rates are in bytes per second, and times in seconds.
+
+    Only a queue shows that the path is full. Without one there is spare capacity, however little the streams
+    gained. Under random loss, BBR leaves its startup phase early, and a cap at the rate reached by then would
+    keep it there.
+
+    `initial_rate` caps the total rate until something is known about the path. Use it when retransmissions
+    cost more than the time needed to find the rate. With None, BBR finds the initial rate.
     """
 
     def __init__(self, *, initial_rate: float | None = None) -> None:
         self.queued = False
-        """Whether there was a queue at the last look, also where it was no longer than wanted."""
+        """Whether the last sample showed a queue, even one that was within the target."""
         self._initial_rate = initial_rate
         self._best = 0.0
-        """The best rate of a single look, fading."""
+        """The best rate in a single sample, decaying over time."""
         self._smooth = 0.0
         self._peak = 0.0
-        """The best smoothed rate, fading."""
+        """The best smoothed rate, decaying over time."""
         self._filled = False
-        """Whether the path was seen to be full."""
+        """Whether the path was found to be full."""
         self._empty_seconds = 0.0
-        """Seconds since there was a queue."""
+        """Time since there was last a queue."""
         self._long_queue_seconds = 0.0
-        """Seconds since the queue was no longer than twice what is wanted."""
+        """Time for which the queue has been longer than twice the target."""
 
     def update(
         self, rates: Mapping[Stream, float], *, seconds: float, rtt: float, queue: float, clean: bool
     ) -> dict[Stream, int] | None:
-        """The caps by stream, from the rate of each stream that has something to send in the `seconds` since
-        the last look; None as long as there are none.
+        """Return the cap for each stream, or None while there are no caps.
 
-        `rtt` is the shortest round trip, `queue` by how much the present one is longer. `clean`: nothing is
-        lost but what a full queue drops. Where more is, streams that are not in recovery make up for those
-        that are.
+        Args:
+            rates: The delivered rate of each stream that has data to send.
+            seconds: The time since the previous sample.
+            rtt: The minimum RTT.
+            queue: The amount by which the current RTT exceeds the minimum.
+            clean: Whether packets are lost only when the queue overflows. If not, streams that are not in
+                loss recovery make up for those that are.
         """
         total = sum(rates.values())
         before = self._best
@@ -112,7 +135,7 @@ class PacingCaps:
         self._long_queue_seconds = self._long_queue_seconds + seconds if queue > 2 * target_queue else 0.0
         if self._filled and clean and self._empty_seconds >= max(_EMPTY_ROUND_TRIPS * rtt, _EMPTY_SECONDS):
             self._filled, self._initial_rate = False, None
-        # Until something arrives there is nothing to judge by.
+        # No conclusion is possible until some data has been delivered.
         elif not self._filled and self.queued and total > 0:
             if total >= GROWTH_FACTOR * before:
                 return _capped(rates, self._best * GROWTH_FACTOR, GROWTH_FACTOR)
@@ -135,19 +158,26 @@ def _capped(rates: Mapping[Stream, float], total_rate: float, own_rate_factor: f
 
 
 SAMPLE_INTERVAL_SECONDS: Final = 0.0625
-"""Seconds between two looks. Streams that fill a path double their rate with each round trip. At 150 ms, what
-they send too much between two looks fits into a queue that holds half a round trip."""
+"""Time between two samples.
+
+Streams that are filling a path double their rate every round trip. At 150 ms RTT, the excess that they send
+between two samples fits in a queue that holds half an RTT.
+"""
 
 SHORT_RTT_SECONDS: Final = 0.005
-"""Shortest round trip in seconds up to which nothing is capped. A busy CPU lengthens such round trips by more
-than a queue does, so that they say nothing of the queue; and what is lost is soon sent again."""
+"""Paths whose minimum RTT is at most this long are not capped.
+
+On such paths, a busy CPU adds more delay than a queue does, so the RTT says nothing about the queue. Lost
+packets are also retransmitted quickly.
+"""
 
 
 class Pacer(Generic[Stream]):
-    """Feed it every stream's `TcpInfo` at every look. `begin` is that of `PacingCaps`.
+    """Computes pacing caps from periodic samples of every stream's `TcpInfo`. See `PacingCaps` for
+    `initial_rate`.
 
-    `Stream` stands for one connection. A stream's number would not do: the next connection gets it again, and
-    the totals of both would be compared.
+    `Stream` must identify one connection. A stream number is not enough: the next connection reuses it, and
+    the counters of two different connections would be compared.
     """
 
     def __init__(self, *, initial_rate: float | None = None) -> None:
@@ -158,14 +188,17 @@ class Pacer(Generic[Stream]):
 
     @property
     def queued(self) -> bool:
-        """Whether packets waited in a queue at the last look."""
+        """Whether the last sample showed a queue."""
         return self._caps.queued
 
     def update(
         self, now: float, streams: Mapping[Stream, TcpInfo], *, clean: bool
     ) -> dict[Stream, int | None]:
-        """What streams may pace at from now on, in bytes per second, None for without a cap; a stream that is
-        not in it keeps what it has. Streams that have nothing to send leave their share to the others."""
+        """Return the new pacing caps in bytes per second, with None to remove a cap.
+
+        A stream that is not in the result keeps its cap. Streams with nothing to send leave their share to
+        the others.
+        """
         before, self._before = self._before, dict(streams)
         last, self._last = self._last, now
         seconds = now - last
@@ -193,23 +226,24 @@ class Pacer(Generic[Stream]):
 
 
 LOSS_SHARE: Final = 0.003
-"""Share of the bytes that had to be sent again from which on more streams help."""
+"""More streams help once at least this fraction of the bytes had to be retransmitted."""
 
 MIN_RETRANSMITTED_BYTES: Final = 20 * 1448
-"""Bytes that must have been sent again before anything is concluded: twenty packets."""
+"""Draw no conclusion until this many bytes (twenty packets) have been retransmitted."""
 
 RECOVERY_SECONDS: Final = 1.0
-"""Seconds after a queue in which nothing is counted: what the full queue dropped is sent again up to several
-round trips later, when the queue may be gone."""
+"""Ignore retransmissions for this long after a queue was seen. Packets that a full queue dropped are
+retransmitted up to several round trips later, when the queue may be gone.
+"""
 
 
 class RandomLossDetector:
-    """Whether a path loses packets by itself, and not because its queue is full. Feed
-    it what was sent and sent again from look to look, in bytes. `seen` stays once it is.
+    """Detects packet loss that is not caused by a full queue. Once set, `detected` stays set.
 
-    BBR does not slow down for such loss, but it ends its start early: a stream in recovery sends no more than
-    arrives, and three round trips without growth are taken for the path's rate. From there it grows by a
-    quarter in eight round trips. More streams begin together from more."""
+    BBR does not slow down for random loss, but it leaves its startup phase early: a stream in recovery sends
+    no more than is delivered, and BBR takes three round trips without growth as the path's rate. From there
+    it grows by only a quarter every eight round trips. More streams start from a higher total rate.
+    """
 
     def __init__(self) -> None:
         self.detected = False
@@ -218,8 +252,12 @@ class RandomLossDetector:
         self._last_queued_at: float | None = None
 
     def update(self, now: float, sent: int, retransmitted: int, *, queued: bool) -> bool:
-        """Whether it has been seen, at `now` (seconds). Nothing is learned while packets wait in a queue,
-        which may be full: then the path is used whole, and more streams would bring nothing either."""
+        """Add the bytes sent and retransmitted since the previous sample, and return whether random loss was
+        detected.
+
+        `now` is in seconds. Samples are ignored while there is a queue, because it may be overflowing. The
+        path is then fully used, and more streams would not help.
+        """
         if queued:
             self._last_queued_at = now
         elif self._last_queued_at is None or now - self._last_queued_at > RECOVERY_SECONDS:

@@ -39,8 +39,9 @@ def filled(*rates):
 
 
 class SimulatedPath:
-    """A path without loss but for what its queue can't hold: what is sent in a look arrives a round trip
-    later, as far as the narrowest link carries it."""
+    """A path that loses packets only when its queue overflows. Data arrives one RTT later, up to the
+    bottleneck's capacity.
+    """
 
     def __init__(self, capacity, *, rtt=RTT, queue_seconds=0.05):
         self.capacity, self.rtt, self.queue_seconds = capacity, rtt, queue_seconds
@@ -58,7 +59,7 @@ class SimulatedPath:
 
 
 def simulate(path, caps, samples, *, sent=1e6, doubling=0.33):
-    """Streams that would send more by `doubling` from look to look if there were no caps."""
+    """Simulate streams whose uncapped rate grows by the fraction `doubling` with each sample."""
     arrivals, queues = [], []
     for _ in range(samples):
         arrived, queue = path.sample(sent)
@@ -177,7 +178,7 @@ EMPTY = replace(tcp_info.parse(b""), mss=MSS, min_rtt=0.15, rtt=0.15, unacked=1)
 
 
 class FakeStreams:
-    """Streams whose packets all arrive, as the kernel tells of them."""
+    """Simulates the kernel's `TcpInfo` for streams without packet loss."""
 
     def __init__(self, *numbers, **fields):
         self.now = 100.0
@@ -242,12 +243,13 @@ def test_second_sample_at_the_same_time_changes_no_caps():
 @pytest.mark.parametrize(
     ("samples", "expected"),
     [
-        # One packet in a hundred is known after a few thousand, and stays so.
+        # Loss of 1% is detected after a few thousand packets, and stays detected.
         ([(500, 5, False)] * 5 + [(10**9, 0, False)], [False] * 3 + [True] * 3),
-        # What a full queue loses is no loss of the path, also when it is sent again after the queue is short.
+        # Drops from a full queue are not random loss, even if they are retransmitted after the queue has
+        # drained.
         ([(1000, 100, True)] * 50, [False] * 50),
         ([(0, 0, True)] + [(1000, 100, False)] * 5, [False] * 5 + [True]),
-        # A few packets lost early say nothing, nor does a share below that of a path that loses some.
+        # Neither a few early losses nor a loss rate below the threshold count.
         ([(1, 19, False)], [False]),
         ([(10**6, int(10**6 * LOSS_SHARE / 3), False)], [False]),
     ],

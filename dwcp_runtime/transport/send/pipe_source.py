@@ -1,4 +1,6 @@
-"""What comes by a pipe: its size is known at its end only, and each byte can be read once."""
+"""A block source that reads from a pipe. The size is known only at the end, and each byte can be read only
+once.
+"""
 
 from __future__ import annotations
 
@@ -15,30 +17,34 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import ID
 
 PIPE_BLOCK: Final = 4 << 20
-"""Bytes of a block. More than for files, since the receiver remembers each of the most that may come."""
+"""Block size in bytes. It is larger than for files, because the receiver tracks every block up to the maximum
+size.
+"""
 
 MAX_PIPE_BYTES: Final = PIPE_BLOCK << 20
-"""The most that may come by a pipe."""
+"""The maximum amount of data that can be sent from a pipe."""
 
 _MAX_BUFFERED_BLOCKS: Final = 32
-"""Blocks that are kept in memory until the receiver has them on disk."""
+"""Maximum number of blocks that are held in memory until the receiver has them on disk."""
 
 _READ_TIMEOUT_SECONDS: Final = 0.2
-"""How long a thread waits for the pipe at a time."""
+"""How long a thread waits for the pipe in one call."""
 
 
 class PipeSource(BlockSource):
-    """It grows while `read_more` is called. Its last block is filled up with zeros, and
-    `length` is where it ends. At the end of the pipe `check_end` is called with the bytes that have come: a
-    DwcpError ends the transfer."""
+    """A source that grows with each call to `read_more`.
+
+    The last block is padded with zeros, and `length` is the real size. At the end of the pipe, `check_end` is
+    called with the number of bytes read. It can raise DwcpError to fail the transfer.
+    """
 
     mode = 0o666
 
     def __init__(self, pipe: int, *, check_end: Callable[[int], None] = lambda length: None) -> None:
         self.size = 0
-        """Bytes of the blocks that there are, all of them whole."""
+        """Total size of the available blocks, all of which are full."""
         self.length = 0
-        """Bytes that have come."""
+        """Bytes read from the pipe."""
         self.ended = False
         self._pipe = pipe
         self._check_end = check_end
@@ -53,7 +59,7 @@ class PipeSource(BlockSource):
         return len(self._blocks) >= _MAX_BUFFERED_BLOCKS
 
     def read_more(self) -> None:
-        """Read until another block is there, the pipe ends, or some time has passed."""
+        """Read until another block is complete, the pipe ends, or the read timeout expires."""
         with self._reading:
             end = time.monotonic() + _READ_TIMEOUT_SECONDS
             while not self.ended and self._filled < PIPE_BLOCK and time.monotonic() < end:
@@ -76,7 +82,7 @@ class PipeSource(BlockSource):
                 self.size += PIPE_BLOCK
 
     def release_durable(self, is_durable: Callable[[int], bool]) -> None:
-        """Let go of the blocks that the receiver has."""
+        """Free the blocks that the receiver has on disk."""
         for index in [index for index in self._blocks if is_durable(index)]:
             del self._blocks[index]
 
@@ -90,9 +96,9 @@ class PipeSource(BlockSource):
         into[:] = block
 
     def transfer_id(self, name: str, block_size: int) -> bytes:
-        """Another one for each pipe: nobody knows what comes."""
+        """Return an ID that is random for each pipe, because the content is not known in advance."""
         return self._id
 
     def stored_bytes(self) -> int:
-        """Nobody knows."""
+        """Return 0, because the size is not known in advance."""
         return 0

@@ -16,7 +16,6 @@ from tests.fakes.transfer_ends import random_bytes, receiving, until
 
 
 def pipe_sender(ends, source, name="dump"):
-    """A sender of what comes by a pipe."""
     request = SendRequest(
         source=lambda: source,
         name=name,
@@ -37,7 +36,7 @@ def write(pipe, *parts):
 
 
 async def send_through_pipe(ends, *parts, **options):
-    """How the transfer of these parts ended, which a thread writes."""
+    """Write `parts` to a pipe from a thread, send the pipe, and return the final progress."""
     read_end, write_end = os.pipe()
     threading.Thread(target=write, args=(write_end, *parts)).start()
     done = await pipe_sender(ends, PipeSource(read_end, **options)).run()

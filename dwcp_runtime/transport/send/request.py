@@ -1,4 +1,4 @@
-"""What a caller asks of a sender."""
+"""The parameters of a transfer, as passed to a sender."""
 
 from __future__ import annotations
 
@@ -16,22 +16,24 @@ from dwcp_runtime.transport.wire.limits import DEFAULT_BLOCK
 from dwcp_runtime.transport.wire.runs import Run
 
 MAX_CONTROL_CONNECTION_BYTES: Final = 32 << 20
-"""Bytes that need no data connection, where only a part of them has changed."""
+"""Up to this many bytes need no data connection, if only a part of them has changed."""
 
 BYTES_PER_STREAM: Final = 4 << 20
-"""Bytes for which another data connection is worth its handshake."""
+"""One more data connection is worth its handshake for each this many bytes."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DiskDelta:
-    """How a disk differs from an older version."""
+    """Describes how a disk differs from an older version."""
 
     root: bytes
-    """That of the older one."""
+    """The root digest of the older version."""
     changes: Sequence[Run]
-    """Blocks that may differ."""
+    """The runs of blocks that may differ."""
     written: Callable[[int, int], Sequence[tuple[int, int]]]
-    """The parts of the bytes from one offset to another that may differ, likewise, in whole pages."""
+    """Given a start and an end offset, returns the page-aligned (start, end) ranges between them that may
+    differ.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,54 +41,63 @@ class SendRequest:
     """What to send and how."""
 
     path: Path | None = None
-    """The file. None where `source` is given."""
+    """The file to send. None if `source` is given."""
     source: Callable[[], BlockSource] | None = None
-    """Opens what is sent in place of a file; called in a thread."""
+    """Opens the source to send instead of a file. Called in a worker thread."""
     name: str
-    """Where the receiver stores the file."""
+    """The name under which the receiver stores the file."""
     served_root: Path | None = None
-    """The folder that is served: what lies elsewhere when it is opened, or is the receiver's own, is not
-    read."""
+    """The served directory, if any. A file that is outside it or reserved for the receiver when it is opened
+    is not read.
+    """
     is_download: bool = False
-    """Whether the receiver asked for the file by this name. It then stores it under one of its own."""
+    """Whether the receiver requested the file by this name. It then stores the file under a name that it
+    chooses.
+    """
     peer: str
-    """What messages call the receiver."""
+    """The receiver's name in messages."""
     streams: tuple[int, int] = (1, 64)
-    """The fewest and the most data connections."""
+    """The minimum and maximum number of data connections."""
     level: int = 9
-    """The highest zstd level; 0 sends everything raw."""
+    """The maximum zstd level; 0 sends everything uncompressed."""
     rate_limit: int | None = None
-    """Most bits per second of the whole transfer."""
+    """The maximum rate of the whole transfer, in bits per second."""
     current_rate_limit: Callable[[], int | None] = lambda: None
-    """The same where it changes with time; asked again and again."""
+    """Returns a rate limit that can change over time, in bits per second. Called repeatedly."""
     block_size: int = DEFAULT_BLOCK
     baseline: Path | None = None
-    """An older version of the file that the receiver may have, too."""
+    """An older version of the file that the receiver may also have."""
     congestion: str = "bbr"
     retry_timeout: float = 60.0
-    """Seconds without progress after which lost connections are not tried again."""
+    """Stop retrying lost connections after this many seconds without progress."""
     force_mounted: bool = False
-    """Send a block device also while it is mounted for writing."""
+    """Send a block device even if it is mounted read-write."""
     source_name: str | None = None
-    """What the sender calls the file. With it the receiver hears which version it gets."""
+    """The file's name on the sender. If it is set, the receiver is told which version it is getting."""
     replaces: str = OLDER
-    """See `Origin`."""
+    """The precondition for replacing an existing file; see `Origin`."""
     store_flags: StoreFlags = NO_STORE_FLAGS
-    """How it is to be stored. The receiver has to know PUT."""
+    """Options for storing the file. They require a receiver that supports PUT."""
     is_bundle: bool = False
-    """Whether the file is a bundle, which the receiver unpacks. `name` is then only what it is called."""
+    """Whether the file is a bundle, which the receiver unpacks. `name` is then only a label."""
     delta: DiskDelta | None = None
-    """An older version that the receiver may have, where it is known what changed. For disks of points."""
+    """The known changes since an older version that the receiver may have. Used for the disks of recovery
+    points.
+    """
     connection_cache: ControlConnectionCache | None = None
-    """Whose connection is used, and gets it back for what follows. For parts of points."""
+    """Provides a control connection to reuse, and takes it back afterwards. Used for the parts of recovery
+    points.
+    """
     use_control_connection: bool = False
-    """Whether there are too few blocks for a data connection. For parts of points."""
+    """Send the blocks on the control connection, because they are too few for a data connection. Used for the
+    parts of recovery points.
+    """
     needs: Capability = NONE
-    """What the receiver must be able to do, or nothing is sent. Asking for it costs a round trip."""
+    """Capabilities that the receiver must have, or nothing is sent. Checking them costs a round trip."""
     offer: Offer = field(default_factory=Offer)
 
     def with_streams_for(self, count: int) -> Self:
-        """The same with no more data connections than are worth it for so many bytes."""
+        """Return a copy that uses no more data connections than are worthwhile for `count` bytes."""
         useful_streams = 1 + count // BYTES_PER_STREAM
         low, high = self.streams
         return replace(self, streams=(min(low, useful_streams), min(high, useful_streams)))

@@ -1,4 +1,4 @@
-"""Resume by content: what the receiver has counts only where the source says the same."""
+"""Resume a transfer by content: a block at the receiver is reused only if its digest matches the source."""
 
 from __future__ import annotations
 
@@ -20,8 +20,14 @@ from dwcp_runtime.transport.wire.frames import Have
 async def compare_existing_blocks(
     control: ControlConnection, have: int, *, file: FileState, source: BlockSource, threads: Executor
 ) -> bool:
-    """Hear of the `have` blocks that the receiver has, and note which are the file's. Whether it has older
-    content of any. DwcpError."""
+    """Receive the digests of the `have` blocks that the receiver has, and mark the matching blocks as
+    durable.
+
+    Return whether the receiver has outdated content for any block.
+
+    Raises:
+        DwcpError: The connection failed, the receiver's report is invalid, or the source cannot be read.
+    """
     count = file.schedule.count
     if have > count:
         raise DwcpError(ErrorCode.MALFORMED, "the receiver reported more blocks than the file has")
@@ -46,7 +52,7 @@ async def compare_existing_blocks(
                 else:
                     present[index] = 1
                     new_bytes = file.confirm((index, 1))
-                    # What an earlier session of this run sent was not there before it.
+                    # A block that an earlier session of this run sent does not count as resumed.
                     file.resumed += 0 if file.schedule.was_sent(index) else new_bytes
             have -= len(frame.entries)
     finally:
@@ -62,7 +68,7 @@ def _digests(
     digests: list[tuple[int, bytes]] = []
     for index in indices:
         if stopped.is_set():
-            # The end of the session waits for this thread, which may have gigabytes before it.
+            # The session cannot end until this thread does, and there may be gigabytes left to read.
             break
         offset, length = index * file.block_size, file.length(index)
         if source.is_hole(offset, length):
@@ -70,6 +76,6 @@ def _digests(
             continue
         content = buffer[:length]
         source.read(offset, content)
-        # A device has no holes, and is mostly zeros.
+        # A device has no holes, but is often mostly zeros.
         digests.append((index, zero_digest(length) if is_zero(content) else digest(content)))
     return digests

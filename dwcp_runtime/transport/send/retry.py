@@ -1,4 +1,4 @@
-"""When to try a lost connection again."""
+"""Exponential backoff for reconnecting after a lost connection."""
 
 from __future__ import annotations
 
@@ -11,17 +11,20 @@ MAX_BACKOFF_SECONDS: Final = 5.0
 
 
 class Retry:
-    """Pauses between tries, each twice as long as the one before. After `patience` seconds without progress
-    there is no further try. `now` is the time of a clock in seconds."""
+    """Doubles the delay after each failed attempt, and gives up after `timeout` seconds without progress.
+
+    `now` is the current time in seconds, on any clock.
+    """
 
     def __init__(self, timeout: float, now: float) -> None:
         self._timeout = timeout
         self._last_progress = now
-        """When there was progress last."""
         self._backoff = INITIAL_BACKOFF_SECONDS
 
     def next_delay(self, error: DwcpError, now: float, *, progressed: bool = False) -> float:
-        """Seconds to wait after a try that failed. Raises `error` where another one would be of no use."""
+        """Return the seconds to wait after a failed attempt. Raise `error` if it is permanent or the timeout
+        has expired.
+        """
         if progressed:
             self._last_progress, self._backoff = now, INITIAL_BACKOFF_SECONDS
         remaining = self._last_progress + self._timeout - now

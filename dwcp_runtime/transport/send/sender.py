@@ -1,6 +1,7 @@
-"""Sending one file: sessions follow each other until the receiver has published it.
+"""Send one file, starting new sessions until the receiver has published it.
 
-When the control connection is lost its session ends, and the next one begins with what the receiver then has.
+A session ends when its control connection is lost. The next session resumes from the blocks that the receiver
+has.
 """
 
 from __future__ import annotations
@@ -39,8 +40,11 @@ if TYPE_CHECKING:
 
 
 class Sender:
-    """One file to one peer. `run` may be called once. `available` and `wants` tie it to the streams of an
-    agent, `share` to its rate: see `SendSteering`."""
+    """Sends one file to one peer. Call `run` only once.
+
+    `available` and `on_demand` connect the transfer to an agent's stream pool, and `share` to the agent's
+    rate limit; see `SendSteering`.
+    """
 
     def __init__(
         self,
@@ -63,31 +67,35 @@ class Sender:
         self._last_error: DwcpError | None = None
         self._stopped = False
         self.status: os.stat_result | None = None
-        """Of the file as it is sent; None before it was opened, and for what is no file."""
+        """The status of the file as it is sent. None until it is opened, and for sources that are not
+        files.
+        """
         self._started_at: float | None = None
 
     @property
     def error(self) -> DwcpError | None:
-        """Why it failed."""
+        """The error with which the transfer failed, if any."""
         return self._lifetime.error
 
     @property
     def digests(self) -> DigestTable:
-        """The digests of all blocks, as far as they are known."""
+        """A copy of the block digests that are known so far."""
         return self._file.digests.copy()
 
     @property
     def block_size(self) -> int:
-        """Bytes of those blocks. A receiver may take only smaller ones than were asked for."""
+        """The block size in use, in bytes. It is smaller than requested if the receiver requires that."""
         return self._file.block_size
 
     @property
     def outcomes(self) -> list[tuple[int, Outcome, bytes]]:
-        """What the receiver said of the files of a bundle."""
+        """The receiver's results for the entries of a bundle."""
         return self._session.outcomes if self._session else []
 
     async def run(self) -> Progress:
-        """To the end. The outcome is in the progress; raises CancelledError only."""
+        """Send the file and return the final progress, which gives the outcome. Only CancelledError is
+        raised.
+        """
         with traces.span("send"):
             self._started_at = time.time()
             await self._lifetime.run(self._run())
@@ -98,8 +106,11 @@ class Sender:
             return last
 
     def cancel(self) -> None:
-        """End, and have the receiver drop what it has. Repeatable; `run` returns soon after. To stop so that
-        the same request can go on later, cancel the task of `run` instead."""
+        """Cancel the transfer and have the receiver discard its partial file. Idempotent; `run` returns soon
+        afterwards.
+
+        To stop in a way that lets the same request resume later, cancel the task that awaits `run` instead.
+        """
         self._cancelled.set()
 
     async def _run(self) -> None:
@@ -112,7 +123,7 @@ class Sender:
                 await self._send(source, threads)
             finally:
                 self._stopped = True
-                # A worker may still read into its buffer.
+                # A worker may still be reading into its buffer.
                 await asyncio.shield(loop.run_in_executor(None, threads.shutdown))
                 source.close()
                 if self._baseline is not None:
@@ -166,7 +177,9 @@ class Sender:
                     await self._cancelled.wait()
 
     def _split_into_blocks(self, source: BlockSource, block_size: int) -> None:
-        """What has been sent in blocks of another size is not looked for again."""
+        """Reset the block state for `block_size`. Data that was sent with another block size is not
+        reused.
+        """
         check_size(self._request.name, size=source.size, block_size=block_size)
         self._file = FileState(size=source.size, block_size=block_size)
         self._file.schedule.growing = isinstance(source, PipeSource)
@@ -175,12 +188,15 @@ class Sender:
         self._transfer = source.transfer_id(self._request.name, block_size)
 
     def _open_baseline(self, path: Path) -> None:
-        """Runs in a thread, which keeps the baseline here itself: the task that waits for it may be
-        cancelled, and then nothing would close the baseline."""
+        """Open the baseline in a worker thread.
+
+        The thread stores the baseline instead of returning it. The waiting task may be cancelled, and nothing
+        would then close the baseline.
+        """
         from dwcp_runtime.encoding.baseline import Baseline
 
         try:
-            # A receiver whose folder it lies in has read it already.
+            # If the baseline is in a receiver's directory, that receiver has already indexed it.
             index_dirs = [directory / INVENTORY_DIR for directory in path.resolve().parents]
             self._baseline = Baseline(path, on_progress=self._raise_if_cancelled, index_dirs=index_dirs)
         except OSError as error:
@@ -189,7 +205,7 @@ class Sender:
             ) from error
 
     def _raise_if_cancelled(self, read: int) -> None:
-        """Called while a baseline is read."""
+        """Abort reading the baseline if the transfer has been cancelled."""
         if self._stopped or self._cancelled.is_set():
             raise DwcpError(
                 ErrorCode.CANCELLED,

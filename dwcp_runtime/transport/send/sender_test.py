@@ -28,7 +28,7 @@ from tests.fakes.transfer_ends import image, random_bytes, receiving, until
 
 SIZE = 40 * MIN_BLOCK + 17
 SLOW = {"level": 0, "rate_limit": 8_000_000, "streams": (1, 1)}
-"""A transfer of SIZE that takes long enough to be interrupted."""
+"""Options that make a transfer of SIZE bytes slow enough to interrupt."""
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def source(tmp_path):
 
 
 def rewrite(source, content):
-    """Not even the times say that something happened."""
+    """Overwrite the start of a file without changing its timestamps."""
     before = source.stat()
     with source.open("r+b") as file:
         file.write(content)
@@ -46,7 +46,7 @@ def rewrite(source, content):
 
 @asynccontextmanager
 async def receiver_with_images(directory, images, **options):
-    """A receiver that has images of these contents, by their names, and knows them."""
+    """Run a receiver that has indexed `images`, a mapping from names to contents."""
     directory.mkdir()
     for name, content in images.items():
         (directory / name).write_bytes(content)
@@ -118,7 +118,7 @@ async def test_resume_does_not_read_holes(tmp_path, ends, monkeypatch):
 
 
 def mixed_content():
-    """Something for every codec: zeros, text, and bytes that look random."""
+    """Return content for every codec: zeros, text and pseudorandom bytes."""
     return b"".join(
         bytes(2 * MIN_BLOCK) + b"a line of a log\n" * 8192 + random_bytes(MIN_BLOCK, seed=seed)
         for seed in range(2)
@@ -207,7 +207,7 @@ async def test_baseline_saves_bytes_if_both_sides_have_it_and_is_harmless_otherw
     content = old.read_bytes()
     source.write_bytes(content[:MIN_BLOCK] + b"new" * 2000 + content[MIN_BLOCK + 6000 :])
     images = {"same": {"old.img": content}, "none": {}, "other": {"old.img": random_bytes(SIZE, seed=5)}}
-    # Without inventory questions only the baseline can save anything.
+    # Without page queries, only the baseline can save bytes.
     offer = Offer(capabilities=ALL & ~Capability.REFERENCES)
     async with receiver_with_images(tmp_path / "there", images[remote_baseline]) as ends:
         done = await ends.send(source, baseline=old, level=3, offer=offer)
@@ -272,7 +272,9 @@ def copy(source):
 
 
 async def interrupt_transfer(ends, source):
-    """A sender that was cancelled after a quarter of the image, when the receiver knows of it."""
+    """Interrupt a transfer after a quarter of the image, wait until the receiver notices, and return the
+    sender.
+    """
     first = ends.sender(source, **SLOW)
     running = await start_transfer(first, SIZE // 4)
     running.cancel()
@@ -291,7 +293,7 @@ async def test_resume_sends_only_the_blocks_that_were_not_durable(source, ends, 
     modify(source)
     done = await ends.send(source, level=0)
     assert succeeded(done)
-    # The receiver makes durable what it had stored when the connection ended.
+    # When the connection ends, the receiver makes the blocks that it has written durable.
     assert done.resumed >= max(stored, first.progress().durable)
     assert done.wire < SIZE - done.resumed + 100 * (SIZE // MIN_BLOCK + 1)
     assert done.resent == 0
@@ -348,7 +350,7 @@ async def test_block_reread_after_the_final_source_check_does_not_change_the_roo
 
     def check_then_reread(self, sent, block_size):
         check(self, sent, block_size)
-        # As a block does that was lost on its way and written to meanwhile.
+        # Simulate a block that was lost in flight, modified, and then read again.
         sender._file.set_digest(0, b"0123456789abcdef")
 
     monkeypatch.setattr(FileSource, "check_unchanged", check_then_reread)
@@ -370,7 +372,8 @@ async def test_blocks_lost_by_the_receiver_are_resent(tmp_path, source, ends):
 async def test_restarted_transfer_is_retried_as_long_as_it_makes_progress(source, ends):
     assert succeeded(await ends.send(source))
     rewrite(source, b"another content")
-    # What was published has all blocks but the first, and is given up for it.
+    # The published file matches except for its first block, so the receiver discards all its blocks and
+    # starts over.
     sender = ends.trace_context(source, retry_timeout=0.5, **SLOW)
     running = await start_transfer(sender, SIZE * 0.9)
     await until(lambda: SIZE * 0.5 < sender.progress().durable < SIZE * 0.9)
@@ -450,7 +453,7 @@ async def test_stream_that_is_never_accepted_does_not_fail_the_transfer(tmp_path
 async def test_transfer_longer_than_the_idle_timeout_is_not_interrupted(tmp_path, ends, monkeypatch):
     monkeypatch.setattr(frame_connection, "PING_INTERVAL_SECONDS", 0.1)
     monkeypatch.setattr(frame_connection, "IDLE_TIMEOUT_SECONDS", 0.4)
-    # A receiver that reports often keeps the sender from ever asking for a sign of life.
+    # With frequent reports from the receiver, the sender never needs to send a PING.
     monkeypatch.setattr(incoming, "REPORT_INTERVAL_SECONDS", 0.02)
     source = image(tmp_path / "disk.img", 1 << 20)
     done = await ends.send(source, level=0, rate_limit=4_000_000, streams=(1, 1))
@@ -476,7 +479,7 @@ async def test_concurrent_transfers_share_one_memory_budget_and_all_complete(tmp
             peak = max(peak, budget.allocated)
             await asyncio.sleep(0.005)
         assert all(succeeded(one.result()) for one in sending)
-        # One alone has half of all.
+        # A single transfer uses half of the budget.
         assert peak > bound // 2
         await until(lambda: budget.allocated == 0)
         assert ends.received_files() == {source.name: source.read_bytes() for source in sources}

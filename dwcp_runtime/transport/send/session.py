@@ -1,6 +1,7 @@
-"""One session of a sender: all that is said by its control connection, from HELLO to FINISHED, or to the
-error that ends it. Blocks go one way by other connections, and the other way comes which of them the receiver
-has."""
+"""One session of a sender: the exchange on one control connection, from HELLO to FINISHED or an error.
+
+Blocks are sent on separate data connections. The receiver acknowledges them on the control connection.
+"""
 
 from __future__ import annotations
 
@@ -48,23 +49,26 @@ if TYPE_CHECKING:
     from dwcp_runtime.encoding.baseline import Baseline
 
 CANCEL_TIMEOUT_SECONDS: Final = 10.0
-"""Seconds in which a receiver may still say FINISHED to a transfer that is cancelled after FINISH: it may be
-publishing the file, which takes a sync."""
+"""Time to wait for FINISHED if a transfer is cancelled after FINISH. The receiver may be publishing the file,
+which requires a sync.
+"""
 
 _PIPE_POLL_INTERVAL_SECONDS: Final = 0.01
-"""Seconds between two looks at whether more of a pipe can be kept in memory."""
+"""How often to check whether there is memory for more data from a pipe."""
 
 MAX_REJECTIONS: Final = 3
-"""Times that one block may be refused: for its references, and for copies that were on their way."""
+"""How many times one block may be rejected. This allows for bad references and for duplicates that were
+already in flight.
+"""
 
 _SOURCE_CHECK_INTERVAL_SECONDS: Final = 1.0
-"""From one look at whether the source was written to, to the next."""
+"""How often to check whether the source was modified."""
 
 _CONTROL_STREAM: Final = 0
 
 
 class BlockSizeTooLargeError(Exception):
-    """The receiver takes blocks of `largest` bytes at most, fewer than the file was cut into."""
+    """The file's block size exceeds the receiver's maximum, `max_block_size` bytes."""
 
     def __init__(self, max_block_size: int) -> None:
         super().__init__(f"the maximum block size is {max_block_size} bytes")
@@ -72,7 +76,9 @@ class BlockSizeTooLargeError(Exception):
 
 
 class SendSession:
-    """What lives as long as one control connection. `cancelled` has the receiver forget what it has."""
+    """The state and tasks of one control connection. Setting `cancelled` makes the receiver discard its
+    partial file.
+    """
 
     def __init__(
         self,
@@ -90,7 +96,7 @@ class SendSession:
         self.published = asyncio.Event()
         """Set when the receiver has published the file."""
         self.outcomes: list[tuple[int, Outcome, bytes]] = []
-        """What it says of the files of a bundle."""
+        """The receiver's results for the entries of a bundle."""
         self._request = request
         self._source = source
         self._file = file
@@ -100,14 +106,14 @@ class SendSession:
         self._baseline = baseline
         self._version = version
         self._transfer = source.transfer_id(request.name, file.block_size)
-        # What changed, in blocks of the size that the receiver takes.
+        # The delta is expressed in blocks of the requested size, so it is unusable with any other size.
         self._delta = request.delta if file.block_size == request.block_size else None
         self._cancelled = cancelled
         self._loop = asyncio.get_running_loop()
         self._channel: Channel | None = None
         self._connection: ControlConnection | None = None
         self._outdated = False
-        """Whether the receiver has older content of a block."""
+        """Whether the receiver has outdated content for any block."""
         self._known_pages: KnownPages | None = None
         self._feed: BlockFeed | None = None
         self._rejections: Counter[int] = Counter()
@@ -124,8 +130,12 @@ class SendSession:
         )
 
     async def run(self) -> None:
-        """To the end. DwcpError says whether another session may go on; the state of the file says how far
-        this one came. SmallerBlocksError when it has to be cut into others."""
+        """Run the session until the file is published. The `FileState` records how far it got.
+
+        Raises:
+            DwcpError: The session failed. `retryable` says whether another session may resume the transfer.
+            BlockSizeTooLargeError: The file must be split into smaller blocks.
+        """
         self._file.schedule.connection_lost()
         work = asyncio.create_task(self._work())
         cancelling = asyncio.create_task(self._cancelled.wait())
@@ -150,7 +160,7 @@ class SendSession:
             try:
                 with spans.phase("connect", self._transfer):
                     connection = await self._connect()
-                    # The receiver reads again what an earlier run left, and says PING meanwhile.
+                    # The receiver sends PING while it rereads the data from an earlier run.
                     while not isinstance(opened := await connection.next(), Opened):
                         pass
                 with spans.phase("compare", self._transfer):
@@ -180,7 +190,7 @@ class SendSession:
                 raise
 
     async def _connect(self) -> ControlConnection:
-        """The control connection, when both sides have said HELLO and this one OPEN."""
+        """Return the control connection after the HELLO exchange and after sending OPEN."""
         if (
             self._request.connection_cache is not None
             and (cached := self._request.connection_cache.take()) is not None
@@ -192,7 +202,7 @@ class SendSession:
         channel = self._channel = await self._dial(SocketOptions())
         self._steering.on_connected(channel.sock)
         opening = self._open_frame()
-        # A receiver that doesn't know what this is must not hear of it.
+        # Send OPEN early only if every receiver understands it. Otherwise check the capabilities first.
         early_open = None if self._request.is_bundle or self._request.needs else opening
         agreement = await negotiate(channel, self._request.offer, initiator=True, first=early_open)
         if early_open is None and Capability.BUNDLES not in agreement.capabilities:
@@ -204,7 +214,7 @@ class SendSession:
                 "it",
             )
         if agreement.max_block < self._file.block_size:
-            # OPEN went ahead of knowing that, and the receiver has refused it.
+            # OPEN was sent before the limit was known, and the receiver has rejected it.
             raise BlockSizeTooLargeError(agreement.max_block)
         connection = self._connection = ControlConnection(channel, agreement, name=self._request.peer)
         if early_open is None:
@@ -218,15 +228,17 @@ class SendSession:
         await connection.send_encoded(opening)
 
     async def _cancel_at_receiver(self, work: asyncio.Task[None]) -> None:
-        """Have the receiver drop what it has. DwcpError `cancelled`, unless it had published the file."""
+        """Have the receiver discard its partial file. Raise DwcpError `cancelled` unless the file was already
+        published.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(CANCEL_TIMEOUT_SECONDS):
                 if self._connection is not None:
-                    # After FINISHED there is nobody to say it to.
+                    # After FINISHED, the receiver may already have closed the connection.
                     with suppress(DwcpError):
                         await self._connection.send(frames.Cancel())
                 if self.streams.finishing:
-                    # It hears this too late if it has every block by now, and says FINISHED.
+                    # If the receiver already has every block, CANCEL arrives too late and it sends FINISHED.
                     await asyncio.wait({work})
         if self.published.is_set():
             return
@@ -261,7 +273,9 @@ class SendSession:
         return frames.Unpack(**fields) if self._request.is_bundle else Open(**fields)
 
     async def _exchange(self, connection: ControlConnection, opened: Opened) -> None:
-        """Until the receiver has published the file. ExceptionGroup of DwcpErrors."""
+        """Send blocks until the receiver has published the file. Failures raise an ExceptionGroup of
+        DwcpErrors.
+        """
         trace_context = traces.context()
         if trace_context is not None and Capability.TRACE in connection.agreement.capabilities:
             await connection.send(frames.Trace(context=trace_context))
@@ -290,7 +304,8 @@ class SendSession:
                 start(self.streams.run(connection, opened, feed, start))
             self._check_all_sent()
             with spans.phase("send blocks", self._transfer):
-                # Beside the blocks, as a file may have millions of holes; before FINISH, or nobody hears it.
+                # Do this in parallel with the blocks, because a file may have millions of holes, but before
+                # FINISH, or the receiver would miss it.
                 await self._send_allocation(connection)
                 await self._all_sent.wait()
             with spans.phase("finish", self._transfer):
@@ -300,7 +315,9 @@ class SendSession:
                 task.cancel()
 
     async def _send_on_control_connection(self, connection: ControlConnection, feed: BlockFeed) -> None:
-        """Send blocks by the control connection: a few are not worth the handshake of another one."""
+        """Send blocks on the control connection. A few blocks are not worth the handshake of a data
+        connection.
+        """
         free = asyncio.Event()
         free.set()
         while True:
@@ -314,7 +331,7 @@ class SendSession:
             self._check_all_sent()
 
     async def _read_pipe(self, pipe: PipeSource, feed: BlockFeed) -> None:
-        """Read the pipe to its end, as fast as the receiver takes what comes."""
+        """Read the pipe to its end, as fast as the receiver accepts the data."""
         schedule = self._file.schedule
         while True:
             self._file.grow(pipe.size)
@@ -330,8 +347,11 @@ class SendSession:
         self._check_all_sent()
 
     async def _watch_source(self) -> None:
-        """Have the progress say it as soon as the source is written to. What is under way goes on: all that
-        the receiver has then is what the next try need not send."""
+        """Flag a modification of the source in the progress as soon as it is detected.
+
+        The transfer continues, because the next attempt does not have to send the blocks that the receiver
+        gets now.
+        """
         while not self._file.source_changed:
             self._file.source_changed = await self._loop.run_in_executor(
                 self._threads, self._source.was_written
@@ -344,14 +364,14 @@ class SendSession:
             await connection.send(frames.Allocation(stored=stored))
 
     def _create_feed(self, connection: ControlConnection, opened: Opened) -> BlockFeed:
-        """What prepares the blocks, by what the receiver can and has."""
+        """Create the block feed according to the receiver's capabilities and the data that it already has."""
         capabilities = connection.agreement.capabilities
         usable = opened.baseline_known and Capability.PREFIX in capabilities
         baseline = self._baseline if usable else None
         if self._baseline is not None:
             self._file.baseline_used = baseline is not None
-        # The baseline is in the inventory, too. Where there is nothing else, nothing needs to be asked, nor
-        # where all goes raw.
+        # The inventory includes the baseline. Skip page queries if it has nothing else, or if everything is
+        # sent uncompressed.
         other_pages = opened.inventory_pages - (baseline.pages if baseline is not None else 0)
         if self._request.level and Capability.REFERENCES in capabilities and other_pages > 0:
             delta = self._delta if opened.baseline_known else None
@@ -387,17 +407,21 @@ class SendSession:
         )
 
     def _check_all_sent(self) -> None:
-        """Set `_all_sent` when every block is on its way. Where the receiver has older content of a block,
-        every block must be durable: until the new content arrives the receiver would take the old one for the
-        file's."""
+        """Set `_all_sent` once every block is in flight.
+
+        If the receiver has outdated content for any block, wait until every block is durable instead. Until
+        the new content arrives, the receiver would take the old content as part of the file.
+        """
         schedule = self._file.schedule
         if schedule.done if self._outdated else not schedule.pending:
             self._all_sent.set()
 
     async def _finish(self, connection: ControlConnection) -> None:
-        """Say FINISH ahead of the acknowledgements: the receiver publishes a round trip earlier."""
+        """Send FINISH without waiting for the acknowledgements, so that the receiver publishes one round trip
+        earlier.
+        """
         self.streams.finishing = True
-        # A block that goes again is read again, perhaps after this look at the source.
+        # Copy the digests: a block that is resent is read again, possibly after this check of the source.
         sent = self._file.digests.copy()
         await self._loop.run_in_executor(
             self._threads, self._source.check_unchanged, sent, self._file.block_size
@@ -415,7 +439,8 @@ class SendSession:
             frame = await connection.next()
             match frame:
                 case frames.Durable(runs=runs):
-                    # One that names the same blocks again and again must not cost more than the file has.
+                    # Merge the runs, so that a frame that repeats blocks cannot cost more work than the file
+                    # has blocks.
                     for start, count in merge_runs(sorted(runs)):
                         if start + count > file.schedule.count:
                             raise DwcpError(
@@ -440,7 +465,7 @@ class SendSession:
                             f"{self._request.peer} confirmed a different file than the one that was sent, "
                             "which violates the DWCP protocol",
                         )
-                    # Together with the name, all of it became durable.
+                    # Publishing the file made all of its blocks durable.
                     file.confirm((0, file.schedule.count))
                     if isinstance(self._source, PipeSource):
                         file.set_final_size(self._source.length)
@@ -449,11 +474,14 @@ class SendSession:
                     pass
 
     def _on_block_rejected(self, index: int, reason: ResendReason, feed: BlockFeed) -> None:
-        """The receiver could not use a block: it goes again, without references, but not for ever."""
+        """Resend a rejected block without references. Fail the transfer if the block is rejected too
+        often.
+        """
         if index >= self._file.schedule.count:
             raise DwcpError(ErrorCode.MALFORMED, f"the receiver rejected block {index}, which does not exist")
         self._rejections[index] += 1
-        # A reference that is not known any more is no failure: the inventory may have changed meanwhile.
+        # An unknown reference is not an encoding failure, because the inventory may have changed in the
+        # meantime.
         self._file.tally.failures += reason in (ResendReason.DIGEST_MISMATCH, ResendReason.UNDECODABLE)
         if self._rejections[index] > MAX_REJECTIONS:
             raise DwcpError(

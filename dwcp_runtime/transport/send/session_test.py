@@ -34,13 +34,13 @@ from tests.fakes.transfer_ends import LOOPBACK, image, receiving, until
 
 SIZE = 40 * MIN_BLOCK + 17
 SLOW = {"level": 0, "rate_limit": 8_000_000, "streams": (2, 2), "congestion": "reno"}
-"""A transfer of SIZE that takes long enough to be interrupted."""
+"""Options that make a transfer of SIZE bytes slow enough to interrupt."""
 
 
 @pytest.mark.parametrize(
     ("problem", "timeout"),
     [
-        # One that another connection cannot mend ends it at once, whatever the patience.
+        # A permanent error ends the transfer immediately, regardless of the retry timeout.
         (DwcpError(ErrorCode.UNAUTHORISED, "this certificate has expired"), 60.0),
         (DwcpError(ErrorCode.CLOSED, "nobody listens there"), 0.3),
     ],
@@ -53,7 +53,7 @@ async def test_transfer_fails_if_only_the_control_connection_can_be_opened(
     dial_works = started
 
     async def flaky_dial(plan):
-        # Control connections are those that ask for nothing of the kernel.
+        # Control connections are the ones with default socket options.
         if dial_works or plan == SocketOptions():
             return await ends.dial(plan)
         raise problem
@@ -87,8 +87,10 @@ async def test_existing_stream_continues_when_no_other_can_be_opened(tmp_path, e
 
 @asynccontextmanager
 async def scripted_receiver(script, stream=None):
-    """A receiver that does as `script` says with its control connection, and as `stream` with the others. The
-    sender's way to it is given."""
+    """Run a fake receiver, and yield a function that dials it.
+
+    `script` handles the control connection, and `stream` handles the data connections.
+    """
 
     async def arrived(arrival):
         agreement = await negotiate(arrival.channel, Offer(), initiator=False)
@@ -145,7 +147,7 @@ async def test_cancel_works_during_backoff(tmp_path, refusing_port):
 
     sender = make_sender(image(tmp_path / "disk.img", SIZE), nowhere)
     running = asyncio.ensure_future(sender.run())
-    # The pauses double: the next one is longer than this test may take.
+    # The backoff doubles, so the next delay is longer than the timeout below.
     await asyncio.sleep(1.7)
     sender.cancel()
     async with asyncio.timeout(0.5):
@@ -171,7 +173,7 @@ async def test_cancel_after_finished_is_reported_as_done(tmp_path):
     async def publish(connection, open_frame):
         await connection.send(Opened(transfer=open_frame.transfer, token=bytes(16), streams=1))
         await connection.send(Finished(root=(await receive_until(connection, Finish)).root))
-        # The sender waits for this end of the connection.
+        # The sender waits for this side to close the connection.
         await cancelled.wait()
 
     async with scripted_receiver(publish) as dial:
@@ -275,7 +277,7 @@ async def test_transfer_fails_if_every_stream_closes_before_any_block_arrives(tm
 
     async def swallow(connection):
         await connection.send(Attached())
-        # Longer than the sender takes for another one.
+        # Longer than the sender needs to open another stream.
         await asyncio.sleep(0.6)
 
     async with scripted_receiver(alone, swallow) as dial:

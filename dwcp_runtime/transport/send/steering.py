@@ -1,7 +1,8 @@
-"""What follows from what a sender measures: how many streams, which level, what limits it.
+"""Steer a transfer by its measurements: choose the stream count and compression level, and identify the
+bottleneck.
 
-The decisions are made elsewhere (`stream_controller`, `level_choice`, `bottleneck`), without I/O; here they
-get what they need to know, and are carried out.
+The decisions are made without I/O in `stream_controller`, `level_choice` and `bottleneck`. This module
+supplies their inputs and applies their results.
 """
 
 from __future__ import annotations
@@ -29,47 +30,62 @@ from dwcp_runtime.transport.wire.frames import Report
 from dwcp_runtime.transport.wire.limits import MAX_STREAMS
 
 INITIAL_STREAMS: Final = 8
-"""Streams to begin with: together they find the rate of a path in a few round trips, also where loss slows
-each one down. Where fewer do as well, the controller goes down to them."""
+"""The initial number of streams. Together they find a path's rate in a few round trips, even if loss slows
+each one down. The controller reduces the number if fewer are enough.
+"""
 
 MAX_BBR_STREAMS: Final = 8
-"""Most streams under BBR, which loss does not slow down: more of them only fill the queue before the
-narrowest link, and lose what overflows. Over 1 Gbit/s and 150 ms with one packet in a hundred lost, iperf3
-carries 74 Mbit/s by one, 786 by 8 and 609 by 32."""
+"""Maximum number of streams under BBR, which does not slow down on loss.
+
+More streams only fill the queue at the bottleneck link and lose what overflows. On a 1 Gbit/s link with 150
+ms RTT and 1% loss, iperf3 reaches 74 Mbit/s with one stream, 786 with 8 and 609 with 32.
+"""
 
 MAX_LOSSY_BBR_STREAMS: Final = 16
-"""Most streams under BBR where the path loses packets by itself. Over 1 Gbit/s, 150 ms and one packet in a
-hundred lost, 625 MB took 13 to 17 s by 8 streams and 8.4 to 9.3 s by 16."""
+"""Maximum number of streams under BBR on a path with random loss.
+
+On a 1 Gbit/s link with 150 ms RTT and 1% loss, 625 MB took 13 to 17 s with 8 streams and 8.4 to 9.3 s with
+16.
+"""
 
 MAX_FAST_PATH_RTT_SECONDS: Final = 0.005
-"""Longest round trip in seconds at which a path may be as fast as memory, which sending raw shows."""
+"""A path with at most this RTT may be as fast as memory. Sending uncompressed blocks shows whether it is."""
 
 ASSUMED_WAN_BYTES_PER_SECOND: Final = 25e6
-"""What a path with a longer round trip is taken to carry until it is seen to carry more or less. Finding out
-by sending raw would cost as many bytes as the whole delta of an image."""
+"""The assumed rate of a path with a longer RTT, until it is measured.
+
+Probing it with uncompressed blocks would cost as many bytes as the whole delta of a disk image.
+"""
 
 BBR_WARMUP_SECONDS: Final = 20.0
-"""Seconds in which a transfer over BBR keeps the number of streams that it began with. They fill the path.
-Whether fewer would do is tried only in longer transfers, which gain from it."""
+"""Under BBR, keep the initial number of streams for this long, because they already fill the path. Only
+longer transfers benefit from testing whether fewer are enough.
+"""
 
 HOLD_SECONDS: Final = 6.0
-"""Seconds before the expected end from which on the number of streams stays: trying another takes as long."""
+"""Stop changing the number of streams this long before the expected end, because testing another number takes
+as long.
+"""
 
 MAX_BLOCK_SECONDS: Final = STALL_SECONDS / 4
-"""Most seconds that a block may take by a stream's part of a limited rate. A stream that takes
-`STALL_SECONDS` for one is given up, so this is well below."""
+"""The longest that one block may take at a stream's share of a rate limit. It is well below `STALL_SECONDS`,
+after which the stream is closed.
+"""
 
 _LATEST_WEIGHT: Final = 0.2
-"""Weight of the latest interval in the rate that is shown. Older ones fade within a second or so."""
+"""The weight of the latest interval in the displayed rate. Older intervals fade within about a second."""
 
 _SECONDS_PER_MICROSECOND: Final = 1e-6
 
 
 class SendSteering:
-    """The measurements of one transfer, across its sessions. Rates are bytes per second, times seconds.
+    """Holds the measurements of one transfer across its sessions. Rates are in bytes per second, and times in
+    seconds.
 
-    `available` says how many streams the agent's pool has left for it; `wants` is told how many it wants.
-    `share` says how many bits per second it may take now of a rate that an agent's transfers have together.
+    Args:
+        available: Returns how many streams the agent's pool has left for this transfer.
+        on_demand: Called with the number of streams that this transfer wants.
+        share: Returns this transfer's current share of the agent's rate limit, in bits per second.
     """
 
     def __init__(
@@ -92,9 +108,8 @@ class SendSteering:
         self._on_demand = on_demand
         self._share = share
         self.receiver_max_streams = MAX_STREAMS
-        """How many streams the receiver takes."""
         self._limited_rate = False
-        """Whether the streams have been paced for a limit of the rate."""
+        """Whether the streams are currently paced to a rate limit."""
         self.initial_streams = max(request.streams[0], min(INITIAL_STREAMS, request.streams[1]))
         self._controller = StreamController(start=self.initial_streams)
         self._level: LevelSelector | None = None
@@ -102,9 +117,9 @@ class SendSteering:
         self._began: float | None = None
         self._delivered = 0
         self._link_rate = 0.0
-        """The best rate of an interval, fading by a tenth with each."""
+        """The best rate of any interval, decaying by a tenth with each interval."""
         self._guessed = False
-        """Whether the level choice has had a first guess of what the path carries, where it needs one."""
+        """Whether the level choice has been given an initial estimate of the path's rate, if it needs one."""
         self._low_latency = False
         self.loads: list[StreamLoad] = []
         self._pacer: Pacer[SendStream] = Pacer()
@@ -115,7 +130,11 @@ class SendSteering:
         self.reports: list[Report] = []
 
     def configure_encoding(self, *, threads: int, references: bool) -> None:
-        """A session begins: how many blocks are encoded at a time, and whether any refer to something."""
+        """Set up the level choice at the start of a session.
+
+        `threads` is the number of blocks that are encoded concurrently, and `references` is whether blocks
+        may reference existing data.
+        """
         if self._request.level and self._level is None:
             self._level = LevelSelector(
                 ceiling=self._request.level,
@@ -137,7 +156,9 @@ class SendSteering:
 
     @property
     def _allowed(self) -> int:
-        """How many streams there may be: each one's part of a limited rate must be enough for a block."""
+        """The maximum number of streams. Under a rate limit, each stream's share must be enough to send a
+        block in time.
+        """
         limit = self.rate_limit
         if limit is None:
             return self.receiver_max_streams
@@ -157,21 +178,21 @@ class SendSteering:
         return self._level.next() if self._level else None
 
     def on_encoded(self, ready: ReadyBlock) -> None:
-        """A block was encoded: what it cost and gave."""
+        """Report the CPU cost and compressed size of an encoded block to the level choice."""
         if self._level is not None and ready.encoded.codec is not Codec.ZERO:
             self._level.observe(
                 ready.level, ready.encoded.raw_length, ready.encoded.body_length, ready.seconds
             )
 
     def socket_plan(self) -> SocketOptions:
-        """What to ask of the kernel for another data connection, by what the path was found to be."""
+        """Return the socket options for another data connection, based on the measured path."""
         size = socket_options.required_buffer_size(
             self._link_rate / self._desired, self.rtt, self._tuned_buffer
         )
         return SocketOptions(congestion=self._request.congestion, send_buffer=size)
 
     def on_connected(self, sock: socket.socket) -> None:
-        """The control connection stands. A near path gets a stream for each processor."""
+        """Inspect the new control connection. A low-latency path starts with one stream per worker."""
         info = tcp_info.read(sock)
         self._low_latency = info is not None and info.is_near
         if self._began is None and self._low_latency:
@@ -179,18 +200,18 @@ class SendSteering:
             self._controller = StreamController(start=max(self._request.streams[0], count))
 
     def prepare_socket(self, sock: socket.socket) -> None:
-        """A data connection begins."""
+        """Apply the rate limit to a new data connection, and record its congestion control algorithm."""
         if self.rate_limit is not None:
             self._pace(sock, self._desired)
         self.congestion = socket_options.congestion_control(sock)
 
     def _pace(self, sock: socket.socket, streams: int) -> None:
         limit = self.rate_limit
-        # 0 would stop the stream for ever.
+        # A pacing rate of 0 would stop the stream forever.
         socket_options.set_pacing_rate(sock, None if limit is None else max(1, limit // 8 // streams))
 
     def tick(self, now: float, streams: Collection[SendStream], feed: BlockFeed, file: FileState) -> int:
-        """Look at everything, and say how many streams there should be."""
+        """Take new measurements, and return the desired number of streams."""
         desired = self._decide(now, streams, feed, file)
         limited = self.rate_limit is not None
         if limited or self._limited_rate:
@@ -228,13 +249,13 @@ class SendSteering:
         return desired
 
     def _learn_link(self, link_rate: float, seconds: float) -> None:
-        """For the level: what the link carried, in bytes per second, in the last `seconds`."""
+        """Report the link's rate over the last `seconds`, in bytes per second, to the level choice."""
         if self._level is None or self.rtt <= 0:
             return
         if not self._guessed and self.rtt > MAX_FAST_PATH_RTT_SECONDS:
             self._level.link(ASSUMED_WAN_BYTES_PER_SECOND, limited_by_encoder=False, seconds=seconds)
         self._guessed = True
-        # Where a disk is the limit, nothing is learned of the link.
+        # If a disk is the bottleneck, the rate says nothing about the link.
         observed_rate = 0.0 if self.limited.last in (Limit.DISK_SOURCE, Limit.DISK_SINK) else link_rate
         self._level.link(
             observed_rate, limited_by_encoder=self.limited.last is Limit.ENCODER, seconds=seconds
@@ -242,7 +263,9 @@ class SendSteering:
         self._level.sink(self.rate if self.limited.last is Limit.DISK_SINK else None)
 
     def pace(self, now: float, streams: Collection[SendStream]) -> None:
-        """Keep BBR from pacing beyond what arrives. A limit of the rate is lower than that anyway."""
+        """Keep BBR from pacing faster than data is delivered. Under a rate limit, pacing is already lower
+        than that.
+        """
         if self.congestion != "bbr" or self.rate_limit is not None:
             return
         infos = {
@@ -252,7 +275,7 @@ class SendSteering:
             socket_options.set_pacing_rate(stream.connection.channel.sock, cap)
 
     def _check_random_loss(self, now: float, reading: Reading) -> None:
-        """Over BBR: begin anew with more streams when the path is seen to lose packets by itself."""
+        """Under BBR, restart the controller with more streams once random packet loss is detected."""
         if self.congestion != "bbr" or self._loss.detected:
             return
         if not self._loss.update(now, reading.sent, reading.retransmitted, queued=self._pacer.queued):
@@ -268,18 +291,18 @@ class SendSteering:
         return StreamBounds(minimum=low, maximum=high, available=min(self._available(), self._allowed))
 
     def _is_warming_up(self, now: float) -> bool:
-        """Whether a transfer over BBR is too young for trials."""
+        """Return whether a transfer under BBR is too young to test other stream counts."""
         self._began = now if self._began is None else self._began
         return self.congestion == "bbr" and now - self._began < BBR_WARMUP_SECONDS
 
     def _nearly_done(self, file: FileState) -> bool:
-        """Whether what is left takes no longer than finding out what another count of streams would bring."""
+        """Return whether the rest of the transfer takes less time than testing another stream count."""
         return self.rate > 0 and (file.size - file.durable) / self.rate < HOLD_SECONDS
 
     def _attribute(
         self, now: float, streams: int, reading: Reading, feed: BlockFeed, file: FileState
     ) -> float:
-        """Find what limited the time since the last tick; how long that was."""
+        """Attribute the time since the last tick to a bottleneck, and return its length in seconds."""
         totals = (
             now,
             feed.starved_seconds,

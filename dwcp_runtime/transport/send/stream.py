@@ -1,8 +1,9 @@
-"""One data stream of a sender: takes one block after the other, and sends them.
+"""One data stream of a sender, which takes blocks from the feed and sends them one at a time.
 
-The event loop sends those that workers have prepared. On a path as near as a cable a block is sent in less
-than a millisecond, and the two changes of thread that this costs are a third of the sender's CPU time. There
-a thread has the connection for a while, and prepares and sends by itself: a burst.
+Normally the event loop sends blocks that workers have prepared. On a path with very low latency, a block is
+sent in less than a millisecond, and the two thread switches per block take a third of the sender's CPU time.
+In that case one thread takes over the connection for a while and both prepares and sends blocks. This is
+called a burst.
 """
 
 from __future__ import annotations
@@ -24,17 +25,20 @@ from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.frames import Attached, Frame, Ping, Pong
 
 STALL_SECONDS: Final = 60.0
-"""Seconds that the receiver may take to report the oldest block of a stream. A peer or a middlebox that takes
-longer has stopped. Under a limited rate a block takes up to 15 s."""
+"""Time that the receiver has to acknowledge a stream's oldest block.
+
+A peer or middlebox that takes longer is considered stuck. Under a rate limit, a block takes up to 15 s.
+"""
 
 
 BURST_SECONDS: Final = 0.1
-"""Seconds after which a thread begins no further block: it may be needed, and what it sent is counted only
-then."""
+"""A burst starts no new block after this long. Its thread may be needed elsewhere, and its blocks are counted
+only when it ends.
+"""
 
 
 class SendStream:
-    """A data connection that has joined a transfer. `sent` is called after each block."""
+    """A data connection that has joined a transfer. `on_sent` is called after each block."""
 
     def __init__(
         self,
@@ -48,11 +52,11 @@ class SendStream:
         self.connection = connection
         self.number = number
         self.sent_bytes = 0
-        """Bytes of all frames with blocks."""
+        """Total size of the block frames that were sent."""
         self.sending_since: float | None = None
-        """Since when a block is being sent; None between two."""
+        """The time at which the current block started to be sent; None between blocks."""
         self.accepted = False
-        """Whether the receiver said so. Blocks are sent before."""
+        """Whether the receiver has accepted the stream. Blocks are sent without waiting for this."""
         self._idle = False
         self._oldest: int | None = None
         self._waiting_since = 0.0
@@ -62,27 +66,33 @@ class SendStream:
         self._free = asyncio.Event()
         self._free.set()
         self.retired = False
-        """Whether it was told to end."""
-        # For whoever writes: a PONG must not go into the middle of a block.
+        """Whether the stream has been asked to stop."""
+        # Serializes writes, so that a PONG is never written in the middle of a block.
         self._writing = asyncio.Lock()
         self._pumping: asyncio.Task[None] | None = None
         self._loop = asyncio.get_running_loop()
 
     def retire(self) -> None:
-        """End after the block that is being sent."""
+        """Stop after the block that is currently being sent."""
         self.retired = True
         if self._idle and self._pumping is not None:
             self._pumping.cancel()
 
     def stalled(self, now: float, oldest: int | None) -> bool:
-        """Whether its `oldest` block has taken longer than `STALL_SECONDS` until the receiver had it on disk.
-        What lies between may take bytes and never pass them on, so it is not enough that they were sent."""
+        """Return whether the `oldest` block has gone unacknowledged for longer than `STALL_SECONDS`.
+
+        Having sent the block is not enough, because a middlebox may accept bytes and never forward them.
+        """
         if oldest != self._oldest:
             self._oldest, self._waiting_since = oldest, now
         return oldest is not None and now - self._waiting_since > STALL_SECONDS
 
     async def run(self) -> None:
-        """Send until retired or the connection is lost (DwcpError). What was sent stays noted."""
+        """Send blocks until the stream is retired. Sent blocks stay recorded in the schedule.
+
+        Raises:
+            DwcpError: The connection was lost.
+        """
         self._pumping = self._loop.create_task(self._pump())
         listening = self._loop.create_task(self._listen())
         try:
@@ -97,7 +107,7 @@ class SendStream:
             await self.connection.channel.close_gracefully()
 
     def hold(self, held: bool) -> None:
-        """Take no further block while `held`."""
+        """Pause or resume the stream. It takes no new block while `held` is true."""
         if held:
             self._free.clear()
         else:
@@ -131,11 +141,11 @@ class SendStream:
             try:
                 failure = await asyncio.shield(thread_work)
             except asyncio.CancelledError:
-                # Which blocks went by the stream must be noted before it is given up: so the thread has to
-                # end.
+                # Stop the thread and wait for it, because its blocks must be recorded before the stream is
+                # abandoned.
                 channel.close()
                 while not thread_work.done():
-                    # This task may be cancelled again meanwhile.
+                    # This task may be cancelled again while it waits.
                     with suppress(asyncio.CancelledError):
                         await asyncio.wait({thread_work})
                 discard_exception(thread_work)
@@ -150,9 +160,15 @@ class SendStream:
             feed.fail(failure)
 
     def send_now(self, buffer: memoryview, sent: list[tuple[ReadyBlock, int]]) -> Exception | None:
-        """In a thread: prepare and send until there is nothing to take, it is time to stop, or the stream is
-        to end. Blocks go to `sent`, with their bytes on the wire. Why one could not be prepared, if that is
-        so; DwcpError when the connection is lost."""
+        """Prepare and send blocks in a worker thread until none is left, the burst is over, or the stream is
+        held or retired.
+
+        Each block is appended to `sent` with its size on the wire. Return the exception if a block could not
+        be prepared.
+
+        Raises:
+            DwcpError: The connection was lost.
+        """
         feed, deadline = self._feed, time.monotonic() + BURST_SECONDS
         while not self.retired and self._free.is_set() and time.monotonic() < deadline:
             if (index := feed.take()) is None:
@@ -172,7 +188,7 @@ class SendStream:
 
     @contextmanager
     def _sending(self, ready: ReadyBlock) -> Iterator[bytes]:
-        """While a block is sent: what its frame begins with."""
+        """Mark a block as being sent, and yield its frame header. Requeue the block if sending fails."""
         schedule = self._file.schedule
         schedule.mark_sending(self.number, ready.start, ready.count)
         try:
@@ -186,7 +202,7 @@ class SendStream:
         self._file.count_sent(ready.start, ready.count, ready.encoded, wire)
 
     async def _listen(self) -> None:
-        """Hear that the stream was let in, answer PING, and raise why it ends."""
+        """Wait for ATTACHED, then keep responding to PING. Raise DwcpError when the connection ends."""
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
                 while not isinstance(await self._receive(), Attached):
@@ -213,7 +229,7 @@ class SendStream:
     async def _send(self, ready: ReadyBlock) -> None:
         try:
             if self._file.schedule.is_durable(ready.start, ready.count):
-                # It was to go again, and what was sent before has arrived meanwhile.
+                # The block was queued for resending, but its earlier copy has arrived in the meantime.
                 return
             self.sending_since = self._loop.time()
             with self._sending(ready) as head:

@@ -1,11 +1,13 @@
-"""How many data streams a transfer should have. Pure: samples come in, a count comes out.
+"""Choose the number of data streams for a transfer from throughput samples. No I/O.
 
-It climbs: more streams as long as they bring more, then fewer as long as they do as well. What it learned
-about a count holds until the path changes or the knowledge is old, so that a steady path sees a steady count.
+The controller uses hill climbing: it adds streams while they increase the rate, and then removes streams
+while the rate holds. The result for each count is remembered until the path changes or the result expires, so
+a steady path gets a steady count.
 
-With a congestion control that loss does not frighten (BBR) one stream fills a clean path and the search ends
-where it began. Where loss caps each stream (Mathis et al., 1997: MSS / RTT * 1.22 / sqrt(loss) for Reno, and
-alike for CUBIC in small windows) streams add up, and the search goes on until the link is full.
+With a congestion control that tolerates loss (BBR), one stream fills a clean path, and the search ends where
+it began. If loss caps each stream, their rates add up, and the search continues until the link is full. For
+Reno the cap is MSS / RTT * 1.22 / sqrt(loss) (Mathis et al., 1997), and CUBIC behaves similarly with small
+windows.
 """
 
 from __future__ import annotations
@@ -17,42 +19,46 @@ from typing import Final
 from dwcp_runtime.transport.progress import Limit
 
 LIFTABLE_LIMITS: Final = frozenset({Limit.LINK, Limit.SEND_BUFFER, Limit.RECEIVER_WINDOW})
-"""Limits that more streams can lift: each stream has its own congestion window, buffer and receive window."""
+"""Limits that more streams can lift, because each stream has its own congestion window, send buffer and
+receive window.
+"""
 
 START_STREAMS: Final = 2
 
 GAIN_SHARE: Final = 0.05
-"""Share by which more streams must raise the rate to be kept."""
+"""Keep additional streams only if they raise the rate by at least this fraction."""
 
 TOLERANCE_SHARE: Final = 0.03
-"""Share of the rate that fewer streams may lose and still be kept."""
+"""Keep a lower count if it reduces the rate by at most this fraction."""
 
 OBVIOUS_GAIN_SHARE: Final = 0.5
-"""A gain of this share of the rate is believed at once, and the next step is twice as wide."""
+"""A gain of this fraction is accepted without a full measurement, and the next step is twice as large."""
 
 OBVIOUS_LOSS_SHARE: Final = 0.2
-"""A loss of more than this share of the rate is believed at once."""
+"""A drop of more than this fraction is accepted without a full measurement."""
 
 SETTLE_ROUND_TRIPS: Final = 10
-"""Round trips after a change before anything is measured."""
+"""Round trips to wait after a change before measuring."""
 
 MIN_SETTLE_SECONDS: Final = 1.0
-"""Seconds that these count as at least."""
+"""Lower bound for that wait."""
 
 MAX_SETTLE_SECONDS: Final = 4.0
-"""Seconds that these count as at most."""
+"""Upper bound for that wait."""
 
 MEASURE_SECONDS: Final = 2.0
-"""Seconds over which a count is measured."""
+"""How long each count is measured."""
 
 MIN_MEASURE_SECONDS: Final = 0.5
-"""Seconds after which a measurement may end early, if its outcome is obvious."""
+"""A measurement may end after this long if its result is obvious."""
 
 JOIN_TIMEOUT_SECONDS: Final = 10.0
-"""Seconds to wait for streams that were asked for; then those that came are measured."""
+"""Time to wait for requested streams to connect. After that, the streams that did connect are measured."""
 
 MEMORY_SECONDS: Final = 120.0
-"""Seconds after which what was learned is tried anew. They double, up to eight times as many."""
+"""Results expire after this long and are tested again. The interval doubles each time, up to eight times this
+value.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,31 +66,31 @@ class StreamBounds:
     minimum: int = 1
     maximum: int = 512
     available: int = 512
-    """What the agent's pool of streams has left."""
+    """The number of streams that the agent's pool has left."""
 
     @property
     def high(self) -> int:
-        """The most there may be now: at least one, whatever else is said."""
+        """The current maximum, which is always at least 1."""
         return max(1, min(self.maximum, self.available))
 
     @property
     def low(self) -> int:
-        """The least there should be."""
+        """The current minimum, which never exceeds `high`."""
         return max(1, min(self.minimum, self.high))
 
 
 @dataclass(frozen=True, kw_only=True)
 class Sample:
-    """What a transfer saw in the interval that ends now."""
+    """A transfer's measurements for the interval that ends at `now`."""
 
     now: float
     delivered: int
-    """Bytes that were acknowledged since the transfer began, over all streams that it ever had."""
+    """Bytes acknowledged since the transfer began, on all its current and former streams."""
     rtt: float
     loss: float
     limit: Limit
     streams: int
-    """How many streams really are connected."""
+    """The number of streams that are actually connected."""
 
 
 class _Phase(Enum):
@@ -95,15 +101,15 @@ class _Phase(Enum):
 
 @dataclass(kw_only=True)
 class _Measurement:
-    """What is measured with one number of streams."""
+    """The measurement of one stream count."""
 
     changed: float
-    """When the number was changed."""
+    """The time at which the count was changed."""
     begin: Sample | None = None
     last: Sample | None = None
     liftable: float = 0.0
     lossy: float = 0.0
-    """Loss of each interval times its seconds, added up."""
+    """The sum of each interval's loss rate times its length."""
 
     @property
     def seconds(self) -> float:
@@ -117,7 +123,7 @@ class _Measurement:
 
     @property
     def may_grow(self) -> bool:
-        """Whether most of it was spent under a limit that more streams can lift."""
+        """Whether most of the time was spent under a limit that more streams can lift."""
         return self.liftable > self.seconds / 2
 
     @property
@@ -133,7 +139,7 @@ class _Measurement:
 
 @dataclass(frozen=True, kw_only=True)
 class _PathConditions:
-    """What the path was like when something was learned of it."""
+    """The conditions on the path when the remembered results were measured."""
 
     rate: float
     loss: float
@@ -141,7 +147,7 @@ class _PathConditions:
 
 
 class StreamController:
-    """The count of one transfer. Feed it a sample every quarter of a second or so."""
+    """Chooses the stream count of one transfer. Call `decide` with a sample about four times a second."""
 
     def __init__(self, *, start: int = START_STREAMS) -> None:
         self._count = max(1, start)
@@ -151,9 +157,9 @@ class StreamController:
         self._previous_count = self._count
         self._stride = 2
         self._too_few = 0
-        """The highest count that is known to be too few."""
+        """The highest count that is known to be too low."""
         self._too_many: int | None = None
-        """The lowest count that is known to bring no more than fewer streams do."""
+        """The lowest count that is known to be no faster than a lower one."""
         self._path: _PathConditions | None = None
         self._learned_at = 0.0
         self._memory = MEMORY_SECONDS
@@ -163,12 +169,12 @@ class StreamController:
         return self._count
 
     def decide(self, sample: Sample, bounds: StreamBounds) -> int:
-        """Take a sample in and say how many streams there should be. Samples may come at any pace."""
+        """Process a sample, and return the desired number of streams. Samples may arrive at any interval."""
         if self._measured is None:
             self._learned_at = sample.now
             self._restart(sample.now)
         if not bounds.low <= self._count <= bounds.high:
-            # Not an experiment: what was compared with is gone.
+            # This change is forced, not a trial, so the reference rate no longer applies.
             self._phase = _Phase.STEADY
             self._set_count(min(max(self._count, bounds.low), bounds.high), sample.now)
         measured = self._measured
@@ -180,7 +186,7 @@ class StreamController:
                 measured.begin = measured.last = sample
             return self._count
         if sample.streams != measured.begin.streams:
-            # A stream was lost or came late: what was measured belongs to no count.
+            # A stream was lost or joined late, so the measurement does not represent any one count.
             self._restart(sample.now)
             return self._count
         measured.add(sample)
@@ -199,7 +205,7 @@ class StreamController:
         rate, now = measured.rate, sample.now
         path = _PathConditions(rate=rate, loss=measured.loss, liftable=measured.may_grow)
         if rate <= 0:
-            # Nothing arrives, whatever the count: an outage teaches nothing.
+            # Nothing is being delivered. An outage says nothing about the count.
             self._phase = _Phase.STEADY
             self._restart(now)
             return
@@ -228,27 +234,30 @@ class StreamController:
         if measured.may_grow and (target := self._higher_count(bounds)) is not None:
             self._start_trial(_Phase.GROWN, target, rate, now)
         elif (target := self._lower_count(bounds)) is not None:
-            # Through a series of steps down the first rate stays the measure, or small losses would add up.
+            # Keep the first rate as the reference through successive steps down. Otherwise small drops would
+            # add up.
             self._start_trial(_Phase.SHRUNK, target, max(rate, self._reference), now)
         else:
             self._restart(now)
 
     def _higher_count(self, bounds: StreamBounds) -> int | None:
-        """A higher count of which it is not known that it brings nothing."""
+        """Return a higher count to try, or None if higher counts are not allowed or are known not to help."""
         if self._count >= bounds.high or (self._too_many is not None and self._too_many <= self._count * 2):
             return None
         target = min(self._count * self._stride, bounds.high)
         return target if self._too_many is None else min(target, self._too_many - 1)
 
     def _lower_count(self, bounds: StreamBounds) -> int | None:
-        """A lower count of which it is not known that it is too few; none where it would hardly save."""
+        """Return a lower count to try, or None if it is known to be too low or would save very few
+        streams.
+        """
         low = max(self._too_few, bounds.low - 1)
         if self._count <= bounds.low or self._count - low <= max(1, self._count // 8):
             return None
         return (low + self._count) // 2 if low else self._count // 2
 
     def _expire_results(self, path: _PathConditions, now: float) -> None:
-        """Forget what does not hold any more: because the path changed, or because it was long ago."""
+        """Forget the remembered results if the path has changed or they have expired."""
         known = self._path
         if known is not None and _changed(known, path):
             self._memory = MEMORY_SECONDS
@@ -280,7 +289,9 @@ def _settle_seconds(rtt: float) -> float:
 
 
 def _changed(before: _PathConditions, after: _PathConditions) -> bool:
-    """Whether a path is another than it was, beyond noise: loss by a factor, rate by a third, the limit."""
+    """Return whether a path changed beyond noise: its loss by a factor of 4, its rate by a third, or its kind
+    of limit.
+    """
     floor = 2e-4
     worse, better = max(before.loss, after.loss, floor), max(min(before.loss, after.loss), floor)
     return (

@@ -22,10 +22,11 @@ GIGABIT = 125e6
 
 @dataclass(kw_only=True)
 class SimulatedLink:
-    """A path with a virtual clock. Rates are bytes per second.
+    """A simulated path with a virtual clock. Rates are in bytes per second.
 
-    CUBIC and Reno: a flow may carry MSS / RTT * 1.22 / sqrt(loss) (Mathis et al., 1997). BBR: what is lost is
-    lost, up to a loss of 15%. A flow nears its share within some round trips, as in slow start.
+    Under CUBIC and Reno, a flow carries at most MSS / RTT * 1.22 / sqrt(loss) (Mathis et al., 1997). Under
+    BBR, loss costs only the lost packets, up to a loss rate of 15%. A flow approaches its share within a few
+    round trips, as in slow start.
     """
 
     capacity: float = GIGABIT
@@ -75,7 +76,9 @@ ANY = StreamBounds()
 
 
 def drive(controller, link, seconds, bounds=ANY):
-    """Counts at every tick, and the share of the best that was delivered."""
+    """Run the controller, and return its count at every tick and the delivered fraction of the best possible
+    rate.
+    """
     counts = []
     start = link.delivered
     for _ in range(int(seconds / TICK)):
@@ -124,7 +127,7 @@ def test_steady_path_gets_a_steady_count(loss, noise):
     controller = StreamController()
     drive(controller, link, 80)
     counts, share = drive(controller, link, 3600)
-    # An hour in which what was learned is tried anew some ten times.
+    # In one hour, the results expire and are tested again about ten times.
     assert changes(counts) <= 50
     assert share >= 0.95
 
@@ -139,7 +142,7 @@ def test_count_falls_when_loss_stops_and_rises_when_it_starts():
     counts, share = drive(controller, link, 60)
     assert share >= 0.95
     assert controller.desired <= 8
-    # Down it goes, but for one look upwards at first.
+    # The count only falls, apart from an initial trial of more streams.
     rises = sum(after > before for before, after in itertools.pairwise(counts))
     assert rises <= 3
     link.loss = 1e-3
@@ -198,7 +201,7 @@ def test_controller_stops_waiting_for_streams_that_never_connect():
     for _ in range(800):
         sample = link.step(min(controller.desired, 6))
         counts.append(controller.decide(sample, StreamBounds()))
-    # Six came whatever was asked for: asking for more brought nothing.
+    # Only six streams ever connected, so requesting more gained nothing.
     assert max(counts) > 6
     assert 5 <= counts[-1] <= 8
 

@@ -1,4 +1,4 @@
-"""What the kernel says of a transfer's streams, as differences from one look to the next."""
+"""Read TCP_INFO for a transfer's streams, and compute the differences between consecutive samples."""
 
 from __future__ import annotations
 
@@ -12,53 +12,58 @@ from dwcp_runtime.transport.send.endgame import StreamLoad
 from dwcp_runtime.transport.send.stream import SendStream
 
 _MIN_BUSY_SECONDS: Final = 0.02
-"""Seconds in which a stream must have had something to send: less says too little of its rate."""
+"""Update a stream's rate only if it had data to send for at least this long. A shorter interval says too
+little.
+"""
 
 _SMOOTHING_SECONDS: Final = 0.6
-"""Seconds for which the rate known so far counts, beside the seconds of the latest interval. Without it the
-rate would jump: intervals become short at the end, and acknowledgements come in bursts."""
+"""The weight of the previous rate, in seconds, relative to the length of the latest interval.
+
+Without smoothing the rate would jump, because intervals get short near the end and acknowledgements arrive in
+bursts.
+"""
 
 
 @dataclass(kw_only=True)
 class Reading:
-    """What happened since the look before, on all streams together that were there at both."""
+    """The change since the previous sample, summed over the streams that were present in both samples."""
 
     acked: int = 0
     """Bytes that were acknowledged."""
     sent: int = 0
-    """Bytes that were sent, for the first time or again."""
+    """Bytes that were sent, including retransmissions."""
     retransmitted: int = 0
-    """Bytes that were sent again."""
+    """Bytes that were retransmitted."""
     segments: int = 0
-    """Like `sent`, in segments."""
+    """Like `sent`, in TCP segments."""
     segments_retransmitted: int = 0
-    """Like `again`, in segments."""
+    """Like `retransmitted`, in TCP segments."""
     busy: float = 0.0
-    """Seconds with something to send."""
+    """Seconds during which there was data to send."""
     rwnd_limited: float = 0.0
-    """Seconds of `busy` in which the receiver's window was full."""
+    """Seconds of `busy` during which the receive window was full."""
     sndbuf_limited: float = 0.0
     """Seconds of `busy` in which the send buffer was too small."""
     rtt: float | None = None
-    """The median of the round trips now, in seconds; None without streams."""
+    """The current median RTT in seconds; None if there are no streams."""
     loads: list[StreamLoad] = field(default_factory=list)
-    """The streams one by one."""
+    """The load of each stream."""
 
     @property
     def loss(self) -> float:
-        """Share of the bytes that were sent again: 0 to 1."""
+        """The fraction of the sent bytes that were retransmissions, from 0 to 1."""
         return min(1.0, self.retransmitted / self.sent) if self.sent > 0 else 0.0
 
 
 class StreamReadings:
-    """Remembers what was read last. Rates are bytes per second."""
+    """Remembers the previous sample of each stream. Rates are in bytes per second."""
 
     def __init__(self) -> None:
         self._before: dict[SendStream, TcpInfo] = {}
         self._rates: dict[SendStream, float] = {}
 
     def update(self, streams: Collection[SendStream], block_size: int) -> Reading:
-        """Ask the kernel for each stream that it still knows."""
+        """Sample every stream whose socket is still open, and return the change since the previous call."""
         infos = {
             stream: info for stream in streams if (info := tcp_info.read(stream.connection.channel.sock))
         }
@@ -90,7 +95,7 @@ class StreamReadings:
             return
         previous_rate = self._rates.get(stream)
         observed_rate = arrived / busy
-        # A stream on which nothing comes back is as slow as can be, and not one that nothing is known of.
+        # The minimum rate is 1: a stream without acknowledgements is very slow, whereas 0 would mean unknown.
         weight = busy / (busy + _SMOOTHING_SECONDS)
         self._rates[stream] = max(
             1.0,

@@ -9,7 +9,7 @@ BLOCK = 1 << 16
 
 
 class FakeStream:
-    """What is asked of one."""
+    """The attributes of `SendStream` that `StreamReadings` uses."""
 
     def __init__(self, sock):
         self.number = 3
@@ -19,7 +19,7 @@ class FakeStream:
 
 @contextmanager
 def connected():
-    """A stream that has sent nothing yet, and the socket at its other end."""
+    """Yield a stream that has not sent anything yet, and its peer socket."""
     sock, other = tcp_pair()
     with sock, other:
         yield FakeStream(sock), other

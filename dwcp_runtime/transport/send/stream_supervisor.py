@@ -1,4 +1,6 @@
-"""Keeps the data streams of a sending session: as many as steering wants, none that has stopped."""
+"""Supervise the data streams of a session: open as many as steering requests, and replace those that
+stall.
+"""
 
 from __future__ import annotations
 
@@ -21,28 +23,34 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frames import Attach, Opened
 
 TICK_SECONDS: Final = 0.25
-"""Seconds between two looks at the streams."""
+"""Time between two checks of the streams."""
 
 ENDGAME_TICK_SECONDS: Final = TICK_SECONDS / 4
-"""Seconds between two looks once every block is on its way."""
+"""Time between two checks once every block is in flight."""
 
 RENEW_BYTES: Final = 256 << 30
-"""Bytes after which a data connection is replaced: RFC 8446, section 5.5, wants new keys for AES-GCM after
-2^24.5 records, which are 388 GB, and OpenSSL does not see to it."""
+"""Replace a data connection after this many bytes.
+
+RFC 8446, section 5.5, calls for new AES-GCM keys after 2^24.5 records (388 GB), and OpenSSL does not update
+them automatically.
+"""
 
 SILENT_SECONDS: Final = 1.5
-"""Seconds without a byte on the control connection after which no block is sent twice for being late: a
-receiver that reports so rarely has stopped, and another stream would be no faster."""
+"""Stop duplicating slow blocks if the control connection has been silent for this long. A receiver that
+reports so rarely is stuck, and another stream would be no faster.
+"""
 
 RETIRED_ACK_GRACE_SECONDS: Final = 10.0
-"""Seconds that the receiver has to report what a stream had sent that was ended on purpose."""
+"""Time that the receiver has to acknowledge the blocks of a stream that was closed deliberately."""
 
 StartTask = Callable[[Coroutine[None, None, None]], None]
-"""Begins a task that ends with the session, and ends the session when it fails."""
+"""Starts a task that is cancelled when the session ends, and that ends the session if it fails."""
 
 
 class StreamSupervisor:
-    """The streams of one session, by their number on the wire. `sent` is called after each block."""
+    """Manages the streams of one session, keyed by their number on the wire. `on_sent` is called after each
+    block.
+    """
 
     def __init__(
         self,
@@ -56,7 +64,9 @@ class StreamSupervisor:
     ) -> None:
         self.running: dict[int, SendStream] = {}
         self.finishing = False
-        """Whether the receiver was told FINISH: once it has every block, too, it ends the streams itself."""
+        """Whether FINISH has been sent. The receiver then closes the streams itself once it has every
+        block.
+        """
         self._request = request
         self._transfer = transfer
         self._file = file
@@ -74,7 +84,7 @@ class StreamSupervisor:
     async def run(
         self, control: ControlConnection, opened: Opened, feed: BlockFeed, start: StartTask
     ) -> None:
-        """Keep as many streams as steering wants, and look after those there are, until cancelled."""
+        """Keep the desired number of streams running, and monitor them, until cancelled."""
         self.record_progress()
         start(self._pace())
         allowed = min(opened.streams, control.agreement.max_streams)
@@ -93,10 +103,10 @@ class StreamSupervisor:
             staying = [stream for stream in self.running.values() if not stream.retired]
             for stream in staying[desired:]:
                 stream.retire()
-            # A stream that leaves has its number until it has ended.
+            # A retired stream keeps its number until it has ended.
             shortfall = min(desired - len(staying), allowed - len(self.running))
             if self._file.schedule.done:
-                # A receiver that publishes for long needs no stream any more.
+                # All blocks are durable, so no more streams are needed, even if publishing takes a long time.
                 shortfall = 0
             waiting = len(self._joining) + sum(not stream.accepted for stream in self.running.values())
             for _ in range(min(shortfall - len(self._joining), MAX_JOINING - waiting)):
@@ -107,15 +117,18 @@ class StreamSupervisor:
             await asyncio.sleep(TICK_SECONDS if self._file.schedule.pending else ENDGAME_TICK_SECONDS)
 
     async def _pace(self) -> None:
-        """Look at what the streams deliver, more often than at anything else."""
+        """Update the pacing caps. This runs more often than the other checks."""
         while True:
             self._steering.pace(self._loop.time(), self.running.values())
             await asyncio.sleep(SAMPLE_INTERVAL_SECONDS)
 
     def _endgame(self, now: float, control: ControlConnection) -> int:
-        """Keep the last blocks away from slow streams. With nothing left to take, what is stuck in a stream
-        goes by the idle ones too, once; how many blocks do."""
-        # Under a limit of the rate each stream is slow on purpose.
+        """Keep the last blocks away from slow streams, and return the number of blocks that were duplicated.
+
+        When there are no blocks left to take, blocks that are stuck in a slow stream are also sent on idle
+        streams, once.
+        """
+        # Under a rate limit, every stream is slow on purpose.
         if self._steering.rate_limit is not None:
             return 0
         file, loads = self._file, self._steering.loads
@@ -123,7 +136,7 @@ class StreamSupervisor:
         slow = endgame.streams_to_hold(loads, untaken=untaken * file.block_size, block=file.block_size)
         for number, stream in self.running.items():
             stream.hold(number in slow)
-        # A receiver that does not even report is stopped: its streams are not slower than one another.
+        # If the receiver is not even reporting, it is stuck, and no stream is slower than any other.
         if untaken or now - control.last_received > SILENT_SECONDS:
             return 0
         return sum(
@@ -132,14 +145,16 @@ class StreamSupervisor:
         )
 
     def _free_number(self, allowed: int) -> int:
-        """Another than the last one, if there is: the receiver may still read what that stream sent."""
+        """Return a free stream number. Avoid the last one if possible, because the receiver may still be
+        reading that stream.
+        """
         first = self._last_number % allowed
         numbers = (1 + (first + step) % allowed for step in range(allowed))
         self._last_number = next(n for n in numbers if n not in self.running and n not in self._joining)
         return self._last_number
 
     async def _run_stream(self, number: int, token: bytes, feed: BlockFeed) -> None:
-        """One data connection from its beginning to its end."""
+        """Open one data connection, and run it until it ends."""
         try:
             stream = await self._join(number, token, feed)
         except DwcpError as error:
@@ -170,7 +185,7 @@ class StreamSupervisor:
             connection = FrameConnection(channel, agreement, ConnectionRole.DATA_FROM_RECEIVER, stream=number)
             stream = SendStream(connection, number=number, feed=feed, file=self._file, on_sent=self._on_sent)
             self._steering.prepare_socket(channel.sock)
-            # Blocks may follow at once: the answer is a round trip away, and nearly always yes.
+            # Blocks may follow immediately: the response is a round trip away and almost always positive.
             await connection.send(Attach(transfer=self._transfer, token=token))
         except BaseException:
             channel.close()
@@ -178,17 +193,21 @@ class StreamSupervisor:
         return stream
 
     async def _handle_stream_error(self, error: DwcpError) -> None:
-        """A stream was lost or did not come. That ends the session where another fares no better, and where
-        nothing has moved for as long as the request bears."""
+        """Handle a stream that was lost or could not connect.
+
+        Raise `error`, which ends the session, if another stream would fail in the same way or there has been
+        no progress for the request's retry timeout.
+        """
         if error.from_peer and not error.retryable:
             raise error
-        # Where the whole transfer ends, the control connection says why.
+        # If the whole transfer is ending, give the control connection time to report the reason.
         await asyncio.sleep(TICK_SECONDS)
         if self._file.schedule.done:
             return
         stalled_seconds = self._loop.time() - self._last_progress
         if self.running:
-            # What they have under way may take as long, but not for ever: each may be cut before it arrives.
+            # The blocks in flight on other streams may need this long. Do not wait forever, though: every
+            # stream may be closed before its block arrives.
             give_up = stalled_seconds > max(self._request.retry_timeout, STALL_SECONDS)
         else:
             give_up = stalled_seconds > self._request.retry_timeout or not error.retryable

@@ -23,7 +23,7 @@ def zeros(index):
 
 
 class FakeFeed:
-    """Gives one block after the other, and knows which came back."""
+    """Hands out blocks in order, and records which ones were released."""
 
     def __init__(self, blocks):
         self.blocks = asyncio.Queue()
@@ -46,7 +46,7 @@ class FakeFeed:
 
 @pytest.fixture
 def ends(plain_pair):
-    """The sender's end of a connection, and the peer's."""
+    """Provide the sender's and the peer's end of a data connection."""
 
     @asynccontextmanager
     async def connected():
@@ -82,7 +82,7 @@ async def test_block_that_became_durable_while_queued_is_not_resent(ends):
 
 
 class FakeBurstFeed:
-    """Gives blocks to a stream that prepares them itself, and breaks with one of them."""
+    """Prepares blocks for a stream in burst mode, and fails at the block `fails_at`."""
 
     starved_seconds = sending_seconds = 0.0
 
@@ -100,7 +100,7 @@ class FakeBurstFeed:
 
 
 class FakeChannel:
-    """Takes so many blocks."""
+    """Accepts a given number of frames, and then fails as a lost connection."""
 
     def __init__(self, frames=99):
         self.remaining, self.data = frames, b""
@@ -114,7 +114,10 @@ class FakeChannel:
 
 @pytest.fixture
 def burst():
-    """What a thread does with four blocks: the source, what was sent, and what is to be sent then."""
+    """Provide a function that runs a burst of four blocks.
+
+    It returns the prepared blocks, the sent blocks, the schedule and the error.
+    """
 
     async def burst(wire, *, fails_at=None, held=False, retired=False):
         file = FileState(size=4 * MIN_BLOCK, block_size=MIN_BLOCK)
