@@ -1,8 +1,7 @@
-"""What a machine is made of, as far as each hypervisor has it, and what its definition may say of the host
-that starts it: the names of programs and of files.
+"""A hypervisor-neutral description of a VM's hardware, and checks for the program and file names in it.
 
-A definition comes from the old host, which somebody may have broken into. So its files are no files of this
-host: each one has a name in the folder of the copy, and a person puts there what the machine needs.
+A VM configuration comes from the source host, which may be compromised. Its paths are therefore never used on
+the target. Each file is mapped to a name in the VM's directory, where the user puts what the VM needs.
 """
 
 from __future__ import annotations
@@ -17,10 +16,10 @@ _IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 _MAC: Final = re.compile(r"[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2}){5}")
 
 KVM_PROGRAMS: Final = frozenset({"kvm", "qemu-kvm"})
-"""Distributions call it so where it uses KVM without being told."""
+"""The names under which distributions ship a QEMU that uses KVM by default."""
 
 NVRAM_FILE: Final = "nvram.fd"
-"""Has the variables of a machine's UEFI, from its first start on."""
+"""The file that holds a VM's UEFI variables on the target, from its first start on."""
 
 PASSWORD_FILE: Final = "display-password"
 
@@ -41,7 +40,7 @@ _MAX_MESSAGE_LENGTH: Final = 300
 
 _QEMU_PREFIX: Final = "qemu-system-"
 _RED_HAT_QEMU: Final = "/usr/libexec/qemu-kvm"
-"""The only one that Red Hat's distributions have."""
+"""The only QEMU on Red Hat's distributions. It is not in PATH."""
 
 _SAFE_FILE_NAME: Final = re.compile(r"[A-Za-z0-9_][^/:,=]{0,99}")
 _RESERVED_SUFFIXES: Final = (".qcow2", ".part", ".raw", ".xml", ".json", ".txt")
@@ -49,7 +48,7 @@ _FIRMWARE_PATH: Final = re.compile(r"/usr/share/(?:[\w+-]+/+){1,3}[\w+-][\w.+-]*
 
 
 class DefinitionError(ValueError):
-    """The definition of a machine can't be read; the message says why."""
+    """A VM configuration is invalid or unsupported. The message gives the reason."""
 
     def __init__(self, message: str) -> None:
         super().__init__(shorten(message))
@@ -77,10 +76,10 @@ class HardDisk:
 @dataclass(frozen=True, kw_only=True)
 class Nic:
     network: str
-    """What it was connected to, in words."""
+    """A description of the network to which it was connected."""
     mac: str | None = None
     model: str = "virtio"
-    """`virtio`, or what QEMU calls it, such as `e1000`."""
+    """`virtio`, or QEMU's name for the model, such as `e1000`."""
     boot_index: int | None = None
 
     def __post_init__(self) -> None:
@@ -91,7 +90,7 @@ class Nic:
             )
 
     def closest_model(self, supported: Collection[str]) -> str:
-        """The model, or the nearest that a hypervisor knows. All of them know the two."""
+        """Return the model if it is supported, and otherwise virtio or e1000, which every hypervisor has."""
         if self.model in supported:
             return self.model
         return "virtio" if self.model.startswith("virtio") else "e1000"
@@ -99,7 +98,7 @@ class Nic:
 
 @dataclass(frozen=True, kw_only=True)
 class KernelBoot:
-    """A kernel that the host gives to the machine."""
+    """A direct kernel boot, in which the host loads the kernel and initrd for the VM."""
 
     kernel: str
     initrd: str | None
@@ -110,7 +109,7 @@ class KernelBoot:
         return [each for each in (self.kernel, self.initrd) if each]
 
     def relocated(self, prefix: str) -> KernelBoot:
-        """The same with files that lie in the folder of the copy, where a person puts them."""
+        """Return a copy with its files in the VM's directory. `prefix` is empty or ends with a slash."""
         initrd = None if self.initrd is None else prefix + local_file_name(self.initrd, "initrd")
         return KernelBoot(
             kernel=prefix + local_file_name(self.kernel, "kernel"), initrd=initrd, cmdline=self.cmdline
@@ -119,22 +118,24 @@ class KernelBoot:
 
 @dataclass(frozen=True, kw_only=True)
 class Hardware:
+    """The hardware of a VM, reduced to what can be recreated on any hypervisor."""
+
     memory_mib: int
     vcpus: int
     cpu_model: str | None
-    """The model; None: nobody chose one."""
+    """None if the configuration does not specify one."""
     architecture: str = "x86_64"
     chipset: str = "q35"
-    """`q35` or `pc`, and for other architectures what QEMU calls it."""
+    """`q35` or `pc`, or QEMU's machine type for other architectures."""
     uefi: bool = False
     secure_boot: bool = False
     emulated: bool = False
-    """Whether its processors are software, as where the host can't lend its own."""
+    """Whether the CPU is emulated in software, as on a host without KVM."""
     disks: tuple[HardDisk, ...]
     """In the order in which the guest finds them."""
     nics: tuple[Nic, ...] = ()
     boot: KernelBoot | None = None
-    """None: the firmware boots it."""
+    """None if the VM boots through its firmware."""
 
     def __post_init__(self) -> None:
         if self.architecture not in ARCHITECTURES or not _IDENTIFIER.fullmatch(self.chipset):
@@ -153,34 +154,35 @@ class Hardware:
 
 @dataclass(frozen=True, kw_only=True)
 class StartOverrides:
-    """What is to be otherwise than at the old place. None: as it was, where the hypervisor is the same."""
+    """Settings to change on the target. None keeps the source's setting if the hypervisor is the same."""
 
     network: str | None = None
     storage: str | None = None
-    """A class or a pool, where disks go to one."""
+    """The storage class or pool for the disks, on targets that have one."""
     cpu_model: str | None = None
     directory: str | None = None
     instant_recovery: bool = False
-    """Whether it is to run before its disks are there."""
+    """Whether to start the VM before its disks have been downloaded."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Difference:
-    """Something that a host has otherwise, and that is to be looked at."""
+    """A setting that may differ on the target and should be reviewed. The field names are part of the API."""
 
     what: str
-    """Such as `network`."""
+    """The name of the setting, such as `network`."""
     was: str
     now: str
-    """What the commands have in its place."""
+    """The value that the script uses."""
     change: str
-    """How it gets another one."""
+    """How to choose another value."""
 
     def __str__(self) -> str:
         return f"{self.what}: {self.was} on the source, {self.now} on the target"
 
 
 def name_set(text: str) -> frozenset[str]:
+    """Return the set of whitespace-separated names in `text`."""
     return frozenset(text.split())
 
 
@@ -189,11 +191,11 @@ ARCHITECTURES: Final = name_set(
     "mipsel nios2 or1k ppc ppc64 riscv32 riscv64 rx s390x sh4 sh4eb sparc sparc64 tricore x86_64 xtensa "
     "xtensaeb"
 )
-"""Those of QEMU's programs."""
+"""The architectures for which a `qemu-system-*` program exists."""
 
 
 def qemu_program(path: str) -> str | None:
-    """The program of QEMU that this is; None for any other one."""
+    """Return the command that runs this QEMU on the target, or None if the program is not QEMU."""
     name = PurePosixPath(path).name
     if path == _RED_HAT_QEMU:
         return path
@@ -206,8 +208,10 @@ def architecture(program: str) -> str:
 
 
 def local_file_name(path: str, fallback: str) -> str:
-    """What a file of the old host is called in the folder of the copy. `otherwise` takes the place of a name
-    that means something else there."""
+    """Return the name that a file from the source host gets in the VM's directory.
+
+    `fallback` replaces a name that is unsafe or could collide with the script's own files.
+    """
     name = PurePosixPath(path).name
     usable = (
         _SAFE_FILE_NAME.fullmatch(name)
@@ -218,5 +222,7 @@ def local_file_name(path: str, fallback: str) -> str:
 
 
 def is_firmware(path: str) -> bool:
-    """Whether packages put firmware there, which is the same for everybody and no secret."""
+    """Return whether the path is one where packages install firmware, which is public and the same on every
+    host.
+    """
     return _FIRMWARE_PATH.fullmatch(path) is not None

@@ -1,4 +1,4 @@
-"""The words of a QEMU command line, and of their parts."""
+"""Parse and format QEMU command lines and their `key=value,...` properties, and remove passwords. No I/O."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ FLAG_OPTIONS: Final = name_set(
     "enable-kvm full-screen no-acpi no-fd-bootchk no-hpet no-reboot no-shutdown no-user-config nodefaults "
     "nodefconfig nographic snapshot usb win2k-hack"
 )
-"""Options without a value: a word behind them is a disk."""
+"""Options that take no value. An argument that follows one of them is a disk image."""
 
 
 @dataclass(frozen=True)
 class Option:
-    """An option without its dashes; an empty name for a word that stands alone."""
+    """One option. `name` has no leading dashes, and is empty for a positional argument."""
 
     name: str
     value: str | None = None
@@ -45,6 +45,7 @@ class Option:
 
 
 def parse_command_line(definition: str) -> tuple[str, list[Option]]:
+    """Return the program and the options in a JSON list of arguments. Raises DefinitionError."""
     try:
         argv = load_json(definition)
     except ValueError:
@@ -77,7 +78,7 @@ def _parse_options(argv: Sequence[str]) -> Iterator[Option]:
 
 
 def parse_properties(value: str, first: str = "") -> dict[str, str]:
-    """Return the keys and values in one word. `first` is the key of the first value if it has none.
+    """Return the keys and values in one argument. `first` is the key of the first value if it has none.
 
     JSON is converted to QEMU's equivalent dotted keys, so every value is a string. Raises DefinitionError.
     """
@@ -89,7 +90,7 @@ def parse_properties(value: str, first: str = "") -> dict[str, str]:
                 f"the VM configuration has an invalid QEMU option value: {value[:80]!r}"
             ) from None
     properties: dict[str, str] = {}
-    # Two commas are one that belongs to the text.
+    # A doubled comma is a literal comma.
     for number, part in enumerate(value.replace(",,", "\0").split(",")):
         key, equals, text = part.replace("\0", ",").partition("=")
         if not equals and number == 0 and first:
@@ -114,7 +115,7 @@ def is_key(key: str) -> bool:
 
 
 def format_properties(properties: Mapping[str, Any], first: str = "") -> str:
-    """Return one word in which QEMU finds exactly these keys and values. Raises DefinitionError."""
+    """Return one argument in which QEMU finds exactly these keys and values. Raises DefinitionError."""
     items: list[str] = []
     for key, value in properties.items():
         if not is_key(key):
@@ -130,7 +131,7 @@ def format_value(value: Any) -> str:
 
 
 def strip_passwords(argv: Sequence[str]) -> list[str]:
-    """The same command line without them."""
+    """Return the command line without SPICE passwords and inline secrets."""
     stripped = list(argv)
     for at, option in enumerate(stripped[:-1]):
         name = option.lstrip("-") if option.startswith("-") else ""
@@ -142,7 +143,7 @@ def strip_passwords(argv: Sequence[str]) -> list[str]:
 
 
 def _without_key(value: str, first: str, key: str) -> str:
-    """Untouched where it has no such key."""
+    """Remove a key from the properties. If they do not have it, return them unchanged."""
     properties = parse_properties(value, first)
     if properties.pop(key, None) is None:
         return value
@@ -150,7 +151,7 @@ def _without_key(value: str, first: str, key: str) -> str:
 
 
 def has_display_password(argv: Sequence[str]) -> bool:
-    """Whether a display asks for a password, which may also have come by the monitor."""
+    """Return whether a graphical console requires a password, which may have been set through the monitor."""
     return any(_requires_password(option, value) for option, value in pairwise(argv))
 
 

@@ -1,4 +1,4 @@
-"""What arrives of a machine's next recovery point: its disks, and the record that completes it."""
+"""Receive the files of a VM's next recovery point: first its disks, then the record that completes it."""
 
 from __future__ import annotations
 
@@ -39,22 +39,29 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
 from dwcp_runtime.vms.recovery_points.vm_metadata import assign_handle
 
 _DIVERGED_DETAIL: Final = b"the VM has failed over and now runs elsewhere"
-"""Why a point is not the newest, for who sent it."""
+"""Tells the sender why its recovery point was stored as diverged."""
 
 
 class RecoveryPointHandler:
-    """Keeps the machines that an `owner` brings, as a receiver asks: see `PointHandler`. None: nobody has to prove
-    who he is."""
+    """The receiver's hooks for files that belong to recovery points. Implements `PointHandler`.
+
+    Args:
+        owner: The authenticated sender, or None if the receiver does not authenticate senders.
+        max_vms: The number of VMs that one host may store, or None for no limit.
+    """
 
     def __init__(self, owner: Owner | None, *, max_vms: int | None = limits.MAX_VMS_PER_HOST) -> None:
         self.owner = owner
         self._retention: RetentionRequest | None = None
-        """That of the part that was named last. A keeper serves one connection, so one part at a time."""
+        """The retention request of the file that was named last. A handler serves one connection, and
+        therefore one file at a time.
+        """
         self._max_vms = max_vms
         self._sent_as: dict[str, str] = {}
         """The names under which this connection sent VMs, by their handles."""
 
     def check_size(self, sent_name: str, size: int) -> None:
+        """Raise DwcpError if the file is a record and its announced size exceeds the limit."""
         if _parse_part(split_uuid(split_request(sent_name)[0])[0]).disk is None:
             try:
                 admission.check_size(size)
@@ -62,6 +69,7 @@ class RecoveryPointHandler:
                 raise DwcpError(ErrorCode.LIMIT, str(error)) from error
 
     def name(self, directory: Path, sent_name: str) -> str:
+        """Return the name under which the file is stored, with the VM's handle in place of its name."""
         name, self._retention = split_request(sent_name)
         name, uuid = split_uuid(name)
         part = _parse_part(name)
@@ -75,14 +83,17 @@ class RecoveryPointHandler:
         return name_to_send(handle, part.disk)
 
     def stage(self, directory: Path, name: str) -> Path:
-        """A machine may run twice, and its old host take hours: the other one does not wait for that."""
+        """Return the staging path of a file, which is separate for each sending host.
+
+        In a split brain, the old source may take hours to send a disk, and must not block the new one.
+        """
         _parse_part(name)
         shared_stage = stage_path(directory, name)
         if self.owner is None:
             return shared_stage
         host_stage = stage_path(directory, f"{name}@{self.owner.name}")
         if not host_stage.with_suffix(".journal").exists():
-            # A released version had one for all, and what it has begun goes on.
+            # Earlier releases had one stage for all hosts. Adopt it so that the transfer resumes.
             for suffix in (".part", ".journal"):
                 with suppress(FileNotFoundError):
                     shared_stage.with_suffix(suffix).rename(host_stage.with_suffix(suffix))
@@ -102,6 +113,7 @@ class RecoveryPointHandler:
         return _DiskTarget(directory, name.split("/"), done, part)
 
     def apply_retention(self, directory: Path, name: str) -> None:
+        """Apply the VM's retention before one of its disks is received."""
         part = _parse_part(name)
         if part.disk is not None:
             # The recovery point may fit even if nothing can be removed.
@@ -114,7 +126,7 @@ class RecoveryPointHandler:
 
 
 def _parse_part(name: str) -> IncomingPart:
-    """DwcpError `bad-name` for what is none."""
+    """Parse the name of a disk or record. Raises DwcpError with the code `bad-name` if it is invalid."""
     try:
         part = parse_part_name(name)
     except PointsError as error:
@@ -124,6 +136,8 @@ def _parse_part(name: str) -> IncomingPart:
 
 
 class _DiskTarget(TargetFile):
+    """A disk of the next recovery point."""
+
     def __init__(self, directory: Path, parts: Sequence[str], done: Path, part: IncomingPart) -> None:
         super().__init__(directory, parts, done)
         self._blocks_name = blocks_file(str(part.disk))
@@ -135,7 +149,11 @@ class _DiskTarget(TargetFile):
         self._report_damage = partial(repair.report_uninherited, directory, part.vm, str(part.disk))
 
     def open(self, stage: StageFiles) -> OpenedStage:
-        """It begins with the disk as it arrived last, so that only what changed since is to come. OSError."""
+        """Open a stage that starts as the disk that arrived last, so that only changed blocks are sent.
+
+        Raises:
+            OSError: The stage cannot be created.
+        """
         with self._lock():
             previous = self._uncommitted_disk(stage.identity) or self._previous_disk()
             if previous is None or previous.block_size != stage.identity.block_size:
@@ -149,7 +167,8 @@ class _DiskTarget(TargetFile):
             with ExitStack() as on_failure:
                 on_failure.callback(os.close, source)
                 stage.part.unlink(missing_ok=True)
-                # Only what comes is noted: a stage that is taken up later begins with the same disk.
+                # The journal lists only received blocks, because a resumed stage starts from the same base
+                # disk.
                 stage.reset_journal()
                 block_map = stage.new_map()
                 is_linked = not is_suspect and _is_unchanged(previous, stage) and self._link(previous, stage)
@@ -194,14 +213,15 @@ class _DiskTarget(TargetFile):
         return True
 
     def _uncommitted_disk(self, identity: StageIdentity) -> PreviousDisk | None:
-        """The disk that an earlier try has brought, if no point was made of it."""
+        """Return the disk from an earlier attempt that never became a recovery point, if there is one."""
         with suppress(OSError, ValueError):
             status = self.path.stat()
             # For a hard link, only the recovery point's seal shows whether the file is still intact.
             if status.st_nlink > 1:
                 return None
             digests = DigestTable.read(self._digests_path)
-            # Where only one block size fits, it is this one: all are powers of two.
+            # Block sizes are powers of two, so for a disk of several blocks a matching count means the same
+            # size.
             if digests.count == -(-status.st_size // identity.block_size):
                 return PreviousDisk(
                     path=self.path, digests=digests, size=status.st_size, block_size=identity.block_size
@@ -209,7 +229,7 @@ class _DiskTarget(TargetFile):
         return None
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
-        """The digests stay beside it, and never those of another content."""
+        """Move the disk and its digest file into place. A crash never leaves digests of different content."""
         with self._lock():
             temporary = self._digests_path.with_name(f".{self._digests_path.name}.new")
             temporary.parent.mkdir(mode=0o755, exist_ok=True)
@@ -235,7 +255,7 @@ def _is_unchanged(previous: PreviousDisk, stage: StageFiles) -> bool:
 
 
 class _RecordTarget(TargetFile):
-    """The record of the point that is on its way. With it the point is complete."""
+    """The record of the next recovery point. Its arrival completes the recovery point."""
 
     def __init__(
         self,
@@ -253,7 +273,9 @@ class _RecordTarget(TargetFile):
         """False for older senders, which take every outcome to mean that the recovery point has diverged."""
 
     def publish(self, part: Path, file: int, mode: int, journal: Journal, digests: DigestTable) -> None:
-        """Have the point take its place. DwcpError if the disks are not those of the record."""
+        """Store the record and seal the recovery point. Raises DwcpError if the disks do not match the
+        record.
+        """
         try:
             with lock_vm(self._root, self._vm):
                 super().publish(part, file, mode, journal, digests)

@@ -26,7 +26,7 @@ NOON = datetime(2026, 12, 22, 12, tzinfo=UTC)
 
 
 class ChangedDisk(FileSource):
-    """Tells the digests of an earlier copy, but those of the blocks that were written to since."""
+    """A disk that reports the digests of an earlier sync, except for the blocks that changed since."""
 
     def __init__(self, path, known, changed):
         super().__init__(path)
@@ -43,7 +43,7 @@ class ChangedDisk(FileSource):
 
 
 class FakeVm:
-    """A machine with one disk whose points go to `ends`."""
+    """A VM with one disk that sends its recovery points to `ends`."""
 
     def __init__(self, ends, directory):
         self.ends, self.digests, self.point_count = ends, None, 0
@@ -98,7 +98,7 @@ class FakeVm:
         return find_newest_point(self.ends.directory, "web-1").disk("vda")
 
     async def sync(self, **options):
-        """A whole point, which has what the disk has. How the disk was sent."""
+        """Send a complete recovery point, check its content, and return the result of the disk's transfer."""
         result = await self.send_disk(**options)
         assert result.state is State.DONE
         assert (await self.send_record()).state is State.DONE
@@ -108,9 +108,9 @@ class FakeVm:
 
 @pytest.fixture(params=["shared", "copied"])
 def cloning(request, monkeypatch, tmp_path):
-    """With blocks that two files share, where the tests' folder can have them, and always without."""
+    """Run a test with reflinks, if the file system has them, and without."""
     if request.param == "copied":
-        # What a file system says that can't.
+        # An invalid ioctl number fails as it does on a file system without reflinks.
         monkeypatch.setattr(reflink, "_FICLONE", 0)
 
 
@@ -143,7 +143,7 @@ async def test_grown_disk_reuses_its_existing_blocks(ends, tmp_path, cloning):
         file.write(random_bytes(3 * MIN_BLOCK, seed=3))
     vm.digests = None
     result = await vm.sync()
-    # The block that was the last and short one is another now.
+    # The short block that used to be the last one has changed too.
     assert result.durable - result.resumed == 3 * MIN_BLOCK + 5
 
 
@@ -164,7 +164,7 @@ async def test_record_that_does_not_match_the_disks_creates_no_recovery_point(en
 
 
 async def test_resent_record_succeeds_and_leaves_the_recovery_point_intact(ends, tmp_path):
-    """As after a connection that was lost before the sender had heard of the end."""
+    """A sender resends the record if the connection was lost before the confirmation arrived."""
     vm = FakeVm(ends, tmp_path)
     await vm.sync()
     os.utime(vm.record_path)
@@ -194,7 +194,7 @@ async def test_concurrent_syncs_of_one_vm_from_two_hosts_never_mix_disks(ends, t
 
 
 async def test_slow_host_does_not_block_another_host_that_sends_the_same_vm(ends, tmp_path):
-    """As an old one that came back, and has much to send by a slow line."""
+    """For example, the old source returns after a failover and has much to send over a slow link."""
     hosts = ("old", "new")
     vms = []
     for host in hosts:
@@ -229,7 +229,7 @@ async def test_sender_limited_to_recovery_points_cannot_store_files_or_directori
 
 
 def test_transfer_staged_by_an_earlier_release_resumes(tmp_path):
-    """It had one stage for all who bring the same machine."""
+    """Earlier releases used one stage for all hosts that send the same VM."""
     name, block = name_to_send("web-1", "vda"), random_bytes(MIN_BLOCK)
     request = Open(transfer=b"t" * 16, name=name, size=3 * MIN_BLOCK, block_size=MIN_BLOCK, mode=0o600)
     with closing(Staging.open(tmp_path, request, point_handler=RecoveryPointHandler(None))) as before:

@@ -1,4 +1,4 @@
-"""What tests of copies have in common."""
+"""Fixtures for the recovery point tests."""
 
 from __future__ import annotations
 
@@ -14,5 +14,5 @@ __all__ = ["ends", "store"]
 
 @pytest.fixture
 def store(tmp_path: Path) -> PointStore:
-    """An empty one."""
+    """Return an empty replica store."""
     return PointStore(tmp_path)

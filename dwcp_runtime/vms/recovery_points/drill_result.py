@@ -1,4 +1,4 @@
-"""How the last drill of all machines of a store ended, as whoever ran it has said: `.drill.json`."""
+"""Store the reported result of the last drill (test failover) of all VMs in `.drill.json`."""
 
 from __future__ import annotations
 
@@ -17,30 +17,30 @@ from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 _FILE: Final = ".drill.json"
 
 _CLOCK_TOLERANCE: Final = timedelta(minutes=1)
-"""How far a store's clock may have been set back since."""
+"""How far the replica store's clock may have been set back since the drill."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DrillRecord:
-    """Of all machines that had a copy."""
+    """The result of a drill of all VMs that had a recovery point. The field names are a stored format."""
 
     format: Literal[1] = 1
     at: datetime
-    """When it ended, by the store's clock."""
+    """When the drill finished, by the replica store's clock."""
     by: str
-    """The name of the token that said so."""
+    """The name of the API token that reported the result."""
     machines: int
     answered: int
     seconds: float
-    """From its begin until the last machine had answered."""
+    """Time from the start of the drill until the last VM had booted."""
     held: datetime | None = None
-    """When the last one ended in which all machines answered."""
+    """When the last drill in which all VMs booted finished."""
 
 
 def next_due(last: DrillRecord | None, settings: Recovery, now: datetime) -> datetime | None:
-    """By when the next one should have held; None: nobody wants any. Pure."""
+    """Return the time by which the next drill must pass, or None if no drill is required. No I/O."""
     if last is not None and last.at > now + _CLOCK_TOLERANCE:
-        # The store's clock was wrong then, so nobody knows when it was.
+        # The replica store's clock was wrong, so the time of that drill is unknown.
         last = None
     if last is not None and last.answered < last.machines:
         return last.at
@@ -50,7 +50,7 @@ def next_due(last: DrillRecord | None, settings: Recovery, now: datetime) -> dat
 
 
 def read(store_dir: Path) -> DrillRecord | None:
-    """None also where it can't be read: then it is time for the next one."""
+    """Return the last result, or None if it is missing or unreadable, in which case a new drill is due."""
     try:
         return msgspec.json.decode((store_dir / POINTS_DIR / _FILE).read_bytes(), type=DrillRecord)
     except (OSError, ValueError):
@@ -60,7 +60,7 @@ def read(store_dir: Path) -> DrillRecord | None:
 def save(
     store_dir: Path, *, at: datetime, by: str, machines: int, answered: int, seconds: float
 ) -> DrillRecord:
-    """OSError."""
+    """Store and return the result of a drill. `answered` is the number of VMs that booted. Raises OSError."""
     previous = read(store_dir)
     passed_at = None if previous is None else previous.held
     if machines and answered == machines:

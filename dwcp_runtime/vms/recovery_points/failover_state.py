@@ -1,12 +1,15 @@
-"""What a store notes beside the copies of a machine when somebody starts one: `takeover.json`, and which side
-goes on since, `starts.json`. Whoever writes holds the store: see `seal.held`.
+"""Track a VM's failovers, and decide whether a recovery point is current or diverged.
 
-A copy is of the side that goes on if its machine had the last start that the store knows. No clock and no
-name says that, and no host can: it would have to know a mark that was given to another one. So what comes
-from a host that was given up lies beside, whatever it writes into its definition.
+`takeover.json` is the failover record, and `starts.json` says which failover is current. Their field names
+are a stored format. Hold `seal.lock_store` while you write either file.
 
-A machine may be started by another store, which gives it a mark that is new here. It has the old ones, too:
-that is how it shows that it goes on from there.
+Each failover creates a new side of the VM: an instance with a new failover ID. A recovery point is current if
+its VM has the latest failover ID that the replica store knows. Clocks and host names play no part. The old
+source cannot claim to be current, whatever it writes into its VM configuration, because it would have to
+guess an ID that was given to another host. Its recovery points are stored as diverged.
+
+A failover from another replica store gives the VM an ID that is unknown here. The VM also keeps its earlier
+IDs, which prove that it descends from the current side.
 """
 
 from __future__ import annotations
@@ -24,28 +27,30 @@ from dwcp_runtime.vms.recovery_points.store_layout import FAILOVER_FILE, LINEAGE
 from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, merge_failover_ids
 
 ORIGINAL_SIDE: Final = ""
-"""In the place of a mark: the machine as it was before anybody started a copy."""
+"""Stands in for the failover ID of a VM that has never failed over."""
 
 UNREADABLE_ID: Final = "?"
-"""In the place of a mark that can't be read: no copy has it."""
+"""Stands in for a failover ID that cannot be read. No recovery point matches it."""
 
 _MAX_KNOWN_IDS: Final = 256
 
 
 @dataclass(frozen=True, kw_only=True)
 class FailoverLineage:
-    """What a store knows of the starts of a machine."""
+    """The failovers of a VM that the replica store knows about. Stored as `starts.json`."""
 
     format: Literal[1] = 1
     goes_on: str | None = ORIGINAL_SIDE
-    """The start whose copies are the newest; None: that of the next copy, whichever that is."""
+    """The ID of the current failover. If None, the next recovery point to arrive determines it."""
     known: FailoverIds = ()
-    """All that went on once, in order."""
+    """All failover IDs that have been current, in order."""
     apart: bool = False
-    """Whether there is another side, so that each replaces only copies of its own."""
+    """Whether the VM has more than one side. If so, current and diverged recovery points are pruned
+    separately.
+    """
 
     def after_failover(self, failover_id: str) -> FailoverLineage:
-        """Somebody starts a copy, and says so."""
+        """Return the lineage after a failover with this ID is committed."""
         return FailoverLineage(
             goes_on=failover_id,
             known=merge_failover_ids(self.known, [failover_id])[-_MAX_KNOWN_IDS:],
@@ -53,15 +58,17 @@ class FailoverLineage:
         )
 
     def is_superseded(self, failover_id: str) -> bool:
-        """Whether the machine has gone on from another start since this one."""
+        """Return whether another failover has become current since this one."""
         return failover_id in self.known and self.goes_on not in (None, failover_id)
 
     def after_undo(self) -> FailoverLineage:
+        """Return the lineage after the failover is undone."""
         return replace(self, goes_on=None, apart=False)
 
     def after_point(self, failover_ids: FailoverIds) -> tuple[FailoverLineage, bool]:
-        """What is known when a copy of a machine with these starts has come, and whether that is late: of
-        another side than the one that goes on."""
+        """Return the lineage after a recovery point with these IDs arrives, and whether that point is
+        diverged.
+        """
         latest_id = failover_ids[-1] if failover_ids else ORIGINAL_SIDE
         is_newer = latest_id not in self.known and self.goes_on in (ORIGINAL_SIDE, *failover_ids)
         if self.goes_on not in (None, latest_id) and not is_newer:
@@ -74,31 +81,33 @@ class FailoverLineage:
 
 @dataclass(frozen=True, kw_only=True)
 class FailoverRecord:
+    """A committed failover: when it happened and who committed it. Stored as `takeover.json`."""
+
     at: datetime
     by: str
     point: str
-    """The place of the point that it was started from."""
+    """The name of the recovery point that the VM was started from."""
     start: str | None = None
-    """The mark that the machine got. None: it has none, so nothing that comes can be its copy."""
+    """The failover ID that the VM was given. If None, every later recovery point counts as diverged."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class FailoverState:
-    """Both notes of a machine."""
+    """A VM's failover record together with its lineage."""
 
     failover: FailoverRecord | None
-    """None also where the machine has gone on from another start since."""
+    """None if there is no record, or if a later failover has superseded it."""
     lineage: FailoverLineage
 
     def after_point(self, failover_ids: FailoverIds) -> tuple[FailoverLineage, bool]:
-        """As `Sides.with_copy`."""
+        """Like `FailoverLineage.after_point`, but after a failover without an ID, every point is diverged."""
         if self.failover is not None and self.failover.start is None:
             return self.lineage, True
         return self.lineage.after_point(failover_ids)
 
 
 def read(vm_dir: Path) -> FailoverState:
-    """Those in the folder of a machine."""
+    """Read the failover state from a VM's directory."""
     failover, lineage = _read_failover(vm_dir), _read_lineage(vm_dir)
     if failover is not None and failover.start not in (None, lineage.goes_on):
         failover = None
@@ -111,7 +120,7 @@ def _read_failover(vm_dir: Path) -> FailoverRecord | None:
     except FileNotFoundError:
         return None
     except (OSError, ValueError):
-        # Whatever it says, that it is there holds.
+        # The file exists, so there was a failover, even if its details are unreadable.
         return FailoverRecord(at=datetime.fromtimestamp(0, UTC), by="?", point="?")
 
 
@@ -125,21 +134,21 @@ def _read_lineage(vm_dir: Path) -> FailoverLineage:
 
 
 def save_lineage(vm_dir: Path, lineage: FailoverLineage) -> None:
-    """OSError."""
+    """Write the lineage if it has changed. Raises OSError."""
     if lineage != _read_lineage(vm_dir):
         _write(vm_dir / LINEAGE_FILE, lineage)
 
 
 def save_failover(vm_dir: Path, failover: FailoverRecord) -> None:
-    """OSError."""
+    """Write the failover record, and make its ID the current one. Raises OSError."""
     if failover.start is not None:
-        # First: a takeover whose start doesn't go on counts as one that is past.
+        # Write the lineage first, because a record whose ID is not current counts as superseded.
         save_lineage(vm_dir, _read_lineage(vm_dir).after_failover(failover.start))
     _write(vm_dir / FAILOVER_FILE, failover)
 
 
 def clear_failover(vm_dir: Path) -> None:
-    """The next copy is the newest, whichever side sends it. OSError."""
+    """Undo the failover, so that the next recovery point from any side is current. Raises OSError."""
     save_lineage(vm_dir, _read_lineage(vm_dir).after_undo())
     (vm_dir / FAILOVER_FILE).unlink(missing_ok=True)
     sync_directory(vm_dir)

@@ -1,4 +1,4 @@
-"""Which side of a machine goes on, as a table."""
+"""The rules that decide which side of a VM is current after failovers."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def test_side_of_an_undone_failover_is_diverged_once_the_original_resumes():
         FailoverLineage(goes_on=ORIGINAL_SIDE, known=("1",), apart=True),
         True,
     )
-    # Another store starts a copy of it, and knows of both.
+    # Another replica store fails the VM over again, and knows both IDs.
     assert restored.after_point(("1", "2"))[0].goes_on == "2"
 
 

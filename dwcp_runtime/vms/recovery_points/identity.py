@@ -1,8 +1,7 @@
-"""Which of the machines of a store somebody brings. A machine is its UUID and its owner, whatever people
-call it.
+"""Decide which stored VM an incoming file belongs to. No I/O.
 
-An owner is a name in a certificate. Nothing that a sender says of itself makes it the owner of what others
-brought.
+A VM is identified by its UUID and its owner, regardless of its name. The owner is the name in the sender's
+certificate, so nothing that a sender claims about itself gives it access to the VMs of other hosts.
 """
 
 from __future__ import annotations
@@ -15,50 +14,56 @@ from typing import Final
 _SHORT_UUID_LENGTH: Final = 8
 
 _SHORT_NAME_LENGTH: Final = 20
-"""Signs of a name that are left where the whole one leaves no room for what tells two apart."""
+"""Characters of a VM name to keep if the full name leaves no space for a distinguishing suffix."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Owner:
-    """Who brings machines, by the certificate that let him in."""
+    """A host that sends VMs, as identified by its client certificate."""
 
     name: str
     names: frozenset[str]
-    """His, and those of all between whom and him machines move: they count as one."""
+    """Its own name and those of the hosts in its groups. VMs migrate between them, so they count as one
+    owner.
+    """
     others: frozenset[str]
-    """Everybody else who may bring machines."""
+    """The names of all other hosts that may send VMs."""
 
 
 def owner_of(name: str, allowed: Iterable[str], groups: Iterable[Collection[str]]) -> Owner:
-    """The owner whose certificate has `name`. `allowed` are the names of all who may bring machines,
-    `together` those between which machines move."""
+    """Return the owner whose certificate has `name`.
+
+    Args:
+        allowed: The names of all hosts that may send VMs.
+        groups: The sets of hosts between which VMs migrate.
+    """
     group_names = frozenset(chain([name], *(each for each in groups if name in each)))
     return Owner(names=group_names, name=name, others=frozenset(allowed) - group_names)
 
 
 @dataclass(frozen=True, kw_only=True)
 class VmMetadata:
-    """What a store knows of a machine since its first part arrived."""
+    """The identity of a stored VM, which is recorded when its first file arrives."""
 
     name: str
-    """What people call it."""
+    """The VM's name on its host."""
     uuid: str | None
-    """None: its sender told none."""
+    """None if the sender did not provide one."""
     owner: str | None
-    """Who brought it last; None: nobody had to prove who he is."""
+    """The host that last sent the VM, or None if senders were not authenticated."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class IncomingVm:
-    """A machine of which a part arrives."""
+    """The VM that an incoming file belongs to, as its sender describes it."""
 
     name: str
     uuid: str | None
     owner: Owner | None
-    """None: nobody has to prove here who he is, so all count as one."""
+    """None if this receiver does not authenticate senders, in which case they all count as one owner."""
 
     def updated_metadata(self, previous: VmMetadata | None) -> VmMetadata:
-        """The machine's from now on. What was known stays so where less is known now."""
+        """Return the VM's new metadata. A UUID or owner that the sender does not provide keeps its value."""
         known = previous or VmMetadata(name=self.name, uuid=None, owner=None)
         owner = known.owner if self.owner is None else self.owner.name
         return VmMetadata(name=self.name, uuid=self.uuid or known.uuid, owner=owner)
@@ -66,19 +71,19 @@ class IncomingVm:
 
 @dataclass(frozen=True, kw_only=True)
 class RecordEvidence:
-    """What the copies of a machine say of it."""
+    """The host names and UUIDs in the records of a VM's recovery points."""
 
     hosts: frozenset[str]
     uuids: frozenset[str | None]
-    """None is among them where a copy tells none."""
+    """Includes None if a record has no UUID."""
 
 
 MetadataByHandle = Mapping[str, VmMetadata | None]
-"""By handle; None: a released version has stored it, and marked nothing."""
+"""The value is None for a VM that an earlier release stored without metadata."""
 
 
 def is_exact_match(incoming: IncomingVm, metadata: VmMetadata | None) -> bool:
-    """Whether it is this machine beyond doubt."""
+    """Return whether the metadata identifies the incoming VM beyond doubt."""
     if metadata is None or not _is_owned(incoming, metadata):
         return False
     return metadata.uuid == incoming.uuid and (incoming.uuid is not None or metadata.name == incoming.name)
@@ -87,7 +92,7 @@ def is_exact_match(incoming: IncomingVm, metadata: VmMetadata | None) -> bool:
 def match_handle(
     incoming: IncomingVm, all_metadata: MetadataByHandle, load_evidence: Callable[[str], RecordEvidence]
 ) -> str | None:
-    """The handle of the machine that it is; None where it is a new one, or could be each of two."""
+    """Return the handle of the stored VM that matches, or None if the VM is new or the match is ambiguous."""
     exact = [handle for handle, metadata in all_metadata.items() if is_exact_match(incoming, metadata)]
     if exact:
         return preferred_handle(exact, incoming.name)
@@ -100,8 +105,10 @@ def match_handle(
 
 
 def preferred_handle(handles: Iterable[str], name: str) -> str:
-    """Where the copies of a machine go that has several handles: its hosts were named together after each had
-    brought it."""
+    """Choose the handle that receives new recovery points if a VM has several.
+
+    That happens when hosts are put into one group after each of them has sent the VM.
+    """
     return min(handles, key=lambda handle: (handle != name, handle))
 
 
@@ -115,7 +122,7 @@ def _is_compatible(
     metadata: VmMetadata | None,
     load_evidence: Callable[[str], RecordEvidence],
 ) -> bool:
-    """Whether less is known of one of both, and nothing speaks against it."""
+    """Return whether the two VMs can be the same, given that one lacks a UUID or an owner."""
     stored = metadata or VmMetadata(name=handle, uuid=None, owner=None)
     if stored.name != incoming.name or (stored.uuid and incoming.uuid and stored.uuid != incoming.uuid):
         return False
@@ -131,7 +138,7 @@ def _is_compatible(
 
 
 def _hosts_belong_to(owner: Owner | None, hosts: Collection[str]) -> bool:
-    """Whether hosts that called themselves so are the owner's, and can be nobody else's."""
+    """Return whether each of these self-reported host names matches the owner and no other sender."""
     return owner is None or all(
         any(host_matches_name(host, name) for name in owner.names)
         and not any(host_matches_name(host, name) for name in owner.others)
@@ -140,13 +147,13 @@ def _hosts_belong_to(owner: Owner | None, hosts: Collection[str]) -> bool:
 
 
 def host_matches_name(host: str, name: str) -> bool:
-    """A host may know its name without its domain."""
+    """Return whether two host names match. A host may know its name without the domain."""
     short, long = sorted((host.lower(), name.lower()), key=len)
     return bool(short) and f"{long}.".startswith(f"{short}.")
 
 
 def possible_handles(incoming: IncomingVm) -> Iterator[str]:
-    """What a new machine may be called at the store, the best first. It never ends."""
+    """Yield an endless sequence of handles for a new VM, in order of preference."""
     yield incoming.name
     if incoming.owner is not None:
         yield f"{incoming.name}@{incoming.owner.name}"

@@ -1,4 +1,4 @@
-"""Why the newest copy of a machine is old, or why there is none: in words, from what a store knows alone."""
+"""Explain why a VM's newest recovery point is overdue or missing, using only what the replica store knows."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 
 OVERDUE_AFTER_INTERVALS: Final = 3
-"""A copy is old when as many more should have come since."""
+"""A recovery point is overdue after this many replication intervals without a successor."""
 
 _MIN_SCHEDULE_GAP: Final = timedelta(seconds=50)
 """Cron runs a job at most once a minute. Recovery points in faster succession were created by hand."""
@@ -22,20 +22,22 @@ _MIN_GAPS: Final = 2
 _JITTER: Final = 0.1
 
 _SPLIT_BRAIN_HOST_CHANGES: Final = 3
-"""A machine that changes its host so often, always between the same two, is more than one."""
+"""A VM that alternates this often between the same two hosts is running on both."""
 
 _MAX_CLOCK_SKEW: Final = timedelta(minutes=1)
-"""How far the clocks of a host and its store may differ without a word."""
+"""The clock of a host may be this far ahead of the replica store's before it is reported."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SyncProgress:
+    """The transfer of one file of a VM's next recovery point. `done` and `size` are in bytes."""
+
     part: str
     running: bool
     done: int
     size: int
     error: str | None
-    """Why it failed, or has to connect again."""
+    """Why the transfer failed or has to reconnect."""
 
 
 def overdue_at(stored_vm: StoredVm) -> datetime | None:
@@ -67,8 +69,11 @@ def inferred_deadline(times: Sequence[datetime]) -> timedelta | None:
 
 
 def explain_lag(stored_vm: StoredVm, sync: SyncProgress | None, now: datetime) -> str | None:
-    """A sentence or two; None where the newest copy is as new as asked for, or somebody runs it, and no other
-    side sends any."""
+    """Return one or two sentences about the VM's replication problem, or None if there is none.
+
+    There is none if the newest recovery point meets the RPO or the VM has failed over, and no other side is
+    sending diverged recovery points.
+    """
     return (
         "; ".join(
             filter(None, (_describe_diverged_source(stored_vm, now), _describe_newest(stored_vm, sync, now)))
@@ -119,11 +124,13 @@ def _describe_newest(stored_vm: StoredVm, sync: SyncProgress | None, now: dateti
 def explain_duplicate(
     handle: str, all_metadata: MetadataByHandle, group_of: Callable[[str], Collection[str]]
 ) -> str | None:
-    """What to do about a machine that may be the same as another one. `together` gives the hosts that are
-    named together with one."""
+    """Return advice for a VM that may be stored under two handles, or None if there is no sign of that.
+
+    `group_of` takes the name of a host and returns the hosts in its group.
+    """
     entry = all_metadata.get(handle)
     if entry is None:
-        # A released version has stored it, and it fitted none of those that came since.
+        # An earlier release stored this VM, and it matched none of the VMs that have arrived since.
         successors = sorted(
             name for name, match in all_metadata.items() if match is not None and match.name == handle
         )
@@ -157,7 +164,7 @@ def _describe_superseded(to: str) -> str:
 
 
 def _alternating_hosts(stored_vm: StoredVm) -> list[str]:
-    """Two hosts that both send the machine; none where it moves from one to the other, and perhaps back."""
+    """Return two hosts that take turns sending the VM. A migration, even there and back, does not count."""
     hosts = [host for host, _ in groupby(each.record.host for each in stored_vm.points if not each.diverged)]
     return sorted(hosts[-2:]) if len(hosts) > _SPLIT_BRAIN_HOST_CHANGES and hosts[-2:] == hosts[-4:-2] else []
 

@@ -1,7 +1,7 @@
-"""What Proxmox VE keeps of a machine: https://pve.proxmox.com/pve-docs/qm.conf.5.html. Notes, options, then
-sections with changes that wait and with snapshots. Pure.
+"""Parse a Proxmox VE VM configuration: https://pve.proxmox.com/pve-docs/qm.conf.5.html. No I/O.
 
-A copy has what is before the sections.
+The file has notes, then options, then sections for pending changes and snapshots. A recovery point includes
+only the part before the sections.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _IDENTITY_TAG: Final = re.compile(rf"{_IDENTITY_PREFIX}([0-9a-f-]{{36}})@(\d+)")
 
 
 def strip_sections(text: str) -> str:
-    """What is before the sections."""
+    """Return the configuration without its sections for pending changes and snapshots."""
     return re.split(r"^\[", text, maxsplit=1, flags=re.MULTILINE)[0]
 
 
@@ -37,7 +37,7 @@ def options(text: str) -> Mapping[str, str]:
 
 
 def notes(text: str) -> str:
-    """What people, and whoever started a copy, have written there."""
+    """Return the VM's notes, including the lines that a failover script has added."""
     return "\n".join(unquote(line[1:]) for line in strip_sections(text).splitlines() if line.startswith("#"))
 
 
@@ -46,12 +46,12 @@ def user_notes(text: str) -> str:
 
 
 def identity_tag(uuid: str) -> str:
-    """The words by which notes say that a machine is the one with this UUID. Its number has to follow."""
+    """Return the line in a VM's notes that pins its UUID. The caller must append the VM ID."""
     return f"{_IDENTITY_PREFIX}{uuid}@"
 
 
 def disks(vm_options: Mapping[str, str]) -> tuple[str, ...]:
-    """Those of the options that are hard disks."""
+    """Return the names of the options that are hard disks."""
     return tuple(
         name
         for name, value in vm_options.items()
@@ -60,17 +60,18 @@ def disks(vm_options: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def may_freeze(vm_options: Mapping[str, str]) -> bool:
-    """Whether the guest's file systems may be frozen: `freeze-fs` of `agent`, by any of its names."""
+    """Return whether the guest may be quiesced, according to `freeze-fs` of `agent` or one of its aliases."""
     agent = parse_properties(vm_options.get("agent", ""), "enabled")
     return all(agent.get(name, "1").lower() not in _FALSE for name in _FREEZE_KEYS)
 
 
 def identity(vmid: str, text: str) -> str | None:
-    """The UUID by which a store knows the machine; None: nothing tells it from the next one of its number.
+    """Return the UUID that identifies the VM in a replica store, or None if the VM has only its VM ID.
 
-    A number is used again, and a machine that is restored beside the old one has its UUID. So it takes both.
-    A copy that was started under another number is still the same machine: its notes say so, and are of no
-    account where they were copied to a third one."""
+    VM IDs are reused, and a VM that is restored next to the original has the same SMBIOS UUID, so the result
+    is derived from both. A VM that failed over to another VM ID is still the same VM, and a tag in its notes
+    says so. The tag includes the VM ID, so it has no effect in a clone.
+    """
     tag = _IDENTITY_TAG.search(notes(text))
     if tag and tag[2] == vmid:
         return tag[1]
@@ -83,7 +84,7 @@ def identity(vmid: str, text: str) -> str | None:
 
 
 def split_args(arguments: str) -> list[str]:
-    """The words that `args` gives to QEMU; none where they can't be told apart."""
+    """Split the `args` option into QEMU arguments. Return an empty list if its quoting is invalid."""
     try:
         return shlex.split(arguments)
     except ValueError:

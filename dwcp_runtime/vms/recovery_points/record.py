@@ -1,5 +1,9 @@
-"""The record of a recovery point: what it is of, and by what its disks are known. It arrives last. Beside it
-the store notes when the point was complete, and how its files are."""
+"""The stored metadata of a recovery point. The field names in this module are a stored format.
+
+The record (`point.json`) comes from the host and arrives last. It describes the VM and identifies each disk
+by a digest. The seal (`sealed.json`) is written by the replica store. It holds the time at which the recovery
+point was complete and the state of its files.
+"""
 
 from __future__ import annotations
 
@@ -20,43 +24,47 @@ from dwcp_runtime.encoding.block_digest import Bytes, root
 from dwcp_runtime.vms.recovery_points import limits
 
 FORMAT: Final = 1
-"""Of the record and of the folder around it."""
+"""The format version of the record and of the recovery point's directory."""
 
 _DISK_NAME: Final = r"^[A-Za-z0-9][A-Za-z0-9_-]{0,62}\Z"
 
 _TIMESTAMP_RANGE: Final = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 1, 1, tzinfo=UTC)
-"""Others have no place in the order of time, or none at all."""
+"""Timestamps outside this range give directory names that sort incorrectly or are invalid."""
 
 MAX_STATE_BYTES: Final = 64 << 20
-"""The flash chips of Arm's machines have as many."""
+"""The size of a firmware flash device on Arm VMs."""
 
 _Count: TypeAlias = Annotated[int, Meta(gt=0)]
 _Hash: TypeAlias = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
 
 
 class PointsError(Exception):
-    """The message says to people what was wrong and what to do. Where the disk failed, `__cause__` is its
-    OSError."""
+    """An operation on recovery points failed. The message tells the user what is wrong and what to do.
+
+    If the storage failed, `__cause__` is the OSError.
+    """
 
 
 class RecordError(ValueError):
-    """A text is no record of a point; the message says why."""
+    """The data is not a valid recovery point record. The message gives the reason."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Disk:
+    """One disk of a recovery point. `size` is in bytes."""
+
     name: Annotated[str, Meta(pattern=_DISK_NAME)]
-    """As the hypervisor calls it, such as `vda`. The file is called so, too."""
+    """The hypervisor's name for the disk, such as `vda`. Its files are named after it."""
     size: _Count
     block_size: _Count
-    """Bytes of the blocks that the root is made of."""
+    """The size in bytes of the blocks from which `root` is computed."""
     root: _Hash
-    """BLAKE3 over the digests of all blocks, in hex: see `encoding.block_digest`."""
+    """BLAKE3 over the digests of all blocks, in hex. See `encoding.block_digest`."""
     encrypted: bool = False
-    """Whether it was so at its host. A copy has what the guest sees."""
+    """Whether the disk was encrypted on its host. A recovery point holds the data as the guest sees it."""
 
     def matches_digests(self, digests: Bytes) -> bool:
-        """Whether its blocks have these."""
+        """Return whether these block digests produce the disk's root digest."""
         try:
             return root(self.size, self.block_size, digests).hex() == self.root
         except ValueError:
@@ -65,7 +73,7 @@ class Disk:
 
 @dataclass(frozen=True, kw_only=True)
 class StateFile:
-    """What the machine keeps beside its disks: see `state_files`, which has their contents."""
+    """Describes a file with the VM's UEFI variables or TPM state. See `state_files` for the content."""
 
     name: Annotated[str, Meta(pattern=_DISK_NAME)]
     size: Annotated[int, Meta(gt=0, le=MAX_STATE_BYTES)]
@@ -74,26 +82,27 @@ class StateFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Record:
-    """All disks of a machine as of one instant, with its definition."""
+    """Describes a recovery point: all disks of a VM at one point in time, and the VM's configuration."""
 
     vm: Annotated[str, Meta(min_length=1)]
     instant: Annotated[datetime, Meta(tz=True)]
-    """When all disks were like this, by the clock of the host. UTC, to the millisecond."""
+    """The point in time of all disks, by the host's clock. In UTC, with millisecond precision."""
     host: str
     hypervisor: str
-    """`libvirt`, `qemu`, `proxmox` or `kubevirt`: what the definition is written for."""
+    """`libvirt`, `qemu`, `proxmox` or `kubevirt`. Determines the format of `definition`."""
     definition: str
-    """Domain XML of libvirt, the arguments of QEMU as a JSON list, a configuration of Proxmox VE, or the
-    VirtualMachine of KubeVirt in JSON."""
+    """The VM configuration: libvirt domain XML, QEMU's arguments as a JSON list, a Proxmox VE configuration
+    file, or a KubeVirt VirtualMachine as JSON.
+    """
     frozen: bool
     not_frozen_why: str | None = None
     every_seconds: _Count | None = None
     keep: _Count
-    """How many of the last complete points stay, beside those of the receiver's history."""
+    """How many of the latest recovery points to retain, in addition to the receiver's own policy."""
     disks: Annotated[tuple[Disk, ...], Meta(min_length=1)]
     state: tuple[StateFile, ...] = ()
     display_password: bool = False
-    """Whether its display asked for one. No copy has it."""
+    """Whether the graphical console required a password. The password itself is never replicated."""
     stopped: bool = False
     """True if the VM was shut off. No further recovery point is due until it runs again, and a failover
     defines the VM without starting it."""
@@ -102,7 +111,7 @@ class Record:
 
     @property
     def point_name(self) -> str:
-        """The name of the point's folder, and of the point for people. In the order of time."""
+        """The name of the recovery point and of its directory. Names sort chronologically."""
         return self.instant.strftime("%Y%m%dT%H%M%S.") + f"{self.instant.microsecond // 1000:03d}Z"
 
 
@@ -111,16 +120,19 @@ class _FormatHeader(msgspec.Struct):
 
 
 def write(record: Record, *, contents: Mapping[str, str] | None = None) -> bytes:
-    """`contents` are those of its state, which `read` leaves out."""
+    """Serialize a record. `contents` holds its encoded state files, which `read` does not return."""
     fields = asdict(record) | {"instant": record.instant.isoformat(timespec="milliseconds")}
     contents_field = {"contents": dict(contents)} if contents else {}
     return json.dumps({"format": FORMAT} | fields | contents_field, indent=2).encode()
 
 
 def read(text: bytes) -> Record:
-    """RecordError if it is none, or of a later version. Fields that a later version added are left out.
+    """Parse a record, ignoring fields that a later version added.
 
     Texts, the interval and the retention are clamped to `limits`.
+
+    Raises:
+        RecordError: The record is invalid or has a newer format.
     """
     try:
         is_newer_format = msgspec.json.decode(text, type=_FormatHeader).format != FORMAT
@@ -160,11 +172,14 @@ def is_disk_name(name: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class FileState:
-    """Its inode doesn't count: a volume that comes back from a backup has others, and its copies are good."""
+    """The size and modification time of a file.
+
+    The inode is omitted, because restoring the volume from a backup changes it without damaging any data.
+    """
 
     size: int
     modified: int
-    """When it was written to, in ns since 1970."""
+    """In nanoseconds since the Unix epoch."""
 
     def matches(self, stored: FileState) -> bool:
         """Whether this is the `stored` state, possibly restored by a tool that truncates timestamps. GNU tar
@@ -175,8 +190,10 @@ class FileState:
 
 @dataclass(frozen=True, kw_only=True)
 class DiskSeal(FileState):
+    """The expected state of a disk image, and the result of its last verification."""
+
     read_at: datetime | None = None
-    """When it was last read and compared; None: not since it arrived."""
+    """When the disk was last verified, or None if it has not been since it arrived."""
     damage: str | None = None
 
     @property
@@ -186,16 +203,18 @@ class DiskSeal(FileState):
 
 @dataclass(frozen=True, kw_only=True)
 class PointSeal:
+    """The content of `sealed.json`: when a recovery point was completed, and the state of its disks."""
+
     format: Literal[1] = 1
     at: datetime
-    """By the store's clock, and later than that of each point before. UTC."""
+    """The arrival time in UTC by the replica store's clock, adjusted to follow all earlier arrivals."""
     clock: datetime | None = None
-    """What the clock said where that was not later, as after it had been ahead for a while."""
+    """The actual clock reading if `at` had to be adjusted, for example because the clock used to be ahead."""
     disks: Mapping[str, DiskSeal]
 
     @property
     def arrived(self) -> datetime:
-        """For people, and for periods. The order is that of `at`."""
+        """The arrival time for display and for retention periods. Use `at` for ordering."""
         return self.clock or self.at
 
     def write(self) -> bytes:
@@ -203,12 +222,12 @@ class PointSeal:
 
     @classmethod
     def read(cls, text: bytes) -> PointSeal:
-        """ValueError for what is none, or of a later version."""
+        """Parse `sealed.json`. Raises ValueError if it is invalid or has a newer format."""
         return msgspec.json.decode(text, type=cls)
 
 
 def read_file_state(path: Path | str) -> FileState | None:
-    """How a file is now; None if there is no plain one."""
+    """Return the current state of a file, or None if it is missing or not a regular file."""
     try:
         status = os.lstat(path)
     except OSError:

@@ -1,4 +1,6 @@
-"""Files that share their blocks: a copy of one takes no room until either is written to."""
+"""Clone files with reflinks. A clone shares its source's blocks and takes no space until either is written
+to.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 _FICLONE: Final = 0x40049409
-"""ioctl_ficlone(2): both files share their blocks from then on."""
+"""See ioctl_ficlone(2)."""
 
 _FSGETXATTR: Final = 0x801C581F
 _FSSETXATTR: Final = 0x401C5820
@@ -23,11 +25,11 @@ ioctl_xfs_fsgetxattr(2)."""
 _XFLAG_COWEXTSIZE: Final = 0x10000
 
 _UNSUPPORTED_ERRNOS: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.EXDEV, errno.ENOTTY)
-"""What ioctl_ficlone(2) says of file systems that can't share blocks."""
+"""The errors of ioctl_ficlone(2) on file systems without reflinks."""
 
 
 def clone_file(source: int, file: int) -> bool:
-    """Let the open `file` have the content of `source`. False where the file system can't. OSError."""
+    """Make the open `file` a clone of `source`. Return False if the file system cannot. Raises OSError."""
     try:
         fcntl.ioctl(file, _FICLONE, source)
     except OSError as error:
@@ -49,6 +51,6 @@ def unshare_by_block(file: int) -> None:
 
 
 def supports_reflinks(directory: Path) -> bool:
-    """Whether files in `folder` can. OSError."""
+    """Return whether files in `directory` can be cloned. Raises OSError."""
     with tempfile.TemporaryFile(dir=directory) as source, tempfile.TemporaryFile(dir=directory) as file:
         return clone_file(source.fileno(), file.fileno())

@@ -1,9 +1,11 @@
-"""Which copies of a machine go when a new one has come: decided from what the store knows, and not from what
-a host says of them.
+"""The retention policy: select the recovery points to delete when a new one arrives.
 
-The host says how many of the last ones stay. Beside those, the first copy of each hour, day and week stays
-for so many of them as the store was told. Backup tools keep the last one of a day. The next copy would take
-its place, so whoever sends many could wipe what came earlier on that day. The first one goes only with time.
+The decision uses the replica store's own arrival times, not the timestamps that a host reports. The host sets
+how many of the latest recovery points are retained. In addition, the replica store retains the first recovery
+point of each hour, day and week, for the configured number of periods.
+
+Backup tools usually retain the last backup of a day. Here, each new recovery point would replace that one, so
+a host that sends many could erase the earlier ones of the day. The first one expires only with time.
 """
 
 from __future__ import annotations
@@ -22,35 +24,42 @@ from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
 from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
 DEFAULT_KEEP_DAILY: Final = 7
-"""Daily copies where nobody said how many, and each takes the room of what changed."""
+"""Daily recovery points to retain by default, on a file system with reflinks where each costs only its
+changes.
+"""
 
 _log = logs.logger("points")
 
 _policies: Final[dict[Path, History]] = {}
 _default_keep_daily_by_store: Final[dict[Path, int]] = {}
-"""Daily copies of the stores for which nobody said how many."""
+"""The number of daily recovery points for each replica store that does not configure one."""
 _reflinks: Final[dict[Path, bool]] = {}
 
 
 @dataclass(frozen=True, kw_only=True)
 class RetentionCandidate:
-    """A complete copy, as far as it counts here."""
+    """The properties of a complete recovery point that matter for retention."""
 
     name: str
-    """Its name among those of its machine."""
+    """Unique among the recovery points of its VM."""
     at: datetime
-    """What the store's clock said. It may have been wrong, also for a while."""
+    """The arrival time by the replica store's clock, which may have been wrong for a while."""
     intact: bool = True
-    """Whether its disks are known to be as they arrived."""
+    """Whether its disks are known to be unchanged since they arrived."""
     in_use: bool = False
-    """Whether somebody gets its disks now."""
+    """Whether its disks are being downloaded."""
 
 
 def select_expired(
     candidates: Sequence[RetentionCandidate], *, keep: int, policy: History
 ) -> list[RetentionCandidate]:
-    """Those of a machine's `copies` that go. They are given in the order in which they arrived. `keep` is
-    what the host asks for."""
+    """Return the recovery points to delete.
+
+    Args:
+        candidates: The recovery points of one VM, in order of arrival.
+        keep: How many of the latest ones the host asks to retain.
+        policy: The replica store's own retention policy.
+    """
     retained = {
         each.name
         for selected in (
@@ -65,7 +74,7 @@ def select_expired(
 
 
 def _latest(candidates: Sequence[RetentionCandidate], keep: int) -> Iterator[RetentionCandidate]:
-    """The newest good one always. Damaged ones among them take no good one's place."""
+    """Yield the latest `keep` intact recovery points, but at least one, and the damaged ones after them."""
     intact_count = 0
     for candidate in reversed(candidates):
         if intact_count >= max(1, keep):
@@ -77,11 +86,13 @@ def _latest(candidates: Sequence[RetentionCandidate], keep: int) -> Iterator[Ret
 def _first_of_each(
     period: Callable[[datetime], Hashable], candidates: Sequence[RetentionCandidate], count: int
 ) -> Iterator[RetentionCandidate]:
-    """Of the last `count` periods that have a good copy the first good one, and the damaged ones before it:
-    after a restore of the volume all count as damaged until they were read.
+    """Yield the first intact recovery point of each of the last `count` periods that have one.
 
-    The last periods are those that began last, by the order in which copies arrived. So a clock that is wrong
-    for a while makes one period more, wherever it points, and the next ones go on from there.
+    Damaged recovery points before it are retained too, because after a restore of the volume, all of them
+    count as damaged until they are verified.
+
+    Periods are ordered by the arrival of their first recovery point, not by date. A clock that is wrong for a
+    while therefore adds one period, whatever date it shows, and later periods follow as usual.
     """
     periods: dict[Hashable, list[RetentionCandidate]] = {}
     for candidate in candidates:
@@ -104,17 +115,17 @@ def _day(at: datetime) -> Hashable:
 
 
 def _week(at: datetime) -> Hashable:
-    """It begins on Monday, also across the end of a year."""
+    """Return the ISO week, which begins on Monday and can span the end of a year."""
     return at.isocalendar()[:2]
 
 
 def set_policy(store_dir: Path, policy: History) -> None:
-    """What the store in `folder` keeps from now on, beside what hosts ask for."""
+    """Set what the replica store retains in addition to the recovery points that hosts ask for."""
     _policies[store_dir.resolve()] = policy
 
 
 def effective_policy(store_dir: Path) -> History:
-    """What it keeps now. OSError."""
+    """Return the replica store's retention policy with defaults applied. Raises OSError."""
     store_dir = store_dir.resolve()
     policy = _policies.get(store_dir, History())
     return (
@@ -132,7 +143,10 @@ def has_reflinks(store_dir: Path) -> bool:
 
 
 def _default_keep_daily(store_dir: Path, policy: History) -> int:
-    """A store that was sized for what its hosts ask for must not run full by an update."""
+    """Return the default number of daily recovery points, which is 0 on a file system without reflinks.
+
+    An upgrade must not fill a volume that was sized only for the retention that its hosts ask for.
+    """
     if store_dir not in _default_keep_daily_by_store:
         try:
             _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if has_reflinks(store_dir) else 0

@@ -12,8 +12,10 @@ NO_POLICY = History(keep_daily=0)
 
 
 def parse_candidates(notation):
-    """`0/10 0/11! 1/9` are of Monday at 10 and 11 o'clock, the second one damaged, and of Tuesday at 9. One
-    with `?` is in use."""
+    """Parse a compact notation of recovery points: `DAY/HOUR`, with `!` if damaged and `?` if in use.
+
+    `0/10 0/11! 1/9` means Monday at 10:00, Monday at 11:00 (damaged) and Tuesday at 9:00.
+    """
     for entry in notation.split():
         day, hour = map(float, entry.rstrip("!?").split("/"))
         yield RetentionCandidate(
@@ -92,12 +94,12 @@ def test_retention_policy_retains_the_expected_recovery_points(case, arrived, op
 def test_temporarily_wrong_clock_costs_only_one_day_of_retention(wrong):
     policy = History(keep_daily=3)
     assert retained(f"0/1 1/1 2/1 {wrong} 2/2", policy=policy) == f"1/1 2/1 {wrong.split()[0]} 2/2"
-    # It goes on as if nothing had been.
+    # Afterwards, retention continues as usual.
     assert retained(f"1/1 2/1 {wrong} 3/1 3/2 4/1 5/1", policy=policy) == "3/1 4/1 5/1"
 
 
 class SimulatedStore:
-    """Copies come and go for weeks, by a schedule that a seed gives."""
+    """Simulates weeks of arriving and expiring recovery points, on a schedule derived from a seed."""
 
     def __init__(self, seed):
         self.random = Random(seed)
@@ -109,7 +111,7 @@ class SimulatedStore:
         self.now = MONDAY
         self.stored = []
         self.arrivals = []
-        """The true time of each copy that came."""
+        """The true arrival time and the name of every recovery point so far."""
         self.damaged = set()
 
     def arrive(self, *, ahead=timedelta(0)):
@@ -127,7 +129,7 @@ class SimulatedStore:
         self.damaged.add(self.stored[number].name)
 
     def promised(self, period, count):
-        """The first copy of each of the last periods, but for those that were damaged since."""
+        """Return the first recovery point of each of the last `count` periods, except damaged ones."""
         first = {}
         for at, name in self.arrivals:
             first.setdefault(period(at), name)
@@ -155,7 +157,7 @@ def test_retention_policy_holds_whatever_a_host_sends_or_requests(seed):
         stored_names = {each.name for each in store.stored}
         for name, period in PERIODS.items():
             assert store.promised(period, getattr(store.policy, name)) <= stored_names
-        # And little else, so that a store doesn't run full.
+        # Little else is retained, so that the volume does not fill up.
         limit = store.policy.keep_hourly + store.policy.keep_daily + store.policy.keep_weekly + keep
         assert len(stored_names - store.damaged) <= limit
         if store.random.random() < 0.1:

@@ -100,7 +100,7 @@ class _ClosedError(Exception):
 
 
 class Scrubber:
-    """Scrubs the recovery points below `folder`. Call `start`, and later `close`.
+    """Scrubs the recovery points below `store_dir`. Call `start`, and later `close`.
 
     Attributes:
         policy: May be replaced at any time.

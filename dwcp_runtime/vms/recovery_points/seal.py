@@ -1,4 +1,7 @@
-"""Makes a point of what has arrived: all of it or nothing, also when the machine loses its power."""
+"""Commit received files as a recovery point, atomically even across a power failure, and prune old ones.
+
+This module also has the locks that protect a replica store's directories.
+"""
 
 from __future__ import annotations
 
@@ -56,10 +59,14 @@ _REMOVED_PREFIX: Final = ".removed-"
 def seal(
     store_dir: Path, vm: str, record: Record, digests: Mapping[str, Bytes], *, now: datetime | None = None
 ) -> Path:
-    """Give the point in `next` its place, and remove those that neither the record nor the store's history
-    keeps. A disk without `digests` or a digest file is read. If the point has its place already, as when a
-    sender comes back that did not hear of it, nothing changes. PointsError, and then there is no new
-    point."""
+    """Commit the files in `next` as a recovery point, apply retention, and return the new directory.
+
+    A disk that has neither an entry in `digests` nor a digest file is read. Sealing the same record again
+    adds nothing, so a sender that missed the confirmation can retry.
+
+    Raises:
+        PointsError: The recovery point is incomplete, inconsistent or cannot be stored. None was added.
+    """
     vm_dir = vm_directory(store_dir, vm)
     try:
         point_dir = _find_already_sealed(vm_dir, record)
@@ -70,19 +77,27 @@ def seal(
             (vm_dir / NEXT_DIR / RECORD_FILE).unlink(missing_ok=True)
     except OSError as error:
         raise PointsError(f"cannot store the recovery point of {vm!r}: {error.strerror}") from error
-    # The point is there: what can't be removed now goes with the next one.
+    # The recovery point is committed. If pruning fails, the next one tries again.
     with suppress(OSError):
         prune(store_dir, vm, keep=record.keep, diverged=point_dir.parent.name == DIVERGED_DIR)
     return point_dir
 
 
 def prune(store_dir: Path, vm: str, *, keep: int, diverged: bool, separately: bool = False) -> None:
-    """Remove what neither the last `keep` nor the store's history has, and nobody gets disks of. `late` says
-    which side has sent the copy for which others go. With `separately`, the recovery points of the other side
-    are left alone even if there was no failover. OSError."""
+    """Delete the recovery points that neither `keep` nor the retention policy covers, unless they are in use.
+
+    Args:
+        keep: How many of the latest recovery points to retain.
+        diverged: Whether the sender's recovery points are diverged. After a failover, a sender displaces only
+            recovery points of its own kind.
+        separately: Leave the other kind alone even if there was no failover.
+
+    Raises:
+        OSError: A recovery point cannot be deleted.
+    """
     vm_dir = vm_directory(store_dir, vm)
     for directory in (store_dir / POINTS_DIR, vm_dir, vm_dir / DIVERGED_DIR):
-        # What somebody was about to remove, and could not.
+        # Finish deletions that were interrupted.
         for path in directory.glob(f"{_REMOVED_PREFIX}*"):
             shutil.rmtree(path, ignore_errors=True)
     by_side = separately or diverged or failover_state.read(vm_dir).lineage.apart
@@ -106,13 +121,15 @@ def _retention_candidate(point: StoredPoint) -> RetentionCandidate:
 
 
 def mark_in_use(point_dir: Path) -> None:
-    """Keep a point for `IN_USE_SECONDS`: whoever gets its disks needs it until the last one is
-    whole. OSError."""
+    """Protect a recovery point from deletion for `IN_USE_SECONDS`. Raises OSError.
+
+    A client that downloads its disks needs it until the last one is complete.
+    """
     (point_dir / USED_FILE).touch()
 
 
 def in_use(point_dir: Path) -> bool:
-    """Whether a disk of the recovery point was read within the last `IN_USE_SECONDS`."""
+    """Return whether a disk of the recovery point was read within the last `IN_USE_SECONDS`."""
     try:
         # The clock may have been set back since.
         return abs(time.time() - (point_dir / USED_FILE).stat().st_mtime) < IN_USE_SECONDS
@@ -121,7 +138,7 @@ def in_use(point_dir: Path) -> bool:
 
 
 def remove_directory(path: Path) -> None:
-    """Remove a folder: at once for everybody who looks, whatever happens meanwhile. OSError."""
+    """Delete a directory. It is renamed first, so that it disappears atomically. Raises OSError."""
     removed = path.with_name(_REMOVED_PREFIX + uuid4().hex)
     try:
         path.rename(removed)
@@ -135,13 +152,15 @@ def remove_directory(path: Path) -> None:
 
 
 def lock_store(store_dir: Path) -> AbstractContextManager[None]:
-    """No point gets its place meanwhile. OSError."""
+    """Lock the replica store, so that no recovery point is committed meanwhile. Raises OSError."""
     return _lock_directory(store_dir / POINTS_DIR)
 
 
 def lock_vm(store_dir: Path, vm: str) -> AbstractContextManager[None]:
-    """What lies in the machine's `next` stays as it is: two hosts may send the same machine. Whoever also
-    holds the store does so later. OSError."""
+    """Lock a VM's `next` directory, because two hosts may send the same VM. Raises OSError.
+
+    If you need both locks, take this one before `lock_store`.
+    """
     vm_dir = vm_directory(store_dir, vm)
     vm_dir.mkdir(parents=True, exist_ok=True)
     return _lock_directory(vm_dir)
@@ -158,6 +177,9 @@ def _lock_directory(directory: Path) -> Iterator[None]:
 
 
 def _find_already_sealed(vm_dir: Path, record: Record) -> Path | None:
+    """Return the directory in which this record is already sealed. Raises PointsError if another one has its
+    name.
+    """
     for point_dir in (vm_dir / record.point_name, vm_dir / DIVERGED_DIR / record.point_name):
         existing = read_point(point_dir)
         if existing is not None and records.write(existing.record) == records.write(record):
@@ -171,7 +193,7 @@ def _find_already_sealed(vm_dir: Path, record: Record) -> Path | None:
 
 
 def _finalize_files(next_dir: Path, record: Record, digests: Mapping[str, Bytes]) -> None:
-    """Have in `place` all that belongs to the point but the note of its state, and nothing else."""
+    """Check the disks, and leave exactly the recovery point's files in `next_dir`, without the seal."""
     checked = {disk.name: _check_disk(next_dir, disk, digests.get(disk.name)) for disk in record.disks}
     for name, block_digests in checked.items():
         if block_digests is not None:
@@ -181,7 +203,7 @@ def _finalize_files(next_dir: Path, record: Record, digests: Mapping[str, Bytes]
     expected_names = {RECORD_FILE, *map(disk_file, checked), *map(blocks_file, checked)}
     for path in next_dir.iterdir():
         if path.name not in expected_names:
-            # Of an earlier try, such as a disk that the machine has no longer.
+            # Left over from an earlier attempt, such as a disk that the VM no longer has.
             path.unlink()
 
 
@@ -215,7 +237,7 @@ def _has_record(next_dir: Path, record: Record) -> bool:
 
 
 def _commit(store_dir: Path, vm: str, record: Record, now: datetime) -> Path:
-    """Note how the files are, and give the point its place in one step."""
+    """Write the seal, and move the recovery point to its final directory with a single rename."""
     vm_dir = vm_directory(store_dir, vm)
     states = {disk.name: read_file_state(vm_dir / NEXT_DIR / disk_file(disk.name)) for disk in record.disks}
     disks = {name: DiskSeal(**asdict(state)) for name, state in states.items() if state is not None}
@@ -224,7 +246,8 @@ def _commit(store_dir: Path, vm: str, record: Record, now: datetime) -> Path:
         sealed = PointSeal(at=at, clock=None if at == now else now, disks=disks)
         write_synced(vm_dir / NEXT_DIR / SEAL_FILE, sealed.write())
         lineage, diverged = failover_state.read(vm_dir).after_point(read_failover_ids(record))
-        # First: copies of the side that is over must not come before the one that says so.
+        # Save the lineage first, so that the superseded side counts as diverged once this recovery point
+        # exists.
         failover_state.save_lineage(vm_dir, lineage)
         parent_dir = vm_dir
         if diverged:

@@ -126,7 +126,7 @@ def seal_at(store, minute, now, **fields):
 def test_retention_policy_ignores_timestamps_forged_by_the_host(store):
     retention.set_policy(store.directory, History(keep_daily=2))
     for number in range(9):
-        # By the host's clock each is of another year.
+        # By the host's clock, each recovery point is from a different year.
         forged = FIRST.replace(year=2000 + number * 37 % 100)
         seal_at(store, number, FIRST + timedelta(hours=8 * number), keep=1, instant=forged)
     stored = list_points(store.directory, "web-1")
@@ -151,7 +151,7 @@ def test_default_retention_keeps_daily_points_only_with_reflinks(
         for number in range(2):
             seal_at(store, 2 * day + number, FIRST + timedelta(days=day), keep=1)
     assert len(list_points(store.directory, "web-1")) == days + 1
-    # Once, however many copies come.
+    # The warning is logged once, however many recovery points arrive.
     assert [record.message for record in caplog.records] == ["no-history"] * (not has_reflinks)
 
 
@@ -170,7 +170,7 @@ def test_implausible_timestamp_is_refused(store, year):
 
 
 class PowerFailure(BaseException):
-    """Nothing after it is done."""
+    """Simulates a power failure. It is not an Exception, so no error handler catches it."""
 
 
 @pytest.mark.parametrize("failed_over", [False, True])
@@ -206,7 +206,7 @@ def test_seal_is_atomic_when_power_fails_at_any_step(store, monkeypatch, failed_
                 stored = list_points(store.directory, vm)
                 assert stored
                 assert not any(point.damage() for point in stored)
-        # The sender comes back.
+        # The sender retries.
         seal(store.directory, vm, point_record, digests)
         assert [point.record.instant.minute for point in list_points(store.directory, vm)] == [25, 26][
             not failed_over :

@@ -1,4 +1,7 @@
-"""What a pod is told that sends snapshots of a machine's disks as a recovery point."""
+"""The job description for a pod that sends snapshots of a KubeVirt VM's disks as a recovery point.
+
+The pod receives it as JSON, so the field names are a wire format.
+"""
 
 from __future__ import annotations
 
@@ -10,50 +13,52 @@ from typing import Final
 import msgspec
 
 STATE_VOLUME: Final = "persistent-state-for-this-vm"
-"""KubeVirt's name for the volume with what a machine keeps beside its disks."""
+"""KubeVirt's name for the volume with a VM's UEFI variables and TPM state."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BackupExport:
-    """Disks that KubeVirt serves over HTTPS for a while, as of one instant."""
+    """Disks that KubeVirt temporarily exports over HTTPS, all at the same point in time."""
 
     disks: Mapping[str, tuple[str, str]]
-    """Where each is read, and where it says what was written, by its name."""
+    """By disk name: the URL of its data, and the URL of its map of written extents."""
     authority: str
-    """Who vouches for that server, as PEM."""
+    """The CA certificate of the export server, as PEM."""
     token: str
-    """The file with what has to be said there."""
+    """The path of the file with the token for the export server."""
     mark: str
-    """By which KubeVirt will tell what is written from the instant on."""
+    """The checkpoint from which KubeVirt will track changes after this point in time."""
     since: str | None
-    """The mark since which it tells that now; None: it doesn't."""
+    """The checkpoint to which the exported changes are relative, or None for a full export."""
     memory: str
-    """The file in which the pod remembers what the last copy had."""
+    """The path of the file in which the pod stores its state from the last sync."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SnapshotJob:
+    """One recovery point to send: the VM, and where the pod finds its disks."""
+
     vm: str
     uuid: str
     host: str
-    """Where it runs, for people."""
+    """Where the VM runs, for display only."""
     instant: datetime
-    """No snapshot is older. UTC, to the millisecond."""
+    """No snapshot is older than this. In UTC, with millisecond precision."""
     definition: str
     not_frozen_why: str | None
     every_seconds: int
     disks: Mapping[str, str]
-    """Those that lie there as snapshots: where the pod finds each, by its name."""
+    """The disks that are attached to the pod as snapshots: the path of each one, by disk name."""
     state: str | None = None
-    """The folder of `STATE_VOLUME`; None: it has none."""
+    """The directory of `STATE_VOLUME`, or None if the VM has no such volume."""
     noted: tuple[str, ...] = ()
-    """Disks that KubeVirt serves, since it notes what is written to them."""
+    """The disks that KubeVirt exports instead, because they have changed block tracking."""
     served: BackupExport | None = None
-    """How, as soon as it does."""
+    """How to read those disks. None until the export is ready."""
 
     @property
     def volumes(self) -> tuple[str, ...]:
-        """All that there are snapshots of, in their order."""
+        """The names of all volumes that have snapshots, in order."""
         return (*self.disks, *([STATE_VOLUME] if self.state is not None else []))
 
     def to_json(self) -> str:
@@ -61,5 +66,5 @@ class SnapshotJob:
 
 
 def read(text: str) -> SnapshotJob:
-    """ValueError."""
+    """Parse the output of `SnapshotJob.to_json`. Raises ValueError."""
     return msgspec.json.decode(text, type=SnapshotJob)

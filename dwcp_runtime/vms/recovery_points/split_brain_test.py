@@ -1,5 +1,8 @@
-"""Machines go from place to place and home, old hosts come back, and no clock is right: each store offers the
-newest copy of the side that goes on, and throws none away for another side."""
+"""Model-based tests of failover, failback and split brain, with returning old hosts and wrong clocks.
+
+Each replica store must offer the newest recovery point of the VM's current side, and must never delete a
+recovery point of one side to make space for another side.
+"""
 
 import json
 import os
@@ -38,7 +41,7 @@ BATCH = 100
 
 
 def definition(failover_ids, hypervisor):
-    """As the commands of a start make it."""
+    """Return a VM configuration with these failover IDs, as a failover script writes it."""
     if hypervisor == "libvirt":
         return tag_domain_xml("<domain><name>web-1</name></domain>", failover_ids)
     return json.dumps(
@@ -52,24 +55,24 @@ class ModelPoint:
     record: Record
     side: int
     day: object = None
-    """Of its arrival, by the store's clock."""
+    """The day of its arrival, by the replica store's clock."""
     diverged: bool = False
 
 
 @dataclass(kw_only=True)
 class ExpectedState:
-    """What a store has of one machine, and should have."""
+    """What one replica store should have of one VM."""
 
     handle: str
     newest: int = 0
-    """The last side that it has heard of."""
+    """The latest side that the replica store knows."""
     seen_sides: set[int] = field(default_factory=set)
-    """All of which it has, since somebody took a takeover back."""
+    """All sides that it has seen since a failover was last undone."""
     points: list[ModelPoint] = field(default_factory=list)
     sent: list[ModelPoint] = field(default_factory=list)
-    """Of which the record has not come."""
+    """Recovery points whose record has not arrived yet."""
     staged: ModelPoint | None = None
-    """The one whose disks came last, until it is complete."""
+    """The recovery point whose disks arrived last, until it is complete."""
 
     def arrive(self, point: ModelPoint, days: int) -> None:
         point.diverged = point.side < self.newest
@@ -86,14 +89,14 @@ class ExpectedState:
 
 
 class ModelVm:
-    """Its sides are numbered in the order of their starts."""
+    """A VM whose sides are numbered in the order of their failovers."""
 
     def __init__(self, hosts):
         self.hosts = hosts
         self.sides = [()]
-        """The marks of each."""
+        """The failover IDs of each side."""
         self.expected = {}
-        """By place."""
+        """By site."""
 
     @property
     def last(self):
@@ -101,7 +104,7 @@ class ModelVm:
 
 
 class Simulation:
-    """Two stores, and two machines of one name and one UUID: somebody has cloned the host."""
+    """Two replica stores, and two VMs with the same name and UUID because their host was cloned."""
 
     def __init__(self, directory, seed):
         self.random = Random(seed)
@@ -115,13 +118,15 @@ class Simulation:
         self.sent = []
 
     def clock(self):
-        """That of a store."""
+        """Advance the time, and return the reading of a replica store's clock."""
         self.now += timedelta(hours=self.random.randrange(12))
         return self.now + timedelta(days=self.random.randrange(-900, 900) if self.clocks_jump else 0)
 
     def send(self, vm, site, side):
-        """The disks of a copy come to a store, in the place of those of which no copy was made. The clock of
-        the host may say anything, also what it has said before."""
+        """Send the disks of a recovery point, which replace those of any incomplete one.
+
+        The host's clock can show any time, including one that it has shown before.
+        """
         store, host = self.stores[site], vm.hosts[side % len(vm.hosts)]
         owner = owner_of(host, HOSTS, [HOSTS[:2]])
         handle = store.expect("web-1", uuid=UUID, owner=owner)
@@ -149,8 +154,7 @@ class Simulation:
         return point
 
     def complete(self, vm, site, point):
-        """The record of a copy comes. It is refused if the disks are not its own, or if there is another one
-        as of the same instant."""
+        """Send the record. It is refused if the staged disks are not its own or its timestamp is taken."""
         expected, now = vm.expected[site], self.clock()
         point_names = [each.record.point_name for each in expected.points]
         is_valid = point is expected.staged and point.record.point_name not in point_names
@@ -166,7 +170,7 @@ class Simulation:
         expected.arrive(point, self.days)
 
     def fail_over(self, vm, site):
-        """Somebody starts the newest copy of a store that knows of the last start."""
+        """Fail over to the newest recovery point, if this replica store knows of the latest failover."""
         store, expected = self.stores[site], vm.expected.get(site)
         stored_vm = find_vm(store.directory, expected.handle) if expected else None
         if stored_vm is None or stored_vm.newest is None or expected.newest != vm.last:
@@ -180,7 +184,7 @@ class Simulation:
         expected.seen_sides.add(vm.last)
 
     def undo_last_failover(self, vm):
-        """The machine that was started last is ended for good, and the one before goes on."""
+        """Stop the VM's latest side for good, and resume the previous side."""
         vm.sides.pop()
         for site, expected in vm.expected.items():
             expected.sent = [each for each in expected.sent if each.side <= vm.last]
@@ -231,7 +235,7 @@ def run_schedule(seed):
 
 @pytest.fixture
 def no_fsync(monkeypatch):
-    """Nothing waits for the storage."""
+    """Skip flushes to speed up the simulation."""
     monkeypatch.setattr(os, "fsync", lambda file: None)
 
 
@@ -251,7 +255,7 @@ def test_newest_point_is_from_the_current_side_in_all_failover_schedules(no_fsyn
 
 @pytest.fixture
 def send_point(store):
-    """A copy of a machine with these marks arrives: whether it is late."""
+    """Return a function that stores a point with the given failover IDs and returns whether it diverged."""
     sent = iter(range(1000))
 
     def arrive(*failover_ids):

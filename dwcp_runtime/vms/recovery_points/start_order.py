@@ -1,4 +1,4 @@
-"""In which order machines are started from their copies. Pure."""
+"""The order in which VMs are started in a failover, according to `store.recovery.order`. No I/O."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from charts_py.contract.settings.dwcp import Recovery
 
 
 def start_group_number(settings: Recovery, names: Iterable[str]) -> int:
-    """The number of the group, from 1 on, to which a machine with these names belongs: the first that names
-    it, or the last of all."""
+    """Return the start group, counted from 1, of the VM with these names.
+
+    That is the first group that matches the VM. VMs that no group matches form an additional last group.
+    """
     names = tuple(names)
     for number, entry in enumerate(settings.order, start=1):
         if matches_any(entry.machines, names):
@@ -19,5 +21,5 @@ def start_group_number(settings: Recovery, names: Iterable[str]) -> int:
 
 
 def matches_any(patterns: Sequence[str], names: Iterable[str]) -> bool:
-    """Whether one of the names is meant, such as `db-1` by `db-*`."""
+    """Return whether any of the names matches any of the patterns, as `db-1` matches `db-*`."""
     return any(name == pattern or fnmatchcase(name, pattern) for name in names for pattern in patterns)

@@ -1,8 +1,8 @@
-"""What a machine keeps beside its disks: the variables of its UEFI, and what its TPM holds. Pure.
+"""Encode and decode a VM's state files: its UEFI variables and its TPM state. No I/O.
 
-Whoever has them opens disks that are bound to that TPM. So nobody gets them with a record: their contents
-are asked for one by one. They come within its text, and are of its copy whatever happens on the way.
-Receivers that know nothing of them keep them there.
+The TPM state unlocks any disk that is bound to that TPM, so a parsed record never includes the contents. They
+must be requested one by one. They are sent inside the record's JSON, so that they always belong to the same
+recovery point, and so that older receivers store them without knowing about them.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ import msgspec
 from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES, Record, RecordError, StateFile, write
 
 NVRAM: Final = "nvram"
-"""The flash chip with the variables of UEFI, as its bytes are."""
+"""The raw content of the flash device that holds the UEFI variables."""
 
 TPM: Final = "tpm"
-"""What swtpm calls `tpm2-00.permall`."""
+"""The file that swtpm calls `tpm2-00.permall`."""
 
 SUFFIX: Final = ".state"
-"""No disk has a name with a dot."""
+"""Cannot collide with a disk, because disk names have no dots."""
 
 
 class _Contents(msgspec.Struct):
@@ -36,7 +36,7 @@ def state_file(name: str) -> str:
 
 
 def describe_state_files(contents: Mapping[str, bytes]) -> tuple[StateFile, ...]:
-    """As a record has them. What is too large for one is left out."""
+    """Return the record's entries for these files. Empty and oversized files are omitted."""
     return tuple(
         StateFile(name=name, size=len(content), sha256=hashlib.sha256(content).hexdigest())
         for name, content in contents.items()
@@ -45,13 +45,15 @@ def describe_state_files(contents: Mapping[str, bytes]) -> tuple[StateFile, ...]
 
 
 def encode_record(record: Record, contents: Mapping[str, bytes]) -> bytes:
-    """The text of the record, with the contents of its state."""
+    """Serialize a record together with the contents of its state files."""
     packed = {each.name: b64encode(zlib.compress(contents[each.name])).decode() for each in record.state}
     return write(record, contents=packed)
 
 
 def extract_state_file(text: bytes, file: StateFile) -> bytes:
-    """That of one of its files, from the text of a record. RecordError where it isn't the one."""
+    """Return a state file's content from a serialized record. Raises RecordError if its checksum does not
+    match.
+    """
     try:
         packed = b64decode(msgspec.json.decode(text, type=_Contents).contents[file.name])
         data = zlib.decompressobj().decompress(packed, file.size + 1)

@@ -29,7 +29,7 @@ def test_parsed_record_omits_state_file_contents_which_are_extracted_by_name(sto
 
 
 def test_record_with_unknown_fields_is_readable(store):
-    """Unknown fields are left out, also those of disks and those that come after this version."""
+    """Unknown fields are ignored at every level, including those of disks and state files."""
     point_record, _ = store.stage(firmware_state=STATE_FILES)
     later = json.loads(encode_record(point_record, STATE_FILES)) | {"later": 1}
     later["disks"][0]["later"] = later["state"][0]["later"] = "x"

@@ -1,27 +1,27 @@
-"""Where a store keeps recovery points, and what lies there.
+"""The directory layout of a replica store, and the functions that list and read its recovery points.
 
-    FOLDER/recovery-points/
-      .lock                           held while a point gets its place
-      .drill.json                     how the last drill of all machines ended: see `held_drill`
-      web-1/                          a machine, its handle percent-encoded
-        machine.json                  who it is: see `marks`
-        20261222T062537.123Z/         a complete point, by its instant
-          vda.raw                     a disk, whole
-          vda.blocks                  the digests of its blocks, one after the other
-          point.json                  the record, as it arrived
-          sealed.json                 when it was complete, and how its files were then
-          vda.sha256                  once somebody has asked for it
-          used                        written to while somebody gets a disk: the point stays for a while
-        .lock                         held while a part of `next` changes, or is read
-        next/                         the point that is on its way
-        failed-attempt.json           why the last attempt failed: see `failed_attempt`
-        scrub.json                    the progress of verification: see `scrub_state`
-        takeover.json                 somebody has started a copy
-        starts.json                   which side of the machine goes on: see `takeover`
-        late/20261222T071500.000Z/    complete, from another side
+    STORE_DIR/recovery-points/
+      .lock                         held while a recovery point is committed
+      .drill.json                   the result of the last drill of all VMs; see `drill_result`
+      web-1/                        one VM, named by its percent-encoded handle
+        machine.json                the VM's name, UUID and owner; see `vm_metadata`
+        20261222T062537.123Z/       a complete recovery point, named by its timestamp
+          vda.raw                   a complete disk image
+          vda.blocks                the concatenated digests of its blocks
+          point.json                the record, exactly as it arrived
+          sealed.json               the time of completion, and the state of the files at that time
+          vda.sha256                the cached checksum, written on the first request
+          used                      touched during downloads, which delays deletion
+        .lock                       held while a file in `next` is changed or read
+        next/                       the recovery point in progress
+        failed-attempt.json         why the last attempt failed; see `failed_attempt`
+        scrub.json                  the progress of verification; see `scrub_state`
+        takeover.json               the failover record; see `failover_state`
+        starts.json                 which failover is current; see `failover_state`
+        late/20261222T071500.000Z/  a complete but diverged recovery point
 
-A disk and its digests can be hard links to those of other points, so nothing may write to them in place.
-What is on its way out has a name that begins with `.removed`.
+A disk and its digests can be hard links to those of other recovery points, so nothing may write to them in
+place. A directory that is being deleted has a name that begins with `.removed`.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ from dwcp_runtime.vms.recovery_points import record
 from dwcp_runtime.vms.recovery_points.record import Disk, PointSeal, PointsError, Record, read_file_state
 
 POINTS_DIR: Final = target_name.RECOVERY_POINTS_DIR
-"""The folder of all machines, below the one that a receiver serves."""
+"""The directory that holds all VMs, relative to the directory that the receiver serves."""
 
 NEXT_DIR: Final = "next"
 RECORD_FILE: Final = "point.json"
@@ -55,11 +55,12 @@ FAILOVER_FILE: Final = "takeover.json"
 LINEAGE_FILE: Final = "starts.json"
 
 _MAX_NAME_BYTES: Final = 255
-"""Of a folder: NAME_MAX of Linux file systems."""
+"""The longest directory name: NAME_MAX of Linux file systems."""
 
 _point_cache: Final[dict[Path, dict[str, tuple[int, int, StoredPoint]]]] = {}
-"""Points that are not read again until their note is another file, each with its inode and time: by the
-folder that they are in, as far as that was looked at, and by name."""
+"""Parsed recovery points by parent directory and name, each with the inode and mtime of its `sealed.json`. An
+entry is valid until that file is replaced. Only directories that have been listed are cached.
+"""
 
 _WITH_UUID: Final = re.compile(
     rf"({POINTS_DIR}/[^/]+/{NEXT_DIR})@([0-9a-f]{{8}}(?:-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}})(/[^/]+)"
@@ -68,7 +69,7 @@ _WITH_UUID: Final = re.compile(
 _POINT_NAME: Final = re.compile(r"\d{8}T\d{6}\.\d{3}Z")
 
 THIN_FORMAT: Final = 1
-"""Of the layout. Another one gives other bytes for the same disk."""
+"""The version of the qcow2 layout. Another version produces different bytes for the same disk."""
 
 THIN_SUFFIX: Final = ".qcow2"
 
@@ -78,31 +79,35 @@ AWAITS_VERIFICATION: Final = "awaiting verification, because the file's size or 
 
 @dataclass(frozen=True, kw_only=True)
 class StoredPoint:
+    """A complete recovery point in the replica store."""
+
     path: Path
     record: Record
     sealed: PointSeal
 
     @cached_property
     def diverged(self) -> bool:
-        """Whether it came from another side than the one that goes on."""
+        """Whether it was sent by a side of the VM other than the current one, such as the old source."""
         return self.path.parent.name == DIVERGED_DIR
 
     @property
     def vm(self) -> str:
-        """The handle of its machine."""
+        """The handle of its VM."""
         return unquote(self.path.parents[self.diverged].name)
 
     @property
     def as_of(self) -> datetime:
-        """When its machine was like this at the latest: before it arrived, whatever its host's clock said."""
+        """The time of its data. It is never after its arrival, even if the host's clock was ahead."""
         return min(self.record.instant, self.sealed.arrived)
 
     def disk(self, name: str) -> Path:
         return self.path / disk_file(name)
 
     def damage(self) -> dict[str, str]:
-        """What is wrong with its disks, as far as is known without reading them. No machine is started from
-        it then."""
+        """Return the problems by disk name, as far as they are known without reading the disks.
+
+        No VM is started from a recovery point that has any.
+        """
         return {each.name: problem for each in self.record.disks if (problem := self._damage(each.name))}
 
     def _damage(self, disk: str) -> str | None:
@@ -131,6 +136,8 @@ class StoredPoint:
 
 @dataclass(frozen=True, kw_only=True)
 class PreviousDisk:
+    """The disk that serves as the base of an incremental sync."""
+
     path: Path
     digests: DigestTable
     """`UNKNOWN` marks a block that the next recovery point must not inherit."""
@@ -140,11 +147,11 @@ class PreviousDisk:
 
 @dataclass(frozen=True, kw_only=True)
 class IncomingPart:
-    """What a name stands for under which a part of a point is sent."""
+    """A disk or record of a recovery point, as identified by the name under which it is sent."""
 
     vm: str
     disk: str | None
-    """None: it is the record."""
+    """None for the record."""
 
 
 def disk_file(disk: str) -> str:
@@ -156,8 +163,8 @@ def blocks_file(disk: str) -> str:
 
 
 def encode_vm_name(vm: str) -> str:
-    """A machine's name as that of a folder. PointsError if it can't be one."""
-    # What can't be used goes first: half of a surrogate pair can't be encoded.
+    """Return the directory name for a VM name. Raises PointsError if the name is invalid."""
+    # Validate before quoting, because a lone surrogate cannot be encoded.
     name = quote(vm, safe="") if vm.isprintable() and "/" not in vm else ""
     if not name or vm in (".", "..") or len(name) > _MAX_NAME_BYTES:
         raise PointsError(
@@ -165,12 +172,12 @@ def encode_vm_name(vm: str) -> str:
             f"at most {_MAX_NAME_BYTES} bytes long. Characters other than ASCII letters, digits, - and _ "
             "count as 3 to 12 bytes"
         )
-    # Hidden files are the store's own.
+    # Names that start with a dot are reserved for the replica store's own files.
     return f"%2E{name[1:]}" if name.startswith(".") else name
 
 
 def decode_vm_name(directory_name: str) -> str | None:
-    """The machine whose name is encoded in that of a folder, None if this is not the one spelling of it."""
+    """Return the VM name that a directory name encodes, or None if the encoding is not the canonical one."""
     try:
         vm = unquote(directory_name, errors="strict")
         return vm if encode_vm_name(vm) == directory_name else None
@@ -179,7 +186,10 @@ def decode_vm_name(directory_name: str) -> str | None:
 
 
 def name_to_send(vm: str, disk: str | None, *, uuid: str | None = None) -> str:
-    """The name of a part on its way. A `uuid` is for receivers that have the capability of that name."""
+    """Return the name under which a disk is sent, or that of the record if `disk` is None.
+
+    Pass `uuid` only if the receiver has the UUID capability.
+    """
     uuid_suffix = "" if uuid is None else f"@{uuid}"
     return (
         f"{POINTS_DIR}/{encode_vm_name(vm)}/{NEXT_DIR}{uuid_suffix}/"
@@ -188,13 +198,17 @@ def name_to_send(vm: str, disk: str | None, *, uuid: str | None = None) -> str:
 
 
 def split_uuid(name: str) -> tuple[str, str | None]:
-    """The same name as if no UUID had been told, and the UUID."""
+    """Return the name without its UUID, and the UUID if the name has one."""
     match = _WITH_UUID.fullmatch(name)
     return (name, None) if match is None else (match[1] + match[3], match[2])
 
 
 def parse_part_name(name: str) -> IncomingPart | None:
-    """None for a name that has nothing to do with points. PointsError for what nobody may write to."""
+    """Parse the name of a sent file. Return None if it is outside the recovery points directory.
+
+    Raises:
+        PointsError: The name is inside that directory, but senders may not write to it.
+    """
     first, *rest = name.split("/")
     if first != POINTS_DIR:
         return None
@@ -215,7 +229,7 @@ def vm_directory(store_dir: Path, vm: str) -> Path:
 
 
 def list_handles(store_dir: Path) -> list[str]:
-    """By which the store knows its machines, in order."""
+    """Return the handles of all VMs in the replica store, sorted."""
     with suppress(FileNotFoundError):
         names = [path.name for path in (store_dir / POINTS_DIR).iterdir() if path.is_dir()]
         return sorted(vm for name in names if (vm := decode_vm_name(name)) is not None)
@@ -223,15 +237,14 @@ def list_handles(store_dir: Path) -> list[str]:
 
 
 def list_points(store_dir: Path, vm: str) -> list[StoredPoint]:
-    """The complete ones in the order in which they arrived, also from the old side, as far as they can be
-    read."""
+    """Return a VM's complete, readable recovery points in order of arrival, including diverged ones."""
     vm_dir = vm_directory(store_dir, vm)
     stored = [point for directory in (vm_dir, vm_dir / DIVERGED_DIR) for point in _read_points(directory)]
     return sorted(stored, key=lambda point: point.sealed.at)
 
 
 def find_newest_point(store_dir: Path, vm: str) -> StoredPoint | None:
-    """The point that arrived last of those to start a machine from: it is good, and not from the old side."""
+    """Return the last recovery point to arrive that is fit for a failover: intact and not diverged."""
     return select_newest(list_points(store_dir, vm))
 
 
@@ -264,6 +277,7 @@ def stored_digests(directory: Path, disk: Disk) -> DigestTable | None:
 
 
 def read_point(path: Path) -> StoredPoint | None:
+    """Return the recovery point in a directory, or None if its metadata is missing or invalid."""
     if cached := _if_unchanged(_point_cache.get(path.parent, {}).get(path.name)):
         return cached
     try:
@@ -273,7 +287,7 @@ def read_point(path: Path) -> StoredPoint | None:
         sealed = PointSeal.read((path / SEAL_FILE).read_bytes())
     except (OSError, ValueError):
         return None
-    # Most points of a machine have the same one, and it is long.
+    # The VM configuration is long, and most recovery points of a VM have the same one.
     point_record = replace(point_record, definition=intern(point_record.definition))
     point = StoredPoint(path=path, record=point_record, sealed=sealed)
     if (siblings := _point_cache.get(path.parent)) is not None:
@@ -306,7 +320,7 @@ def _point_names(directory: Path) -> set[str]:
 
 
 def _if_unchanged(cached: tuple[int, int, StoredPoint] | None) -> StoredPoint | None:
-    """Return a remembered recovery point unless its `sealed.json` was replaced."""
+    """Return a cached recovery point unless its `sealed.json` was replaced."""
     if cached is None:
         return None
     inode, modified, point = cached
@@ -330,13 +344,13 @@ def _read_points(directory: Path) -> list[StoredPoint]:
         if (point := _if_unchanged(cache.get(name)) or read_point(directory / name))
     ]
     for name in cache.keys() - names:
-        # Another thread may look at the same time.
+        # Another thread may be listing the same directory.
         cache.pop(name, None)
     return stored
 
 
 def evict_deleted_vms(store_dir: Path, existing: Collection[str]) -> None:
-    """Keep no points in memory but those of the machines that are `there`."""
+    """Remove from the cache the recovery points of all VMs that are not among the `existing` ones."""
     vm_dirs = {vm_directory(store_dir, vm) for vm in existing}
     for directory in list(_point_cache):
         if directory.parents[directory.name == DIVERGED_DIR] == store_dir / POINTS_DIR and not vm_dirs & {
@@ -347,7 +361,7 @@ def evict_deleted_vms(store_dir: Path, existing: Collection[str]) -> None:
 
 
 def next_arrival_time(now: datetime, previous: StoredPoint | None) -> datetime:
-    """A time of arrival after that of the last point, also where the clock was set back."""
+    """Return an arrival time after that of the previous recovery point, even if the clock was set back."""
     return now if previous is None else max(now, previous.sealed.at + previous.sealed.at.resolution)
 
 
@@ -356,5 +370,5 @@ def thin_file(disk: str) -> str:
 
 
 def thin_disk_etag(disk: Disk) -> str:
-    """What stands for the content of the thin disk: the same everywhere for the same disk."""
+    """Return the entity tag of a disk's qcow2 image, which is the same in every replica store."""
     return f"{disk.root}-qcow2-{THIN_FORMAT}"

@@ -1,4 +1,4 @@
-"""The machines whose points a store has, and what may be done with them."""
+"""Operations on the VMs in a replica store: look one up, commit or undo a failover, and delete data."""
 
 from __future__ import annotations
 
@@ -33,14 +33,16 @@ from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, merge_failov
 
 @dataclass(frozen=True, kw_only=True)
 class StoredVm:
+    """A VM in the replica store, with its recovery points and its failover and scrub state."""
+
     vm: str
-    """Its handle at this store."""
+    """Its handle in this replica store."""
     metadata: VmMetadata | None
-    """Who it is; None: a released version has stored it, and nothing has come since."""
+    """None if an earlier release stored the VM and nothing has arrived since."""
     points: tuple[StoredPoint, ...]
-    """The complete ones in the order in which they arrived, damaged and late ones, too."""
+    """The complete recovery points in order of arrival, including damaged and diverged ones."""
     failover: FailoverRecord | None
-    """The last start, if it was of a copy from here."""
+    """The VM's last failover, if it used a recovery point from this replica store."""
     lineage: FailoverLineage
     scrub: ScrubState = field(default_factory=ScrubState)
     failed_attempt: FailedAttempt | None = None
@@ -64,19 +66,22 @@ class StoredVm:
 
     @property
     def expects_new_points(self) -> bool:
-        """Whether newer ones should come; a machine that was started from here may have no host that sends
-        any."""
+        """Whether new recovery points are expected. After a failover, the VM may not be reprotected yet."""
         if self.failover is None:
             return True
         return self.newest is not None and self.failover.start in read_failover_ids(self.newest.record)
 
     def inherited_failover_ids(self, point: StoredPoint) -> FailoverIds:
-        """Those that a machine has had which is started from this point. All that went on here are among
-        them, so that it goes on for every store that knows one of them."""
+        """Return the failover IDs that a VM inherits when it is started from this recovery point.
+
+        They include every ID that was ever current here, so that each replica store that knows one of them
+        accepts the VM as the current side.
+        """
         return merge_failover_ids(read_failover_ids(point.record), self.lineage.known)
 
 
 def find_vm(store_dir: Path, vm: str) -> StoredVm | None:
+    """Return the VM with this handle, or None if the replica store does not have it."""
     with suppress(PointsError):
         if vm_directory(store_dir, vm).is_dir():
             state = failover_state.read(vm_directory(store_dir, vm))
@@ -93,8 +98,10 @@ def find_vm(store_dir: Path, vm: str) -> StoredVm | None:
 
 
 def change_token(store_dir: Path, vm: str) -> Hashable:
-    """Another one when a copy of the machine came or went, or what is noted beside them has changed. What is
-    in a copy may change all the same. None: there is no such machine."""
+    """Return a value that changes when a recovery point is added or deleted, or a VM-level file is replaced.
+
+    Changes inside a recovery point do not affect it. Returns None if the VM does not exist.
+    """
     vm_dir = vm_directory(store_dir, vm)
     times = []
     with suppress(OSError):
@@ -113,10 +120,22 @@ def commit_failover(
     start: str | None = None,
     script_issued: datetime | None = None,
 ) -> FailoverRecord:
-    """Note that somebody runs the copy: what another side sends from now on lies beside the points that are
-    there. `point` is the one that it was started from, else the newest, `start` the mark that it got. If it
-    runs already, nothing changes. A failover script cannot replace a failover from another recovery point
-    that was committed after `script_issued`. PointsError, OSError."""
+    """Record that the VM now runs from one of its recovery points, and return the failover record.
+
+    From now on, recovery points from any other side are stored as diverged. Committing the same failover
+    again changes nothing.
+
+    Args:
+        by: Who commits the failover.
+        point: The recovery point that the VM was started from. The default is the newest one.
+        start: The failover ID that the VM was given.
+        script_issued: When the failover script was generated. The script cannot replace a failover from
+            another recovery point that was committed after that time.
+
+    Raises:
+        PointsError: The recovery point does not exist, or a later failover has superseded this one.
+        OSError: The failover cannot be recorded.
+    """
     with lock_store(store_dir):
         stored_vm = find_vm(store_dir, vm)
         if stored_vm is None or stored_vm.newest is None:
@@ -141,7 +160,7 @@ def commit_failover(
 
 
 def undo_failover(store_dir: Path, vm: str) -> None:
-    """No copy runs any more that was started from here: what comes next is the newest. OSError."""
+    """Remove the failover record, so that the next sender becomes the current side. Raises OSError."""
     with lock_store(store_dir):
         failover_state.clear_failover(vm_directory(store_dir, vm))
 
@@ -186,4 +205,5 @@ def delete_point(store_dir: Path, vm: str, name: str) -> None:
 
 
 def delete_vm(store_dir: Path, vm: str) -> None:
+    """Delete a VM with all its recovery points. Raises OSError."""
     remove_directory(vm_directory(store_dir, vm))

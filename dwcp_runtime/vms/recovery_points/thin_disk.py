@@ -1,12 +1,12 @@
-"""A disk of a copy as a thin qcow2 that is stored nowhere: its layout, and all of it but the disk's own data.
-Pure.
+"""Present a raw disk of a recovery point as a thin qcow2 image that is never stored. No I/O.
 
-The layout is made of the digests of the disk's blocks alone. What a file system says of holes changes while
-nobody writes, and whoever reads by ranges would get parts of two images.
+This module computes the image's layout and all of its metadata. The caller reads the data from the raw disk.
+The layout depends only on the disk's block digests. It ignores the holes that the file system reports,
+because they can change without a write, and range requests would then return parts of two different images.
 
-    header | table of the reference counts | reference counts | L1 | L2, where there is data | data
+    header | refcount table | refcount blocks | L1 table | L2 tables that have data | data
 
-The format: https://www.qemu.org/docs/master/interop/qcow2.html
+Format specification: https://www.qemu.org/docs/master/interop/qcow2.html
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from dwcp_runtime.encoding.block_digest import DIGEST_BYTES, Bytes, zero_digest
 from dwcp_runtime.vms.recovery_points.record import Disk
 
 CLUSTER: Final = 1 << 16
-"""What QEMU takes where nobody says anything."""
+"""QEMU's default cluster size in bytes."""
 
 _ENTRIES_PER_CLUSTER: Final = CLUSTER // 8
-"""Of an L1 table, an L2 table or that of the reference counts, in a cluster."""
+"""Entries in one cluster of an L1 table, an L2 table or the refcount table."""
 
 _REFCOUNTS_PER_CLUSTER: Final = CLUSTER // 2
 _SECTOR: Final = 512
@@ -40,15 +40,18 @@ _HEADER: Final = struct.Struct(">4sIQIIQIIQQIIQQQQII")
 
 @dataclass(frozen=True)
 class RawExtent:
-    """A part of the raw disk."""
+    """A byte range of the raw disk."""
 
     offset: int
     length: int
 
 
 class ThinDisk:
-    """That of a `disk` whose blocks have these `digests`. Threads may share it. ValueError for blocks that no
-    transfer has."""
+    """The qcow2 image of a `disk` with these block `digests`. It is safe to share between threads.
+
+    Raises:
+        ValueError: The disk has a block size that no transfer uses.
+    """
 
     def __init__(self, disk: Disk, digests: Bytes) -> None:
         if disk.block_size > _MAX_BLOCK_SIZE or disk.block_size.bit_count() != 1:
@@ -59,7 +62,7 @@ class ThinDisk:
         self._run_starts, self._run_ends = _data_runs(disk, digests)
         lengths = self._run_ends - self._run_starts
         self._data_before_run = np.cumsum(lengths) - lengths
-        """How many clusters of data lie before each run."""
+        """For each run, the number of data clusters before it."""
         clusters = -(-disk.size // CLUSTER)
         self._l1_entries = -(-clusters // _ENTRIES_PER_CLUSTER)
         self._l2 = _used_l2_tables(self._run_starts, self._run_ends, self._l1_entries)
@@ -82,7 +85,7 @@ class ThinDisk:
         self.size = self._clusters * CLUSTER
 
     def parts(self, begin: int, end: int) -> Iterator[bytes | RawExtent]:
-        """What lies between these bytes, in order."""
+        """Yield the image from byte `begin` up to `end`, as literal bytes and as extents of the raw disk."""
         while begin < end:
             cluster, skipped = divmod(begin, CLUSTER)
             if cluster < self._first_data:
@@ -102,7 +105,7 @@ class ThinDisk:
             begin += length
 
     def _metadata_cluster(self, cluster: int) -> bytes:
-        """A cluster that holds none of the disk's data."""
+        """Return the content of a cluster that precedes the data."""
         if cluster == 0:
             return self._header().ljust(CLUSTER, b"\0")
         if cluster < self._first_refcount_block:
@@ -138,7 +141,7 @@ class ThinDisk:
         return table.tobytes()
 
     def _l2_table(self, first: int) -> bytes:
-        """The table for the disk's clusters from `first` on."""
+        """Return the L2 table that maps the disk's clusters from `first` on."""
         table, last = bytearray(CLUSTER), first + _ENTRIES_PER_CLUSTER
         run = int(np.searchsorted(self._run_ends, first, "right"))
         while run < len(self._run_starts) and self._run_starts[run] < last:
@@ -153,19 +156,19 @@ class ThinDisk:
 
 
 def _entries(first: int, count: int, flags: int) -> bytes:
-    """Of a table: where `count` clusters lie that follow each other."""
+    """Return the table entries that point to `count` consecutive clusters."""
     offsets = np.arange(first, first + count, dtype=np.uint64) * np.uint64(CLUSTER)
     return (offsets | np.uint64(flags)).astype(">u8").tobytes()
 
 
 def _data_runs(disk: Disk, digests: Bytes) -> tuple[_Numbers, _Numbers]:
-    """Where clusters with data begin, and where they end."""
+    """Return the first cluster and the end cluster of each run of clusters that contain data."""
     rows = np.frombuffer(digests, np.uint64).reshape(-1, DIGEST_BYTES // 8)
     empty = np.frombuffer(zero_digest(min(disk.block_size, disk.size)), np.uint64)
     has_data = (rows != empty).any(axis=1)
     last = disk.size - (len(rows) - 1) * disk.block_size
     has_data[-1] = rows[-1].tobytes() != zero_digest(last)
-    # Blocks that are smaller than a cluster share one.
+    # Blocks that are smaller than a cluster are merged into one.
     unit = max(disk.block_size, CLUSTER)
     has_data = np.logical_or.reduceat(has_data, np.arange(0, len(rows), unit // disk.block_size))
     edges = np.flatnonzero(np.diff(has_data, prepend=False, append=False))
@@ -173,7 +176,7 @@ def _data_runs(disk: Disk, digests: Bytes) -> tuple[_Numbers, _Numbers]:
 
 
 def _used_l2_tables(begins: _Numbers, ends: _Numbers, tables: int) -> _Numbers:
-    """The numbers of the L2 tables with data."""
+    """Return the indexes of the L2 tables that map any data."""
     changes = np.zeros(tables + 1, np.int64)
     np.add.at(changes, begins // _ENTRIES_PER_CLUSTER, 1)
     np.add.at(changes, (ends - 1) // _ENTRIES_PER_CLUSTER + 1, -1)

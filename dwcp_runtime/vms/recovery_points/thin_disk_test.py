@@ -14,7 +14,7 @@ BLOCK_SIZES = (4096, CLUSTER, 1 << 20)
 
 
 def layout(raw, size, block_size, written):
-    """That of a sparse file in which the blocks of these numbers get something."""
+    """Create a sparse file with data in the `written` blocks, and return its thin image."""
     count = -(-size // block_size)
     digests = bytearray(zero_digest(block_size) * count)
     digests[-16:] = zero_digest(size - (count - 1) * block_size)
@@ -91,7 +91,7 @@ def test_byte_ranges_match_the_complete_image(tmp_path_factory, disk, chance):
 
 
 def test_huge_image_has_a_refcount_table_that_covers_all_clusters(tmp_path):
-    """Nobody has the room for it: its reference counts fill more than one cluster of their table."""
+    """The image is too large to write out: its refcount table spans more than one cluster."""
     count = 5 << 20
     disk = Disk(name="vda", size=count << 22, block_size=1 << 22, root="0" * 64)
     thin = ThinDisk(disk, bytes(16 * count))

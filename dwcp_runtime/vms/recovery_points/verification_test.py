@@ -18,7 +18,7 @@ def verify(store, disk=0, point=-1, *, sha256=False, on_progress=lambda done: No
 
 
 def corrupt_silently(path, content, at=0):
-    """As a disk changes its mind: no time tells of it."""
+    """Change a file's content but not its modification time, as silent corruption does."""
     before = path.stat()
     with path.open("r+b") as file:
         file.seek(at)
@@ -28,7 +28,7 @@ def corrupt_silently(path, content, at=0):
 
 def test_sha256_is_computed_during_verification_and_cached(store):
     point_dir = store.seal(disks={"vda": SPARSE})
-    # As it arrives: with a hole.
+    # Make the file sparse, as it is after a real transfer.
     with (point_dir / "vda.raw").open("r+b") as file:
         state = os.fstat(file.fileno())
         file.truncate(BLOCK)

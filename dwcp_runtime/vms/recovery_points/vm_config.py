@@ -1,9 +1,11 @@
-"""What the definition of a machine tells of it: its UUID, its starts, and the disks that its copy has not.
+"""Read a VM's UUID, failover IDs and excluded disks from its configuration, and write failover IDs. No I/O.
 
-Whoever starts a copy gives the machine a new mark at random, behind those that it had. Every copy of the
-machine brings its definition, and so all of its marks. libvirt keeps them in the domain's metadata, in a
-namespace of their own: https://libvirt.org/formatdomain.html. A plain QEMU has them among the words that its
-board tells the guest: `-smbios type=11`. Proxmox VE has them in the notes of a machine. Pure.
+Each failover appends a new random failover ID to those that the VM already has. Every recovery point includes
+the VM configuration, and therefore all of its failover IDs. Their location depends on the hypervisor:
+
+- libvirt: the domain's metadata, in a separate namespace (https://libvirt.org/formatdomain.html).
+- Standalone QEMU: an SMBIOS OEM string (`-smbios type=11`).
+- Proxmox VE: the VM's notes.
 """
 
 from __future__ import annotations
@@ -24,13 +26,13 @@ from dwcp_runtime.vms.recovery_points.proxmox_config import notes
 from dwcp_runtime.vms.recovery_points.record import Record, is_disk_name
 
 FailoverIds: TypeAlias = tuple[str, ...]
-"""Marks, the last start's at the end. None: nobody has started a copy, or not with a mark."""
+"""A VM's failover IDs, the latest last. Empty if the VM has never failed over, or only without an ID."""
 
 FAILOVER_ID_PATTERN: Final = r"[0-9a-f]{32}"
-"""Of one mark."""
+"""Matches one failover ID."""
 
 MAX_FAILOVER_IDS: Final = 16
-"""Marks that a definition has: a board's words are few."""
+"""Failover IDs that a VM configuration retains. Space in SMBIOS strings is limited."""
 
 NAMESPACE: Final = "https://novacron.io/starts"
 
@@ -40,7 +42,7 @@ _TAG: Final = re.compile(rf"{_TAG_PREFIX}({_ID_LIST.pattern})")
 _ELEMENT: Final = f"{{{NAMESPACE}}}starts"
 
 _EPHEMERAL_VOLUMES: Final = frozenset({"containerDisk", "emptyDisk", "ephemeral"})
-"""Volumes of KubeVirt's machines, which are in no copy."""
+"""KubeVirt volume types that are recreated at each start, and that no recovery point includes."""
 
 _PVC_VOLUMES: Final = frozenset({"persistentVolumeClaim", "dataVolume"})
 
@@ -58,17 +60,17 @@ register_namespace("novacron", NAMESPACE)
 
 
 def append_new_failover_id(previous_ids: Iterable[str]) -> FailoverIds:
-    """Those of a machine that is about to start."""
+    """Return the failover IDs for a VM that is about to fail over: the previous ones and a new random one."""
     return merge_failover_ids(previous_ids, [secrets.token_hex(16)])[-MAX_FAILOVER_IDS:]
 
 
 def merge_failover_ids(*id_lists: Iterable[str]) -> FailoverIds:
-    """Each once, in the order in which they came first."""
+    """Concatenate lists of failover IDs, keeping only the first occurrence of each ID."""
     return tuple(dict.fromkeys(each for ids in id_lists for each in ids))
 
 
 def read_failover_ids(record: Record) -> FailoverIds:
-    """As the host tells them, which may write there what it likes."""
+    """Return the failover IDs in a record. They are untrusted, because the host can write anything there."""
     with suppress(*_PARSE_ERRORS):
         if record.hypervisor == "qemu":
             argv = json.loads(record.definition)
@@ -81,7 +83,7 @@ def read_failover_ids(record: Record) -> FailoverIds:
 
 
 def failover_ids_in_domain(definition: str) -> FailoverIds:
-    """Those that libvirt's definition has. ElementTree.ParseError."""
+    """Return the failover IDs in libvirt domain XML. Raises ElementTree.ParseError."""
     root = ElementTree.fromstring(definition)
     return _parse_ids(each.text or "" for each in root.iterfind(f"metadata/{_ELEMENT}"))
 
@@ -97,7 +99,7 @@ def _parse_ids(texts: Iterable[str]) -> FailoverIds:
 
 
 def tag_domain_xml(definition: str, failover_ids: FailoverIds) -> str:
-    """The same definition of libvirt with these marks, and no other metadata."""
+    """Return the domain XML with these failover IDs as its only metadata."""
     root = ElementTree.fromstring(definition)
     for each in root.findall("metadata"):
         root.remove(each)
@@ -109,17 +111,18 @@ def tag_domain_xml(definition: str, failover_ids: FailoverIds) -> str:
 
 
 def tag_qemu_options(options: Iterable[list[str]], failover_ids: FailoverIds) -> list[list[str]]:
-    """The same options of QEMU with these marks in the place of others."""
+    """Return the QEMU options with these failover IDs in place of any existing ones."""
     others = [each for each in options if not (_is_smbios(each[0]) and _TAG_PREFIX in each[-1])]
     return [*others, ["-smbios", f"type=11,value={format_failover_tag(failover_ids)}"]]
 
 
 def format_failover_tag(failover_ids: FailoverIds) -> str:
+    """Return the text that stores failover IDs in an SMBIOS string or in Proxmox VE notes."""
     return f"{_TAG_PREFIX}{'.'.join(failover_ids)}"
 
 
 def read_vm_uuid(record: Record) -> str | None:
-    """As the definition has it."""
+    """Return the VM's UUID according to its configuration, or None if it has none or cannot be parsed."""
     with suppress(*_PARSE_ERRORS):
         if record.hypervisor == "kubevirt":
             return str(json.loads(record.definition)["metadata"]["uid"])
@@ -133,8 +136,10 @@ def read_vm_uuid(record: Record) -> str | None:
 
 
 def excluded_disks(record: Record) -> tuple[str, ...]:
-    """Disks that the machine had and its copy has not, by the names of the hypervisor. Nobody can leave out
-    those of a QEMU without libvirt."""
+    """Return the hypervisor's names of the VM's disks that the recovery point does not include.
+
+    The disks of a standalone QEMU cannot be excluded.
+    """
     return unreplicated_disks(
         record.hypervisor, record.definition, frozenset(disk.name for disk in record.disks)
     )
@@ -142,9 +147,9 @@ def excluded_disks(record: Record) -> tuple[str, ...]:
 
 @lru_cache(maxsize=1000)
 def unreplicated_disks(hypervisor: str, definition: str, replicated: Collection[str]) -> tuple[str, ...]:
-    """The hard disks of a definition but for those."""
+    """Return the hard disks in a VM configuration that are not among the `replicated` ones."""
     names: Iterable[object] = ()
-    # A host may write there what it likes.
+    # The configuration comes from the host and can contain anything.
     with suppress(*_PARSE_ERRORS):
         if hypervisor == "proxmox":
             names = proxmox_config.disks(proxmox_config.options(definition))

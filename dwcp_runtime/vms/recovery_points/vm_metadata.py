@@ -1,7 +1,7 @@
-"""The mark of each machine at a store, `machine.json` in its folder, and the folder for what arrives.
+"""Read and write each VM's `machine.json`, and assign incoming files to a VM directory.
 
-A folder's name is the machine's handle. It stays as it is, whatever the machine is called later, and the rest
-of the store knows the machine by it.
+The name of that directory is the VM's handle. It does not change when the VM is renamed, and the rest of the
+replica store refers to the VM by it.
 """
 
 from __future__ import annotations
@@ -43,11 +43,12 @@ _STAGING_DIR: Final = ".new"
 _MAX_CACHED_HANDLES: Final = 1 << 14
 
 _handle_cache: Final[dict[tuple[Path, IncomingVm], str]] = {}
-"""Where machines were the last time. Their marks say whether they still are."""
+"""The handle that each VM had last time. It is checked against the VM's metadata before each use."""
 
 UNREADABLE: Final = VmMetadata(name="", uuid=None, owner="")
-"""Of a mark that is damaged or of a later version. No machine has such a name, so its copies stay as they
-are."""
+"""Stands in for metadata that is damaged or has a newer format. It matches no VM, so the recovery points
+under that handle are left untouched.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,7 +57,7 @@ class _MetadataFile(VmMetadata):
 
 
 def read(store_dir: Path, handle: str) -> VmMetadata | None:
-    """None: it has none, as what a released version stored."""
+    """Return a VM's metadata, or None if it has none because an earlier release stored it."""
     try:
         stored = msgspec.json.decode(
             (vm_directory(store_dir, handle) / METADATA_FILE).read_bytes(), type=_MetadataFile
@@ -73,10 +74,14 @@ def read_all(store_dir: Path) -> MetadataByHandle:
 
 
 def assign_handle(store_dir: Path, incoming: IncomingVm, *, max_vms: int | None = None) -> str:
-    """The handle of the machine of which a part arrives; it has a folder and a mark from now on. PointsError
-    for a name that no machine can have here, or for a new VM whose host already has `max_vms`. OSError."""
+    """Return the handle for an incoming VM, and create or update its directory and metadata.
+
+    Raises:
+        PointsError: The name is invalid, or the VM is new and its host already has `max_vms`.
+        OSError: The directory or the metadata cannot be written.
+    """
     encode_vm_name(incoming.name)
-    # Nearly always it is where it was, or the one that is called so. Then nobody has to look at all machines.
+    # Fast path that avoids reading all VMs: the handle is nearly always the previous one or the VM's name.
     handle = _handle_cache.get((store_dir, incoming), incoming.name)
     metadata = read(store_dir, handle)
     if (
@@ -117,7 +122,7 @@ def _check_quota(owner: Owner, all_metadata: MetadataByHandle, max_vms: int) -> 
 
 def _create_vm(store_dir: Path, incoming: IncomingVm) -> str:
     handle = next(each for each in possible_handles(incoming) if _is_free(store_dir, each))
-    # It appears with its mark. What a power cut left of another one is in the way.
+    # The directory appears atomically with its metadata. First remove what a power failure may have left.
     staging_dir = store_dir / POINTS_DIR / _STAGING_DIR
     shutil.rmtree(staging_dir, ignore_errors=True)
     staging_dir.mkdir()
@@ -131,7 +136,7 @@ def _is_free(store_dir: Path, handle: str) -> bool:
     try:
         return not vm_directory(store_dir, handle).exists()
     except PointsError:
-        # It is too long.
+        # The handle is too long.
         return False
 
 

@@ -1,4 +1,4 @@
-"""Who is who at a store: whatever arrives comes to the machine that it is of, and to no other."""
+"""Each incoming file is assigned to the VM that it belongs to, and never to another one."""
 
 import pytest
 
@@ -14,7 +14,7 @@ HOSTS = ("kvm-1.example", "kvm-2.example", "kvm-3.example")
 
 @pytest.fixture
 def assign(tmp_path):
-    """A part of a machine arrives: to which handle."""
+    """Return a function that announces a VM from a host and returns the handle that it gets."""
 
     def arrive(host, uuid, name="db", *, groups=()):
         owner = owner_of(f"{host}.example", HOSTS, groups) if host else None
@@ -53,10 +53,10 @@ def test_vm_that_migrates_within_a_host_group_keeps_its_handle(assign):
     assert assign("kvm-1", ONE, groups=pair) == "db"
     assert assign("kvm-2", ONE, groups=pair) == "db"
     assert assign("kvm-3", ONE, groups=pair) == "db@kvm-3.example"
-    # They are no longer named together: it is whose it was last.
+    # Without the group, the VM belongs to the host that sent it last.
     assert assign("kvm-2", ONE) == "db"
     assert assign("kvm-1", ONE) == "db@kvm-1.example"
-    # And again: both are the same machine, whose next copies all come to one place.
+    # With the group restored, both entries are the same VM, and new recovery points go to one of them.
     assert {assign(host, ONE, groups=pair) for host in ("kvm-1", "kvm-2")} == {"db"}
 
 
@@ -68,11 +68,11 @@ def test_uuid_distinguishes_vms_of_unauthenticated_senders(assign):
 def test_vm_without_a_uuid_matches_the_only_vm_with_its_name_and_owner(assign):
     assert assign("kvm-1", None) == "db"
     assert assign("kvm-2", None) == "db@kvm-2.example"
-    # Its `dwcp` is updated, and tells more.
+    # The host's `dwcp` is upgraded and now sends the UUID.
     assert assign("kvm-2", TWO) == "db@kvm-2.example"
     assert assign("kvm-2", None) == "db@kvm-2.example"
     assert assign("kvm-2", ONE) == f"db@{ONE[:8]}"
-    # It could be each of two.
+    # Two VMs match now, so neither is chosen.
     assert assign("kvm-2", None) == "db@2"
     assert assign("kvm-2", None) == "db@2"
 

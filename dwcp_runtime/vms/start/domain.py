@@ -1,6 +1,6 @@
-"""The definition of a libvirt machine, for another host and for the disks of a copy.
+"""Adapt libvirt domain XML to another host and to a recovery point's disks, and read its hardware. No I/O.
 
-The elements: https://libvirt.org/formatdomain.html.
+Element reference: https://libvirt.org/formatdomain.html.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, StartS
 
 _HOST_DEVICES: Final = ("hostdev", "filesystem", "redirdev", "shmem", "lease")
 _HOST_TUNING: Final = ("cputune", "numatune", "resource")
-"""Processors, memory nodes and control groups by their names there."""
+"""Elements that refer to the source host's CPUs, NUMA nodes and cgroups."""
 
 _UNIT_BYTES: Final = {
     "b": 1,
@@ -45,7 +45,7 @@ _UNIT_BYTES: Final = {
     **dict.fromkeys(("G", "GiB"), 2**30),
     **dict.fromkeys(("T", "TiB"), 2**40),
 }
-"""By libvirt's names of units; any other one is KiB."""
+"""By libvirt's unit name. Any other unit is read as KiB."""
 
 _PORTABLE_NETWORKS: Final = frozenset({"network", "bridge", "direct"})
 
@@ -76,12 +76,22 @@ def adapt(
     state: Collection[str] = (),
     password: str | None = None,
 ) -> str:
-    """The copy's disks lie in `folder`. `recipe` gets what is to be looked at before it runs. `state` is what
-    the copy has beside disks, `password` the new one of the displays. DefinitionError."""
+    """Return the domain XML adapted to the target host.
+
+    Args:
+        disks: The names of the replicated disks.
+        directory: Where the disks are stored on the target.
+        script: Receives the differences and losses that the user should review.
+        state: The names of the recovery point's state files.
+        password: The new password of the graphical consoles.
+
+    Raises:
+        DefinitionError: The XML is invalid or lacks one of the disks.
+    """
     root = parse(definition)
     devices = _devices(root)
     root.attrib.pop("id", None)
-    # The script looks for a machine of this name before it defines one.
+    # Use the name that the script checks for conflicts before it defines the domain.
     _remove(root, "seclabel", "name")
     name_element = Element("name")
     name_element.text = name
@@ -95,7 +105,7 @@ def adapt(
     if TPM not in state and _remove(devices, "tpm"):
         script.lost.append(TPM_LOST)
     for channel in devices.findall("channel"):
-        # libvirt finds a path of its own.
+        # libvirt chooses a new socket path.
         _remove(channel, "source")
     for port in (each for kind in ("serial", "console", "parallel") for each in devices.findall(kind)):
         _set_port(port, directory, script)
@@ -107,11 +117,11 @@ def adapt(
             sound[:] = []
     _listen_on_localhost(devices, script)
     _remove_host_tuning(root, script)
-    # It lies elsewhere with another distribution, and libvirt knows where.
+    # The emulator's path depends on the distribution, and libvirt finds it by itself.
     emulators = _remove(devices, "emulator")
     script.lost += [f"emulator {each.text}" for each in emulators if not qemu_program(each.text or "")]
     _set_firmware(root, directory, script, has_variables=NVRAM in state)
-    # Last, so that nothing passes by it.
+    # The allowlist runs last, so that nothing can bypass it.
     script.lost += domain_allowlist.remove_disallowed(root, directory)
     if password is not None:
         for graphics in devices.findall("graphics"):
@@ -131,7 +141,7 @@ def parse(definition: str) -> Element:
             f"the VM configuration is not libvirt domain XML: its root element is <{root.tag}>"
         )
     for name in ("os", "devices"):
-        # libvirt reads them all.
+        # libvirt would read every occurrence, but only the first is adapted here.
         if len(root.findall(name)) > 1:
             raise DefinitionError(f"the VM configuration has more than one <{name}> element")
     if (kind := root.get("type", "kvm")) not in ("kvm", "qemu"):
@@ -206,7 +216,9 @@ def _describe_network(nic: Element) -> str:
 
 
 def _is_portable(nic: Element) -> bool:
-    """Whether another host can have its network: no socket, and no device that one machine has alone."""
+    """Return whether another host can provide the interface's network: it is not a socket or an exclusive
+    device.
+    """
     source = nic.find("source")
     is_exclusive = source is not None and source.get("mode") == "passthrough"
     return nic.get("type") in _PORTABLE_NETWORKS and not is_exclusive
@@ -220,7 +232,7 @@ def _set_networks(devices: Element, override: str | None, script: StartScript) -
         _remove(nic, "target")
         network = override
         if network is None and not _is_portable(nic):
-            # Sockets and devices of the old host.
+            # The source host's sockets and devices do not exist on the target.
             network = "user"
         if network is not None:
             _remove(nic, "source", "virtualport", "script")
@@ -233,7 +245,7 @@ def _set_networks(devices: Element, override: str | None, script: StartScript) -
 
 
 def _set_cpu(root: Element, override: str | None, script: StartScript) -> None:
-    """The model of the old host may be newer than what this one has."""
+    """Replace a fixed CPU model, because it may be newer than the target host's CPU."""
     old = root.find("cpu")
     if old is None:
         return
@@ -266,7 +278,7 @@ def cpu_element(override: str | None, *, source_model: str | None, emulated: boo
 
 
 def _make_features_optional(cpu: Element, script: StartScript) -> None:
-    """It is that of whatever host it runs on, which may lack what the old one had."""
+    """The VM uses its host's CPU model, and the target host may lack features that the source had."""
     required = [
         feature for feature in cpu.findall("feature") if feature.get("policy", "require") == "require"
     ]
@@ -280,7 +292,9 @@ def _make_features_optional(cpu: Element, script: StartScript) -> None:
 
 
 def _set_port(port: Element, directory: str, script: StartScript) -> None:
-    """What the machine says goes to `folder`, or where libvirt wants it."""
+    """Redirect the output files of a serial, console or parallel port to `directory`. Other backends become a
+    pty.
+    """
     source = port.find("source")
     outputs = [(log, "file") for log in port.findall("log")]
     if port.get("type") == "file" and source is not None:
@@ -296,7 +310,7 @@ def _set_port(port: Element, directory: str, script: StartScript) -> None:
 
 
 def _listen_on_localhost(devices: Element, script: StartScript) -> None:
-    """Only this host reaches it, whoever did before."""
+    """Make the graphical consoles listen only on localhost, whatever their address was on the source."""
     for graphics in devices.findall("graphics"):
         listens = [graphics, *graphics.findall("listen")]
         addresses = {address for each in listens if (address := each.get("listen") or each.get("address"))}
@@ -309,7 +323,7 @@ def _listen_on_localhost(devices: Element, script: StartScript) -> None:
 
 
 def _remove_host_tuning(root: Element, script: StartScript) -> None:
-    """Another host has other processors and memory nodes."""
+    """Remove tuning that depends on the source host's CPUs and memory."""
     removed = _remove(root, *_HOST_TUNING)
     removed += [each for each in root.findall("vcpu") if each.attrib.pop("cpuset", None)]
     for backing in root.findall("memoryBacking"):
@@ -321,7 +335,7 @@ def _remove_host_tuning(root: Element, script: StartScript) -> None:
 
 
 def _set_firmware(root: Element, directory: str, script: StartScript, *, has_variables: bool) -> None:
-    """libvirt finds the firmware of this host. A kernel has to be in `folder`."""
+    """Let libvirt select the target host's firmware. A kernel for direct boot must be in `directory`."""
     system = root.find("os")
     if system is None:
         return
@@ -336,16 +350,16 @@ def _set_firmware(root: Element, directory: str, script: StartScript, *, has_var
         if features is None:
             features = SubElement(system, "firmware")
         if features.find("feature[@name='secure-boot']") is None:
-            # libvirt turns it on unless it is told.
+            # libvirt enables Secure Boot unless it is explicitly disabled.
             secure = "no" if loader is None else loader.get("secure", "no")
             SubElement(features, "feature", {"enabled": secure, "name": "secure-boot"})
     _remove(system, "loader")
     had_variables = _remove(system, "nvram")
     if has_variables and _is_uefi(system):
-        # Not where libvirt would have them: those there may be of another machine that had this name.
+        # Avoid libvirt's default path, which may hold the variables of another VM that had this name.
         SubElement(system, "nvram").text = f"{directory}/{NVRAM_FILE}"
     elif had_variables:
-        # The old ones stayed there. libvirt makes new ones.
+        # The variables were not replicated, so libvirt creates new ones.
         script.lost.append(VARIABLES_LOST)
 
 
@@ -355,7 +369,7 @@ def _is_uefi(system: Element) -> bool:
 
 
 def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
-    """What the machine is made of, for other hypervisors. DefinitionError."""
+    """Return the hypervisor-neutral hardware of a domain. Raises DefinitionError."""
     root = parse(definition)
     devices = _devices(root)
     system = root.find("os")

@@ -1,7 +1,7 @@
-"""Which parts of a libvirt definition are taken over from the old host.
+"""The allowlist of libvirt domain XML elements and attributes that a failover copies from the source host.
 
-What isn't listed here is left out: a definition can run programs, read and write files, and give devices of
-the host away. The elements: https://libvirt.org/formatdomain.html.
+Everything else is removed, because domain XML can run programs, read and write files, and pass host devices
+to the guest. Element reference: https://libvirt.org/formatdomain.html.
 """
 
 from __future__ import annotations
@@ -168,11 +168,12 @@ domain: type=kvm|qemu
     hub: type
       {_ADDRESS}
 """
-"""Each element below its parent, with its attributes; several that have the same are in one line. What one
-may say is behind its `=`; `text` is what the element says."""
+"""Each line lists elements, indented below their parent, and then the attributes that they may have.
+Permitted values follow an attribute's `=`. The pseudo-attribute `text` stands for the element's content.
+"""
 
 _FREE_TEXT_ELEMENTS: Final = frozenset({"name", "title", "description", "cmdline", "entry", "serial"})
-"""Elements for the guest and for people: a `/` in them is no path."""
+"""Elements whose content is only shown to the guest or to users, so a `/` in it is not a path."""
 
 _RANDOM: Final = "/dev/urandom"
 _QEMU: Final = "{http://libvirt.org/schemas/domain/qemu/1.0}"
@@ -181,7 +182,7 @@ _QEMU: Final = "{http://libvirt.org/schemas/domain/qemu/1.0}"
 @dataclass(frozen=True)
 class _Rule:
     attributes: Mapping[str, frozenset[str]]
-    """With what each may say; nothing: any word."""
+    """The permitted values of each attribute. An empty set permits any value."""
     children: dict[str, _Rule]
 
 
@@ -203,8 +204,10 @@ _ROOT: Final = _parse_allowlist(_ALLOWLIST)
 
 
 def remove_disallowed(root: Element, directory: str) -> list[str]:
-    """Leave out what isn't taken over, and return its names. Paths may only lead into `folder`, that of the
-    copy."""
+    """Remove everything that is not on the allowlist, and return the names of what was removed.
+
+    Paths may only point into `directory`, which holds the VM's disks.
+    """
     return list(dict.fromkeys(_filter_element(root, _ROOT.children["domain"], "", f"{directory}/")))
 
 
@@ -230,7 +233,7 @@ def _filter_element(element: Element, rule: _Rule, path: str, directory: str) ->
 
 
 def _has_allowed_values(element: Element, rule: _Rule) -> bool:
-    """Whether it is of a kind that is taken over."""
+    """Return whether each restricted attribute of the element has a permitted value."""
     values = {**element.attrib, "text": (element.text or "").strip()}
     return all(
         values.get(key, "") in choices
@@ -240,7 +243,7 @@ def _has_allowed_values(element: Element, rule: _Rule) -> bool:
 
 
 def _is_safe_value(value: str, directory: str) -> bool:
-    """Whether it names nothing of the host but what lies in the folder."""
+    """Return whether the value names no host path outside `directory`, other than /dev/urandom."""
     return "/" not in value or value == _RANDOM or (value.startswith(directory) and ".." not in value)
 
 

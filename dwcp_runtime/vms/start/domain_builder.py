@@ -27,7 +27,7 @@ _PREFIXES: Final = {"virtio": "vd", "ide": "hd"}
 def build(
     name: str, hardware: Hardware, directory: str, overrides: StartOverrides, *, has_variables: bool
 ) -> str:
-    """Return the XML for hardware whose disks fit `DISKS` and are stored in `folder`."""
+    """Return the XML for hardware whose disks fit `DISKS` and are stored in `directory`."""
     root = Element("domain", {"type": "qemu" if hardware.emulated else "kvm"})
     SubElement(root, "name").text = name
     SubElement(root, "memory", {"unit": "MiB"}).text = str(hardware.memory_mib)

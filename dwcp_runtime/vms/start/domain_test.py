@@ -127,7 +127,7 @@ HARMLESS = {
 }
 ALL = [*HARMFUL.values(), *sorted(HARMLESS)]
 NON_DEVICES = ("<q:commandline", "<metadata", "<os", "<on_crash")
-"""Parts that are no devices."""
+"""Elements that belong outside of `<devices>`."""
 
 PATH = re.compile(r"/new/[\w.-]+\Z|/dev/urandom\Z")
 
@@ -138,7 +138,7 @@ def adapt_parts(*parts):
 
 
 def all_values(root):
-    """All that a definition says, element by element."""
+    """Yield every attribute value and text in the XML."""
     for each in root.iter():
         yield from filter(None, (*each.attrib.values(), (each.text or "").strip()))
 
@@ -180,7 +180,9 @@ REPLACED = {
     "sound to a file",
     "a display on a socket",
 }
-"""The machine keeps them, with what this host has; a network is told of among the differences."""
+"""Cases that are replaced by a safe equivalent and not reported as lost. A network is reported as a
+difference.
+"""
 
 
 def test_domain_gets_the_name_that_the_script_checks_for_conflicts():

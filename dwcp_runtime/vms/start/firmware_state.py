@@ -1,5 +1,7 @@
-"""Brings along what a machine kept beside its disks, and gives its display a new password: shell commands for
-the folder of the copy."""
+"""Shell commands that restore a VM's UEFI variables and TPM state, and set a new console password.
+
+They run in the VM's directory on the target host.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,7 @@ from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM, state_file
 from dwcp_runtime.vms.start.start_script import RemotePoint, comment
 
 PASSWORD_PLACEHOLDER: Final = "@PASSWORD@"
-"""What stands for it in a definition."""
+"""Stands in for the new password in domain XML."""
 
 _OTHER_FORMAT: Final = (
     "This host's firmware stores UEFI variables in a different format, so the VM starts with the defaults. "
@@ -25,15 +27,15 @@ _NEW_PASSWORD: Final = (
 SHOW_PASSWORD: Final = 'echo "The graphical console has a new password: $password"'
 _LIBVIRT_TPM_DIR: Final = "/var/lib/libvirt/swtpm"
 _TPM_STATE_NAME: Final = "tpm2-00.permall"
-"""As swtpm calls it."""
+"""swtpm's name for its state file."""
 
 TPM_FILE: Final = f"tpm/{_TPM_STATE_NAME}"
 TPM_SOCKET: Final = "tpm/socket"
-"""Of a plain QEMU, in the folder of the copy."""
+"""For a standalone QEMU, relative to the VM's directory."""
 
 
 def libvirt_tpm_path(uuid: str) -> str:
-    """Where libvirt keeps the TPM of the machine."""
+    """Return the path at which libvirt stores the TPM state of the domain with this UUID."""
     return f"{_LIBVIRT_TPM_DIR}/{uuid}/tpm2/{_TPM_STATE_NAME}"
 
 
@@ -51,20 +53,20 @@ def _unless_present(file: str, lines: Iterable[str]) -> Iterator[str]:
 
 
 def new_password() -> Iterator[str]:
-    """Show it once, and store it in a file that only this user can read."""
+    """Generate a console password, show it once, and store it in a file that only this user can read."""
     store = ('printf %s "$password" > "$WORK/password"', f'put "$WORK/password" {PASSWORD_FILE}')
     return _unless_present(PASSWORD_FILE, [*_NEW_PASSWORD, *store, SHOW_PASSWORD])
 
 
 def insert_password(xml_path: str) -> Iterator[str]:
-    """`definition` is a quoted path."""
+    """Generate a console password and insert it into the domain XML. `xml_path` must be quoted."""
     yield from _NEW_PASSWORD
     yield from comment("Pass the password on standard input because all users can see command lines.")
     yield f'echo "s|{PASSWORD_PLACEHOLDER}|$password|" | sed -i -f /dev/stdin {xml_path}'
 
 
 def files_used_by_domain(point: RemotePoint, definition: str) -> list[str]:
-    """What a machine that is defined so gets of the copy."""
+    """Return the names of the recovery point's state files that this domain XML uses."""
     elements = {NVRAM: "<nvram>", TPM: "<tpm "}
     return [name for name, element in elements.items() if name in point.state and element in definition]
 
@@ -76,7 +78,7 @@ def download_files(point: RemotePoint, names: Iterable[str]) -> Iterator[str]:
 
 
 def restore_for_libvirt(point: RemotePoint, names: Sequence[str], uuid: str) -> Iterator[str]:
-    """Restore the files from `get` to a domain that has never run. `$nvram` names its variables file."""
+    """Restore the downloaded files to a domain that has never run. `$nvram` names its variables file."""
     if not names:
         return
     if TPM in names:
@@ -109,7 +111,7 @@ def qemu_files(point: RemotePoint) -> list[str]:
 
 
 def restore_for_qemu(point: RemotePoint) -> Iterator[str]:
-    """For a plain QEMU."""
+    """Download the state files to where a standalone QEMU reads them, unless they exist already."""
     if TPM in point.state:
         yield "mkdir -p tpm"
     for name, file in ((NVRAM, NVRAM_FILE), (TPM, TPM_FILE)):
@@ -120,7 +122,7 @@ def restore_for_qemu(point: RemotePoint) -> Iterator[str]:
 
 
 def start_tpm() -> Iterator[str]:
-    """For a QEMU that has `tpm_options`."""
+    """Start swtpm for a QEMU that has the options from `tpm_options`."""
     yield from comment("swtpm exits when the VM does.")
     yield 'swtpm socket --tpm2 --daemon --terminate --tpmstate dir="$PWD/tpm" \\'
     yield f"  --ctrl type=unixio,path={TPM_SOCKET}"

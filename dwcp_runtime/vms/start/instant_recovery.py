@@ -1,5 +1,8 @@
-"""A machine of libvirt that runs before its disks are here: what it reads comes from the copy where it lies,
-and all of it follows while it runs. What it writes goes to its own disks from the begin."""
+"""Instant recovery: start a libvirt VM before its disks have been downloaded.
+
+Each disk starts as an empty local qcow2 whose backing file is the recovery point, read over HTTP. Writes go
+to the local file from the beginning, and `virsh blockpull` copies the rest while the VM runs.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,13 @@ from dwcp_runtime.vms.recovery_points.store_layout import thin_file
 from dwcp_runtime.vms.start.start_script import RemotePoint, comment
 
 _READ_AHEAD_BYTES: Final = 3_670_016
-"""Bytes. Over a long way a disk follows several times faster by it than by QEMU's own."""
+"""Over a high-latency link, this copies a disk several times faster than QEMU's default."""
 
 _URL_PARTS: Final = ("SCHEME", "HOST", "PORT")
 
 
 def add_backing_stores(definition: str, point: RemotePoint, directory: str) -> str:
-    """The definition with the copy behind each of its disks."""
+    """Return the domain XML with the recovery point as the backing store of each disk."""
     root = fromstring(definition)
     files = {f"{directory}/{thin_file(disk.name)}": thin_file(disk.name) for disk in point.record.disks}
     for disk in root.iterfind("devices/disk"):
@@ -28,9 +31,9 @@ def add_backing_stores(definition: str, point: RemotePoint, directory: str) -> s
         name = None if source is None else files.get(source.get("file", ""))
         if name is None or driver is None:
             continue
-        # The store may be away for a while: the machine waits then, and sees no error.
+        # If the replica store is temporarily unreachable, the VM pauses and the guest sees no I/O error.
         driver.attrib.update(error_policy="stop", rerror_policy="stop")
-        # libvirt quotes it itself.
+        # libvirt percent-encodes the path itself.
         path = f"{http_paths.API_VMS}/{point.vm}/points/{point.record.point_name}/{name}"
         disk.insert(2, _backing_store(path.lstrip("/"), _secret_usage(point)))
     indent(root)
@@ -43,7 +46,7 @@ def _backing_store(path: str, secret: str) -> Element:
     source = SubElement(store, "source", {"protocol": "@SCHEME@", "name": path})
     SubElement(source, "host", {"name": "@HOST@", "port": "@PORT@"})
     auth = SubElement(source, "auth", {"username": "any"})
-    # libvirt has no other type for the web.
+    # libvirt has no secret type for HTTP.
     SubElement(auth, "secret", {"type": "iscsi", "usage": secret})
     SubElement(source, "readahead", {"size": str(_READ_AHEAD_BYTES)})
     SubElement(source, "timeout", {"seconds": "30"})
@@ -66,13 +69,13 @@ def insert_api_address(file: str) -> list[str]:
 
 
 def host_checks() -> list[str]:
-    """What the host must have beside libvirt."""
+    """Return commands that check what the host needs in addition to libvirt."""
     message = shlex.quote("QEMU's HTTP block driver: install qemu-block-extra or qemu-block-curl")
     return [f"""! qemu-img info "$API" 2>&1 | grep -q 'Unknown protocol' || lacks {message}"""]
 
 
 def prepare_disks(point: RemotePoint) -> list[str]:
-    """Make disks that are empty yet, and let libvirt show the right to the copy."""
+    """Return commands that create the empty disks and store the scoped token as a libvirt secret."""
     usage = f"<usage type='iscsi'><target>{_secret_usage(point)}</target></usage>"
     secret = f"<secret ephemeral='no' private='yes'><uuid>{_uuid(point)}</uuid>{usage}</secret>"
     return [
@@ -99,7 +102,7 @@ def _empty_disk(disk: Disk) -> list[str]:
 
 
 def _uuid(point: RemotePoint) -> str:
-    """The same each time, so that a second try replaces what the first one left."""
+    """Return the UUID of the libvirt secret. It is stable, so a second run replaces the first secret."""
     return str(uuid5(NAMESPACE_URL, f"{point.api_path}/{point.record.point_name}"))
 
 

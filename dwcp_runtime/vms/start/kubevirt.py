@@ -1,4 +1,4 @@
-"""A machine for a Kubernetes cluster with KubeVirt and its importer (CDI)."""
+"""Generate the script that starts a VM on KubeVirt, with disks fetched by its data importer (CDI)."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _DISKS: Final = DiskSupport(
 """See KubeVirt's pkg/storage/admitters/disks.go."""
 
 _NIC_MODELS: Final = frozenset({"e1000", "e1000e", "igb", "ne2k_pci", "pcnet", "rtl8139", "virtio"})
-"""Others are refused: `validInterfaceModels` in KubeVirt's pkg/network/admitter."""
+"""KubeVirt refuses other models: see `validInterfaceModels` in its pkg/network/admitter."""
 
 _MAX_NAME_LENGTH: Final = 50
 
@@ -45,11 +45,12 @@ _FAILOVER_ANNOTATION: Final = "novacron.io/failover"
 
 
 def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) -> StartScript:
+    """Return the start script for KubeVirt. Raises DefinitionError."""
     name, script = object_name(point.vm), StartScript()
     if hardware.boot is not None:
         script.lost.append(KERNEL_LOST)
     if len(hardware.nics) > 1 and overrides.network is None:
-        # A pod has one network; others are those of Multus.
+        # A pod has one network. Further interfaces need a Multus network.
         hardware = replace(hardware, nics=hardware.nics[:1])
         script.lost.append("all network interfaces except the first")
     hardware = fit_disks(hardware, _DISKS, script.lost)
@@ -60,7 +61,7 @@ def generate(point: RemotePoint, hardware: Hardware, overrides: StartOverrides) 
     script.lost.append(OTHER_SETTINGS_LOST)
     objects = [_data_volume(point, name, disk, overrides) for disk in hardware.disks]
     objects.append(_virtual_machine(point, name, hardware, overrides))
-    # JSON is YAML, and nothing in it can be taken for anything else.
+    # JSON is valid YAML, and none of its values can be misread as another type.
     text = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}, indent=2)
     storage = overrides.storage or "the cluster's default"
     script.add_difference("storage class", source="host storage", target=storage, hint="&storage=CLASS")
@@ -161,7 +162,7 @@ def _secret(name: str) -> dict[str, Any]:
 
 
 def object_name(vm: str) -> str:
-    """A name that Kubernetes takes, as near as can be."""
+    """Return the valid Kubernetes object name that is closest to `vm`."""
     return re.sub(r"[^a-z0-9]+", "-", vm.lower())[:_MAX_NAME_LENGTH].strip("-") or "vm"
 
 

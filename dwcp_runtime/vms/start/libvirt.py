@@ -1,5 +1,8 @@
-"""A machine for a host with libvirt, and what that must have for it: shell commands look for it before
-anything is fetched, and `lacks` of the script notes what isn't there."""
+"""Generate the script that defines and starts a VM on a libvirt host.
+
+Before it downloads anything, the script checks the host's prerequisites. Its shell function `lacks` collects
+the missing ones.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ from dwcp_runtime.vms.start.start_script import (
 )
 
 _IMAGES_DIR: Final = "/var/lib/libvirt/images"
-"""Where libvirt and the guards around it let a machine read."""
+"""The directory that libvirt and the host's security policy allow a VM to read."""
 
 _XML: Final = '"$WORK/domain.xml"'
 
@@ -44,9 +47,9 @@ _VERSION_SUFFIX: Final = re.compile(r"-(rhel|ubuntu)?\d.*|-(xenial|bionic|focal|
 def target_domain(
     record: Record, hardware: Hardware | None, directory: str, overrides: StartOverrides, script: StartScript
 ) -> str:
-    """Return the domain XML that a failover defines, and add the notes about it to `recipe`.
+    """Return the domain XML that a failover defines, and add the notes about it to `script`.
 
-    `found` is the source VM's hardware, or None if the source is libvirt too. Raises DefinitionError.
+    `hardware` is the source VM's hardware, or None if the source is libvirt too. Raises DefinitionError.
     """
     state_files = {each.name for each in record.state}
     if hardware is None:
@@ -109,7 +112,10 @@ def target_hardware(record: Record, source: Hardware) -> Hardware:
 
 
 def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOverrides) -> StartScript:
-    """`found` is what it is made of; None: its definition is libvirt's own. DefinitionError."""
+    """Return the start script for libvirt.
+
+    `hardware` is the source VM's hardware, or None if the source is libvirt too. Raises DefinitionError.
+    """
     record, script = point.record, StartScript()
     directory = overrides.directory or f"{_IMAGES_DIR}/{point.directory_name}"
     text = target_domain(record, hardware, directory, overrides, script)
@@ -239,7 +245,7 @@ def host_checks(uuid: str, definition: str, file: str) -> Iterator[str]:
         message = shlex.quote("a TPM emulator: install swtpm and swtpm-tools")
         yield f"can | grep -q '<value>emulator</value>' || lacks {message}"
     yield from comment("Let libvirt validate the XML, then undefine the domain until its disks are ready.")
-    # Older versions of libvirt don't know the option.
+    # Older versions of libvirt do not have --keep-tpm.
     yield "keep=--keep-nvram"
     yield "options=$(virsh help undefine)"
     yield """case "$options" in *--keep-tpm*) keep='--keep-nvram --keep-tpm' ;; esac"""
@@ -251,7 +257,7 @@ def host_checks(uuid: str, definition: str, file: str) -> Iterator[str]:
 
 
 def unversioned_machine_type(machine_type: str) -> str:
-    """What every version and distribution calls this type of machine: its newest one there."""
+    """Return the alias of a machine type that every QEMU maps to its newest version of that type."""
     if machine_type.startswith("pc-q35"):
         return "q35"
     return "pc" if machine_type.startswith("pc-") else _VERSION_SUFFIX.sub("", machine_type)

@@ -1,4 +1,4 @@
-"""A machine for a host with Proxmox VE, and what another host can have of one that was there."""
+"""Generate the script that starts a VM on Proxmox VE, and read the hardware of a Proxmox VE VM. No I/O."""
 
 from __future__ import annotations
 
@@ -50,13 +50,13 @@ _ALLOWED_OPTIONS: Final = name_set(
     "name numa onboot ostype protection reboot scsihw shares smbios1 sockets startup tablet tags vcpus vga "
     "serial0 serial1 serial2 serial3"
 )
-"""Options of a configuration that name nothing of the old host."""
+"""Options that refer to nothing on the source host, and are copied unchanged."""
 _REGENERATED_OPTIONS: Final = name_set("boot bootdisk digest efidisk0 meta tpmstate0 vmgenid")
-"""These are made anew, or from others."""
+"""Options that are regenerated or derived from others, and are therefore not reported as lost."""
 _ALLOWED_DISK_PROPERTIES: Final = name_set("aio cache discard iothread serial ssd wwn")
 
 _VOLUME: Final = re.compile(r"([A-Za-z][A-Za-z0-9._-]{0,99}):")
-"""Begins with its storage."""
+"""A volume ID begins with the name of its storage."""
 _NET: Final = re.compile(r"net[0-9]{1,3}")
 _PROPERTY: Final = re.compile(r"[A-Za-z0-9%_.:;+-]*")
 """Proxmox VE cannot escape a comma, which would begin another property."""
@@ -84,30 +84,32 @@ _MAX_ARGS: Final = 1 << 15
 """Splitting `args` takes time that grows with the square of its longest word."""
 
 _NIC_MODELS: Final = frozenset({"e1000", "e1000e", "ne2k_pci", "pcnet", "rtl8139", "virtio", "vmxnet3"})
-"""Of those that `qm` takes, what others have, too."""
+"""The models that `qm` accepts and that other hypervisors have too."""
 
 _DOWNLOAD_DIR: Final = "/var/lib/novacron"
-"""Nobody but root makes a folder there. The disks go from here into the storage."""
+"""Only root can create a directory there. The disks are imported from it into the storage."""
 
 _EFI_TYPES: Final = {131_072: "2m", 540_672: "4m"}
-"""What Proxmox calls firmware that keeps so many bytes of variables."""
+"""Proxmox VE's `efitype` by the size of the UEFI variables in bytes."""
 
 
 @dataclass(kw_only=True)
 class TargetConfig:
+    """The configuration of the VM that the script creates."""
+
     options: dict[str, str]
-    """Of `qm create`."""
+    """The options for `qm create`."""
     disks: dict[str, tuple[str, str, str]]
-    """By slot: the file of the disk here, its storage, and further options."""
+    """By slot: the disk's downloaded file, its storage, and further options."""
     efi_storage: str | None
-    """The storage for its variables."""
+    """The storage for the UEFI variables, or None if the VM does not use UEFI."""
     boot: list[str]
     bridges: set[str] = field(default_factory=set)
     notes: str = ""
 
 
 def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
-    """What a machine of Proxmox VE is made of. DefinitionError."""
+    """Return the hypervisor-neutral hardware of a Proxmox VE VM. Raises DefinitionError."""
     vm_options = _options(definition, disks)
     if len(arguments := vm_options.get("args", "")) > _MAX_ARGS:
         raise DefinitionError(f"the VM configuration has more than {_MAX_ARGS} characters in args")
@@ -191,7 +193,7 @@ def _options(definition: str, disks: Sequence[str]) -> Mapping[str, str]:
 
 
 def _nic(value: str, boot_index: int | None) -> Nic:
-    """The model and its address come first: `virtio=BC:24:11:00:00:01,bridge=vmbr0`."""
+    """Parse a `net` option. The model and MAC address come first: `virtio=BC:24:11:00:00:01,bridge=vmbr0`."""
     properties = parse_properties(value)
     model, mac = next(iter(properties.items()), ("", ""))
     network = f"bridge {properties.get('bridge', 'none')}"
@@ -207,6 +209,7 @@ def _properties(name: str, properties: Mapping[str, str], script: StartScript) -
 
 
 def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) -> TargetConfig:
+    """Adapt a Proxmox VE configuration to another host, and add the notes about it to `script`."""
     names = [disk.name for disk in point.record.disks]
     vm_options = _options(point.record.definition, names)
     config = TargetConfig(options={}, disks={}, efi_storage=None, boot=[])
@@ -259,7 +262,10 @@ def adapt(point: RemotePoint, overrides: StartOverrides, script: StartScript) ->
 
 
 def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOverrides) -> StartScript:
-    """`found` is what it is made of; None: its definition is one of Proxmox VE. DefinitionError."""
+    """Return the start script for Proxmox VE.
+
+    `hardware` is the source VM's hardware, or None if the source is Proxmox VE too. Raises DefinitionError.
+    """
     script, directory = StartScript(), overrides.directory or f"{_DOWNLOAD_DIR}/{point.directory_name}"
     config = (
         adapt(point, overrides, script)

@@ -1,4 +1,4 @@
-"""A machine for a plain QEMU, and the command line of one for another host and for the disks of a copy."""
+"""Generate the script that starts a VM in a standalone QEMU, and adapt a command line to another host."""
 
 from __future__ import annotations
 
@@ -38,16 +38,16 @@ from dwcp_runtime.vms.start.start_script import (
 )
 
 _DROPPED_OPTIONS: Final = frozenset({"incoming", "loadvm", "S", "daemonize"})
-"""It is to start by itself, from its disks, and to show what it says."""
+"""The VM must start immediately, boot from its disks, and stay in the foreground with its output visible."""
 
 PASSWORD_OPTION: Final = ["-object", f"secret,id={PASSWORD_FILE},file={PASSWORD_FILE}"]
-"""Where displays have their password from."""
+"""The secret object from which the graphical consoles read their password."""
 
 _MACHINE_OPTION: Final = re.compile(
     r"(?P<option> +-(?:machine|M) (?:type=)?)(?P<type>[A-Za-z0-9][A-Za-z0-9._-]*)(?=[, ]|\Z)"
 )
 _WITH_SMBIOS: Final = frozenset({"aarch64", "arm", "i386", "x86_64"})
-"""QEMU programs that take `-smbios`, whatever their version."""
+"""The architectures for which every version of QEMU accepts `-smbios`."""
 
 
 def adapt(
@@ -59,9 +59,16 @@ def adapt(
     has_variables: bool = False,
     display_password: bool = False,
 ) -> list[list[str]]:
-    """The program, then the options that are taken over, for the folder with the copy's disks. `recipe` gets
-    what is to be looked at before it runs. `has_variables`: those of UEFI are there, too. `display_password`:
-    its displays get a new one, by PASSWORD_WORDS. DefinitionError."""
+    """Return the program and the allowed options, for a QEMU that runs in the directory with the disks.
+
+    Args:
+        script: Receives the differences and losses that the user should review.
+        has_variables: Whether the recovery point includes the UEFI variables.
+        display_password: Whether the graphical consoles get a new password through `PASSWORD_OPTION`.
+
+    Raises:
+        DefinitionError: The command line is invalid or lacks one of the disks.
+    """
     source_program, options = parse_command_line(definition)
     options = [
         option for option in options if option.name not in _DROPPED_OPTIONS and option.argv != PASSWORD_OPTION
@@ -98,7 +105,7 @@ def _with_network(option: Option, override: str | None, script: StartScript) -> 
     )
     new_network = "the same"
     if override is None and kind not in NETWORK_KEYS:
-        # Sockets and devices of the old host.
+        # The source host's sockets and devices do not exist on the target.
         override = "user"
     if override is not None:
         nic_properties = {key: properties[key] for key in NIC_KEYS if key in properties}
@@ -128,8 +135,10 @@ def _with_cpu(option: Option, override: str | None, script: StartScript) -> Opti
 
 
 def generate(point: RemotePoint, hardware: Hardware | None, overrides: StartOverrides) -> StartScript:
-    """Start it in the foreground, in a folder of its own. `found` is what it is made of; None: its definition
-    is a command line of QEMU. DefinitionError."""
+    """Return the script that runs the VM in the foreground, in a directory of its own.
+
+    `hardware` is the source VM's hardware, or None if the source is QEMU too. Raises DefinitionError.
+    """
     record, script = point.record, StartScript()
     disks = [disk.name for disk in record.disks]
     if hardware is None:
@@ -203,8 +212,10 @@ def _refuse_taken_names(point: RemotePoint, written: Sequence[str]) -> list[str]
 
 
 def _checks_and_command(groups: Sequence[Sequence[str]]) -> tuple[list[str], list[str]]:
-    """Shell commands that look for what this host's QEMU must know, and the one that starts the machine. A
-    type of machine that is missing is replaced."""
+    """Return the commands that check the host's QEMU, and the command that starts the VM.
+
+    If that QEMU lacks the versioned machine type, the script uses the unversioned one.
+    """
     program, lines = shlex.quote(groups[0][0]), format_command(groups)
     checks = [f"command -v {program} > /dev/null || lacks {program}"]
     # QEMU uses the last type that it is given.

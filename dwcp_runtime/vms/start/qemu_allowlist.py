@@ -1,7 +1,7 @@
-"""Which parts of a QEMU command line are taken over from the old host.
+"""The allowlist of QEMU options that a failover copies from the source host.
 
-What isn't listed here is left out: options of QEMU run programs, read and write files, and open ports. The
-options: https://www.qemu.org/docs/master/system/invocation.html.
+Everything else is removed, because QEMU options can run programs, read and write files, and open ports.
+Option reference: https://www.qemu.org/docs/master/system/invocation.html.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from dwcp_runtime.vms.start.disks import sharing_lost
 _LOOPBACK: Final = "127.0.0.1"
 
 _SIMPLE_OPTIONS: Final = name_set("boot-menu cpu k m numa rtc smp uuid vga watchdog watchdog-action")
-"""Their values are words and numbers of the machine's own."""
+"""Options whose values are names and numbers that concern only the VM."""
 
 _FILE_PROPERTIES: Final = name_set("pcap romfile")
 """Device properties that name a file. QEMU resolves a name without a slash in the VM's directory, which may
@@ -60,7 +60,7 @@ _KEYED_OPTIONS: Final[Mapping[str, tuple[str, frozenset[str]]]] = {
     )
 }
 _FREE_TEXT_OPTIONS: Final = frozenset({"name", "smbios"})
-"""Whose values are texts for the guest."""
+"""Options whose values are free text for the guest, and may contain a slash."""
 
 _DRIVE_KEYS: Final = name_set(
     "aio bps bps_max bps_rd bps_wr bus cache copy-on-read detect-zeroes discard id if index iops iops_max "
@@ -123,9 +123,14 @@ _OBJECT_KEYS: Final = {
 
 
 class OptionFilter:
-    """Takes options over one by one. `lost` gets what is left out; `needs` the files that a person has to
-    bring; `writes` the files that QEMU creates. `display_password`: displays ask for the one in
-    PASSWORD_FILE."""
+    """Applies the allowlist to QEMU options, one at a time.
+
+    Args:
+        lost: Receives a description of everything that is dropped.
+        prerequisites: Receives the files that the user has to provide.
+        created_files: Receives the files that QEMU creates.
+        display_password: Whether graphical consoles require the password in `PASSWORD_FILE`.
+    """
 
     def __init__(
         self, lost: list[str], prerequisites: list[str], created_files: list[str], *, display_password: bool
@@ -158,7 +163,7 @@ class OptionFilter:
         }
 
     def apply(self, option: Option) -> Option | None:
-        """The option as it may be here. None: it is left out, and `lost` names it."""
+        """Return a safe form of the option, or None if it is dropped and reported in `lost`."""
         if option.name in FLAG_OPTIONS:
             return Option(option.name)
         rule = self._rules.get(option.name)
@@ -167,7 +172,7 @@ class OptionFilter:
         return rule(option)
 
     def drop(self, label: str) -> Option | None:
-        """Name what is left out."""
+        """Report something as lost, once. Always returns None, which stands for a dropped option."""
         if label not in self._reported:
             self._reported.add(label)
             self._lost.append(label)
@@ -176,7 +181,7 @@ class OptionFilter:
     def keep_keys(
         self, label: str, properties: Mapping[str, Any], keys: Collection[str], *, is_free_text: bool = False
     ) -> dict[str, str]:
-        """Those of the keys, where their values name no place of the host."""
+        """Return the properties that are among `keys` and name no host path, and report the others."""
         safe = {
             key: format_value(value)
             for key, value in properties.items()
@@ -225,7 +230,10 @@ class OptionFilter:
         return Option(option.name, file)
 
     def require_file(self, path: str, fallback: str) -> str:
-        """Firmware lies where packages put it. All else has to be in the folder of the copy."""
+        """Return the file's path on the target, and list it as a prerequisite.
+
+        Packaged firmware keeps its path. Any other file must be in the VM's directory.
+        """
         name = path if is_firmware(path) else local_file_name(path, fallback)
         if name not in self._needed:
             self._needed.add(name)
@@ -243,7 +251,7 @@ class OptionFilter:
         return name
 
     def _port(self, option: Option) -> Option:
-        """The ports keep their order, so one that can't be had says nothing."""
+        """Replace a disallowed backend with `null`, so that the remaining ports keep their numbers."""
         spec = self._chardev_spec(option)
         if spec is None:
             self.drop(f"-{option.name} {(option.value or '').partition(':')[0]}")
@@ -265,7 +273,7 @@ class OptionFilter:
         return ",".join([f"{match['kind']}:{name}", *flags])
 
     def _chardev(self, option: Option) -> Option:
-        """Something may need it, so one that can't be had says nothing."""
+        """Replace a backend that is not allowed with `null`, because another option may refer to its ID."""
         properties = option.properties("backend")
         kind, id_property = (
             format_value(properties.pop("backend", "")),
@@ -292,7 +300,7 @@ class OptionFilter:
         driver = format_value(properties.get("driver", ""))
         if not _DEVICES.fullmatch(driver):
             return self.drop(f"-device {driver}")
-        # Each of them has dozens of properties. What they name lies in the machine, but for a file.
+        # Devices have dozens of properties, all of which concern only the VM, except those that name a file.
         safe = self.keep_keys(
             f"-device {driver}", properties, {key for key in properties if "." not in key} - _FILE_PROPERTIES
         )
@@ -304,7 +312,7 @@ class OptionFilter:
         properties = option.properties("type")
         kind = format_value(properties.get("type", ""))
         allowed = {"type", *NETWORK_KEYS[kind].split(), *NIC_KEYS}
-        # By another script than that of this host nothing is set up; "no" means that there is none.
+        # Only the target host's default script may run. "no" is allowed because it runs no script.
         allowed |= {key for key in ("script", "downscript") if kind == "tap" and properties.get(key) == "no"}
         return Option(
             option.name,
@@ -320,7 +328,7 @@ class OptionFilter:
         if kind.startswith("rng-"):
             return Option("object", format_properties(_RANDOM | base, "qom-type"))
         if kind.startswith("memory-backend-"):
-            # Files and huge pages were the old host's.
+            # Backing files and huge pages belonged to the source host.
             base |= {
                 key: format_value(value) for key, value in properties.items() if key in ("size", "share")
             }
@@ -331,7 +339,7 @@ class OptionFilter:
         return Option("object", format_properties({"qom-type": kind} | base | safe, "qom-type"))
 
     def _audiodev(self, option: Option) -> Option:
-        """Cards need one, and nobody hears what it plays at another place."""
+        """Keep a backend, because sound cards need one, but play nothing on the target host."""
         properties = option.properties("driver")
         kind = "spice" if properties.get("driver") == "spice" else "none"
         return Option(
@@ -349,7 +357,7 @@ class OptionFilter:
         )
 
     def _vnc(self, option: Option) -> Option | None:
-        """Only this host reaches it, whoever did before."""
+        """Make VNC listen only on localhost, whatever its address was on the source."""
         address = (option.value or "").partition(",")[0]
         host, colon, number = address.rpartition(":")
         if address == "none":
@@ -376,7 +384,7 @@ class OptionFilter:
 
 
 def allowed_drive_properties(properties: Mapping[str, Any]) -> dict[str, str]:
-    """What a drive keeps, whatever is behind it."""
+    """Return the properties that a drive keeps, regardless of its backing file."""
     return {
         key: format_value(value)
         for key, value in properties.items()

@@ -15,7 +15,7 @@ from dwcp_runtime.vms.start.disks import IDE_PORTS, Attachment, DiskSupport, att
 from dwcp_runtime.vms.start.ownership import digest
 
 USB_PORTS: Final = 15
-"""The most that one xHCI controller has."""
+"""The maximum for one xHCI controller."""
 
 DISKS: Final = DiskSupport(
     buses={"virtio": None, "scsi": None, "sata": None, "nvme": None, "ide": IDE_PORTS, "usb": USB_PORTS},
@@ -46,7 +46,7 @@ def find_uefi_variables(record: Record, file: str) -> UefiVariables | None:
 
 
 def needed_files(hardware: Hardware, variables: UefiVariables | None = None) -> list[str]:
-    """Return the files that `build_command` names and that are not in a recovery point."""
+    """Return the files that `build_command` refers to and that are not in a recovery point."""
     return [*_firmware_files(hardware, variables), *(hardware.boot.files if hardware.boot else [])]
 
 
@@ -98,14 +98,14 @@ def build_command(
     """Yield the program, then its options in groups.
 
     Args:
-        found: Hardware whose disks fit `DISKS`.
+        hardware: Hardware whose disks fit `DISKS`.
         drive: Takes the name of a disk and a node name, and returns the options that open the disk.
         network: Takes the index of a network interface, and returns the keys of its `-netdev`.
     """
     yield [f"qemu-system-{hardware.architecture}"]
     yield ["-name", format_properties({"guest": name})]
     yield ["-machine", hardware.chipset]
-    # Emulation also where the host has nothing faster.
+    # Fall back to emulation if the host has no KVM.
     yield ["-accel", "tcg"] if hardware.emulated else ["-accel", "kvm", "-accel", "tcg"]
     yield ["-cpu", overrides.cpu_model or "max"]
     yield ["-m", str(hardware.memory_mib), "-smp", str(hardware.vcpus)]

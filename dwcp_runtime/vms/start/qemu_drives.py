@@ -1,4 +1,4 @@
-"""What is behind the drives of a QEMU command line: a disk of the copy, firmware, or nothing."""
+"""Rewrite the drives of a QEMU command line, so that each opens a replicated disk, firmware or nothing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from dwcp_runtime.vms.start.qemu_allowlist import BLOCK_NODE_KEYS, OptionFilter,
 
 _SHORTHAND_INDEXES: Final = {"hda": 0, "hdb": 1, "hdc": 2, "hdd": 3, "": 0}
 _REMOVABLE_DEVICES: Final = frozenset({"ide-cd", "scsi-cd", "floppy"})
-"""Devices that can be without a medium."""
+"""Devices that work without a medium."""
 
 _FLASH: Final = "pflash"
 
@@ -24,8 +24,11 @@ _MAX_LAYERS: Final = 16
 def rewrite_drives(
     options: Sequence[Option], disks: Sequence[str], option_filter: OptionFilter, *, has_variables: bool
 ) -> dict[int, Option | None]:
-    """By its place in the command line, what each option that is about drives becomes. None: it is left out,
-    and `parts` names it. `has_variables`: those of UEFI are here. DefinitionError."""
+    """Return the replacement for each drive-related option, by its position in the command line.
+
+    None means that the option is dropped, and `option_filter` reports what is lost. `has_variables` says
+    whether the recovery point includes the UEFI variables. Raises DefinitionError.
+    """
     rewritten: dict[int, Option | None] = dict(_replicated_drives(options, disks))
     available = {None, *(name for name, at in _named_drives(options) if at in rewritten)}
     flash = {
@@ -101,8 +104,10 @@ def rewrite_drives(
 
 
 def _writable_flash_devices(options: Sequence[Option], flash: Mapping[str, str]) -> Iterator[tuple[str, int]]:
-    """Flash chips that the machine writes to, with their places in the command line: the last one has the
-    variables of UEFI. `flash` has those that are block nodes."""
+    """Yield the name and position of each writable flash device. The highest name holds the UEFI variables.
+
+    `flash` maps the names of block nodes to the flash devices that use them.
+    """
     count = 0
     for at, option in enumerate(options):
         properties = option.properties("driver") if option.name in ("drive", "blockdev") else {}
@@ -145,7 +150,7 @@ def locate(options: Sequence[Option], disks: Sequence[str]) -> dict[str, tuple[s
 
 
 def _replicated_drives(options: Sequence[Option], disks: Sequence[str]) -> Iterator[tuple[int, Option]]:
-    """The options that had a disk, with that of the copy."""
+    """Yield the position of each replicated disk's option, and a replacement that opens the download."""
     located, used = locate(options, disks), set()
     for disk in disks:
         if disk not in located or located[disk] in used:
@@ -170,7 +175,7 @@ def _blockdev(node: str, file: str, properties: Mapping[str, Any], *, kind: str)
 
 
 def _resolve_file(nodes: Mapping[str, Mapping[str, str]], node: str) -> str:
-    """The file of a block node, whatever layers are between."""
+    """Return the file name of a block node, following any intermediate nodes."""
     for _ in range(_MAX_LAYERS):
         properties = nodes.get(node, {})
         if "file" not in properties:
@@ -180,7 +185,7 @@ def _resolve_file(nodes: Mapping[str, Mapping[str, str]], node: str) -> str:
 
 
 def _named_drives(options: Sequence[Option]) -> Iterator[tuple[str, int]]:
-    """What is behind disks: by the name that QEMU gives it, where it stands."""
+    """Yield the name that QEMU gives each drive, and the position of its option."""
     numbers: dict[str, int] = {}
     for at, option in enumerate(options):
         if option.name == "blockdev":

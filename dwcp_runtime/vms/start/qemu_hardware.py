@@ -41,7 +41,7 @@ _MEMORY: Final = re.compile(r"([0-9]{1,18})([kmgt]?)b?", re.IGNORECASE)
 
 
 def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
-    """Raises DefinitionError."""
+    """Return the hypervisor-neutral hardware of a QEMU command line. Raises DefinitionError."""
     source_program, options = parse_command_line(definition)
     program = qemu_program(source_program) or DEFAULT_PROGRAM
     values = {option.name: option.value or "" for option in options}
@@ -62,7 +62,7 @@ def read_hardware(definition: str, disks: Sequence[str]) -> Hardware:
         secure_boot=any(_locks_flash(option) for option in options),
         disks=tuple(hard_disks),
         nics=tuple(islice(_nics(options, devices), MAX_NICS + 1)),
-        # QEMU emulates unless it is told otherwise.
+        # QEMU emulates the CPU unless KVM is enabled.
         emulated=program.rpartition("/")[2] not in KVM_PROGRAMS
         and not any(
             option.name == "enable-kvm"

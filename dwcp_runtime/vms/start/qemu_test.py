@@ -113,7 +113,7 @@ REPLACED = {
     "path traversal from a firmware directory",
     "memory in a file",
 }
-"""The machine keeps them with what this host has, or nothing needs them."""
+"""Cases that are not reported as lost, because they get a safe equivalent or nothing needs them."""
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,8 @@
-"""What somebody reads and then runs: shell commands that mean what they say, however a machine is called."""
+"""The building blocks of a start script, which the user reviews and then runs on the target host.
+
+The shell code here downloads and verifies the disks, checks prerequisites and commits the failover. It is
+safe for any VM name.
+"""
 
 from __future__ import annotations
 
@@ -42,34 +46,36 @@ _REPLACE_UNVERIFIED: Final = "Replace an unverified download of another recovery
 _HEREDOC_END: Final = "END_OF_FILE"
 
 EXIT_AFTER_CHECKS: Final = '[ "${UNTIL-}" != looked ] || exit 0'
-"""Whoever sets `UNTIL=looked` learns what the host lacks, and nothing is fetched."""
+"""With `UNTIL=looked`, the script only reports missing prerequisites and downloads nothing."""
 
 EXIT_BEFORE_START: Final = '[ "${UNTIL-}" != defined ] || exit 0'
-"""With `UNTIL=defined` all is there afterwards, and the machine is off."""
+"""With `UNTIL=defined`, the script sets everything up but leaves the VM off."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RemotePoint:
+    """A recovery point as a start script accesses it through the API. The methods return shell code."""
+
     record: Record
     vm: str
-    """What the paths of the API call the machine. Its host may have called it otherwise."""
+    """The VM's handle in API paths, which may differ from its name on the source host."""
     api: str
-    """Where the API is reached, such as `https://api.example`."""
+    """The base URL of the API, such as `https://api.example`."""
     token: str
-    """A token for this copy alone, of letters, digits, `.`, `_` and `-`."""
+    """A scoped token for this recovery point only. It consists of letters, digits, `.`, `_` and `-`."""
     failover_ids: FailoverIds = ()
-    """The marks that the machine gets, the new one at the end. None: it gets none."""
+    """The failover IDs that the VM gets, the new one last. Empty if it gets none."""
     stays_off: bool = False
     """Define the VM without starting it, because it was shut off at this recovery point."""
 
     @property
     def state(self) -> Mapping[str, StateFile]:
-        """What it has beside its disks."""
+        """The recovery point's state files by name."""
         return {each.name: each for each in self.record.state}
 
     @property
     def directory_name(self) -> str:
-        """The machine's name as that of a file, without a sign that anything takes for its own."""
+        """The VM's handle as a file name, with all special characters percent-encoded."""
         return encode_vm_name(self.vm)
 
     @property
@@ -86,7 +92,7 @@ class RemotePoint:
         return f"{http_paths.API_VMS}/{quote(self.vm, safe='')}"
 
     def wrap_script(self, *lines: str) -> list[str]:
-        """All in one piece: the first command that fails is the last one, and the shell around it stays."""
+        """Wrap the lines in a subshell that exits at the first failure, without ending the user's shell."""
         return [
             "(",
             "set -eu",
@@ -108,8 +114,8 @@ class RemotePoint:
         ]
 
     def enter_directory(self, directory: str) -> list[str]:
-        """Create `folder` if necessary, change to it, and set up the VM's work directory in it."""
-        # A name may begin with what programs take for an option.
+        """Create `directory` if necessary, change to it, and set up the VM's work directory in it."""
+        # Keep a leading dash from being read as an option.
         quoted = shlex.quote(f"./{directory}" if directory.startswith("-") else directory)
         find_if_private = f'find {quoted} -prune -type d -user "$(id -u)" ! -perm -020 ! -perm -002'
         unsafe = (
@@ -177,7 +183,11 @@ class RemotePoint:
         ]
 
     def commit_failover(self, *, has_failover_ids: bool = False) -> list[str]:
-        """`marked` says whether the machine has its marks, by which its own copies are known."""
+        """Return the command that commits the failover.
+
+        `has_failover_ids` says whether the IDs were written into the VM's configuration, so that the replica
+        store can recognize its future recovery points.
+        """
         body = {"point": self.record.point_name} | (
             {"start": self.failover_ids[-1]} if has_failover_ids and self.failover_ids else {}
         )
@@ -189,14 +199,14 @@ class RemotePoint:
 
 @dataclass(kw_only=True)
 class StartScript:
-    """The commands that start a machine, and what is to be known before."""
+    """The commands that start a VM, and the notes that the user should read first."""
 
     commands: Sequence[str] = ()
     differences: list[Difference] = field(default_factory=list)
     prerequisites: list[str] = field(default_factory=list)
-    """What has to be there and is no part of the copy."""
+    """What the target must provide, because it is not part of the recovery point."""
     lost: list[str] = field(default_factory=list)
-    """What isn't taken over from the old host."""
+    """What is not restored from the source VM."""
     created_files: list[str] = field(default_factory=list)
     """Logs, sockets and other files that a standalone QEMU creates in the VM's directory."""
 
@@ -206,7 +216,7 @@ class StartScript:
         )
 
     def render(self, precondition: str) -> str:
-        """All of it as a script that explains itself. `first` has to be true before."""
+        """Return the complete script, headed by comments with `precondition` and the notes to review."""
         lines = comment(f"BEFORE YOU RUN THIS SCRIPT: {precondition}")
         if self.differences or self.prerequisites or self.lost:
             lines += ["#", *comment("Also review the following:")]
@@ -220,6 +230,7 @@ class StartScript:
 
 
 def comment(text: str, width: int = 110) -> list[str]:
+    """Return `text` as wrapped shell comments, with control characters escaped."""
     tokens, lines = escape_line(text).split(" "), ["#"]
     for token in tokens:
         if len(lines[-1]) + len(token) + 1 > width and lines[-1] != "#":
@@ -229,7 +240,7 @@ def comment(text: str, width: int = 110) -> list[str]:
 
 
 def format_command(groups: Iterable[Sequence[str]]) -> list[str]:
-    """One command: the first words, then each group on a line of its own."""
+    """Format one quoted command, with each group of arguments on a line of its own."""
     first, *more = [" ".join(map(shlex.quote, group)) for group in groups]
     lines = [first, *(f"  {each}" for each in more)]
     return [*(f"{each} \\" for each in lines[:-1]), lines[-1]]
@@ -245,8 +256,10 @@ def write_file(path: str, content: str) -> list[str]:
 
 
 def check_prerequisites(files: Sequence[str], checks: Iterable[str] = ()) -> list[str]:
-    """Look for files that the machine needs, and run `checks`, which say `lacks WORDS`. All that is missing
-    is told at once, and then nothing is fetched."""
+    """Return commands that look for `files` and run `checks`, which call `lacks MESSAGE` on failure.
+
+    All missing prerequisites are reported together, and the script then exits before it downloads anything.
+    """
     return [
         *comment("Check the prerequisites before downloading anything."),
         "missing=",

@@ -1,4 +1,4 @@
-"""How a machine is started from its copy at each kind of place."""
+"""Generate the start script for a recovery point on any target hypervisor, and read a VM's hardware."""
 
 from __future__ import annotations
 
@@ -25,6 +25,8 @@ from dwcp_runtime.vms.start.start_script import TPM_LOST, VARIABLES_LOST, Remote
 
 
 class Hypervisor(StrEnum):
+    """A hypervisor on which a VM can be started."""
+
     LIBVIRT = "libvirt"
     QEMU = "qemu"
     KUBEVIRT = "kubevirt"
@@ -40,11 +42,15 @@ _STATE_LOST: Final = {NVRAM: VARIABLES_LOST, TPM: TPM_LOST}
 
 
 def generate_start_script(target: Hypervisor, point: RemotePoint, overrides: StartOverrides) -> StartScript:
-    """DefinitionError."""
+    """Return the script that starts the VM from `point` on `target`.
+
+    Raises:
+        DefinitionError: The VM configuration is invalid, or the target cannot run it.
+    """
     check_definition(point.record.hypervisor, point.record.definition)
     script = _generate(target, point, overrides)
     if target is not Hypervisor.LIBVIRT:
-        # There each part of the definition that is left is named.
+        # For libvirt, adapting the domain XML already reports each dropped disk.
         script.lost += [f"disk {each} (not replicated)" for each in excluded_disks(point.record)]
     if point.record.hypervisor == Hypervisor.PROXMOX:
         script.lost += proxmox.firewall_lost(point.record)
@@ -56,7 +62,7 @@ def generate_start_script(target: Hypervisor, point: RemotePoint, overrides: Sta
 
 
 def _generate(target: Hypervisor, point: RemotePoint, overrides: StartOverrides) -> StartScript:
-    # Where its definition is of the same kind, that is taken over.
+    # If source and target are the same hypervisor, the configuration is adapted and not rebuilt.
     foreign_hardware = None if point.record.hypervisor == target else source_hardware(point.record)
     match target:
         case Hypervisor.LIBVIRT:
@@ -72,7 +78,7 @@ def _generate(target: Hypervisor, point: RemotePoint, overrides: StartOverrides)
 
 
 def source_hardware(record: Record) -> Hardware:
-    """What a machine is made of, whatever its definition is written for. DefinitionError."""
+    """Return the VM's hardware, whichever hypervisor it ran on. Raises DefinitionError."""
     check_definition(record.hypervisor, record.definition)
     read = _HARDWARE_READERS.get(record.hypervisor, domain.read_hardware)
     return read(record.definition, [disk.name for disk in record.disks])

@@ -76,7 +76,7 @@ KUBEVIRT = {
     },
 }
 FIRST_DISK = {"proxmox": "scsi0", "kubevirt": "root"}
-"""What a first disk is called."""
+"""The name of the first disk, for hypervisors where it is not `vda`."""
 
 
 def remote_point(definition, *disks, hypervisor="qemu", vm="web-1"):
@@ -98,7 +98,7 @@ def remote_point(definition, *disks, hypervisor="qemu", vm="web-1"):
 
 
 def qemu_argv(definition, *disks, **overrides):
-    """The command line that starts it, as a shell reads it."""
+    """Return the QEMU command line in the start script, as a shell splits it."""
     text = "\n".join(
         generate_start_script(
             Hypervisor.QEMU, remote_point(definition, *disks), StartOverrides(**overrides)
@@ -240,7 +240,7 @@ SOURCE_VMS = {
     "proxmox": (PROXMOX, "bridge vmbr1", "x86-64-v3"),
     "kubevirt": (json.dumps(KUBEVIRT), "office", None),
 }
-"""The same machine under each hypervisor, with its network and its model of processor."""
+"""The same VM on each hypervisor, with its network and its CPU model."""
 MAC = "52:54:00:11:22:33"
 EXPECTED_TEXT = {
     Hypervisor.QEMU: (
