@@ -1,5 +1,8 @@
-"""Virtual machines: copies of those that run, how a store keeps them, and how they start from them.
+"""Disaster recovery for VMs: replication, recovery points, failover and planned migration.
 
-`protect` makes copies, `recovery_points` is what a store has of them, `start` writes down how one is started.
-`recover` starts all machines of a region, or tries whether they would, and `move` takes one to another host.
+- `protect` runs on a hypervisor host and replicates its VMs. Start reading there.
+- `recovery_points` stores and manages the recovery points at the receiver.
+- `start` generates the scripts and definitions that start a VM from a recovery point.
+- `recover` fails over the VMs that a region has replicas of, or tests that it could (a drill).
+- `move` migrates one VM to another host.
 """

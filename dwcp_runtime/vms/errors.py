@@ -1,19 +1,21 @@
-"""Why something with a machine or a copy of it came to nothing: a class for each thing that a caller does
-next. Each message is for people, and says what to do."""
+"""Exceptions for operations on VMs and their recovery points.
+
+There is one class for each way in which a caller reacts. Messages are shown to the user and say what to do.
+"""
 
 from __future__ import annotations
 
 
 class VmError(Exception):
-    """One of those below."""
+    """Base class for the errors of VM replication, failover and migration."""
 
 
 class RetryableError(VmError):
-    """Later perhaps it can be; the message says what holds it up."""
+    """The operation may succeed later. The message says what blocks it."""
 
 
 class VmUnavailableError(RetryableError):
-    """The machine doesn't run here, or is about to leave."""
+    """The VM is not running on this host, or is about to migrate away."""
 
 
 class ShutOffError(VmUnavailableError):
@@ -29,27 +31,27 @@ class UnreadableWhileOffError(VmUnavailableError):
 
 
 class VmBusyError(RetryableError):
-    """Somebody else works with the machine, and is soon done."""
+    """Another program is operating on the VM and will finish soon."""
 
 
 class PermanentError(VmError):
-    """The same would fail again: a host lacks something, or the machine is set up so that it can't be."""
+    """A retry would fail too: a host lacks a prerequisite, or the VM's configuration is unsupported."""
 
 
 class NoDisksError(PermanentError):
-    """The machine has nothing that could be copied."""
+    """The VM has no disk to replicate."""
 
 
 class TokenRejectedError(VmError):
-    """The region's API doesn't take the token."""
+    """The region's API rejected the token."""
 
 
 class InsufficientSpaceError(VmError):
-    """The disks of a copy have no room here."""
+    """This host cannot store the disks of a recovery point."""
 
 
 class StartFailedError(VmError):
-    """A copy is damaged, or didn't start as it should."""
+    """A recovery point is damaged, or the VM did not start from it as expected."""
 
 
 class DamagedPointError(StartFailedError):

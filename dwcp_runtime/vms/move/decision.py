@@ -1,8 +1,11 @@
-"""What a move does next, by what is so at the moment. Pure.
+"""The state machine of a planned migration: chooses the next step from the observed state. No I/O.
 
-A move may be killed at any moment, so a run knows only what it sees: how the machine is here, how it is
-there, and the note that lies beside. Two rules keep it from running twice. Before it may run there, that is
-noted. From then on it is started here only when it is certain that it doesn't run there, and can't begin to.
+A migration can be killed at any moment, so a run relies only on what it observes: the VM's state on the
+source host, its state on the target host, and the migration's state file. Two rules prevent split brain:
+
+1. The handover is recorded in the state file before the VM may run on the target.
+2. After that, the VM is started on the source only if it is certain that it is not running on the target and
+   cannot start there.
 """
 
 from __future__ import annotations
@@ -16,81 +19,90 @@ from dwcp_runtime.vms.errors import VmError
 
 
 class ActiveElsewhereError(VmError):
-    """Another side of the machine goes on, so this one must not."""
+    """The VM is active at another site, so it must not run on this host."""
 
 
 class ManualCheckRequiredError(VmError):
-    """A person has to look where the machine runs, or why it doesn't go on here."""
+    """An administrator must check where the VM is running, or why it does not restart on this host."""
 
 
 class MigrationIncompleteError(VmError):
-    """The machine runs there, and something is left to do."""
+    """The VM is running on the target host, but a final step failed."""
 
 
 class SourceState(StrEnum):
+    """The state of the VM on the source host."""
+
     RUNNING = "runs"
     STARTED_PAUSED = "shown"
-    """Started without letting it run: its disks can be copied, and nothing writes to them."""
+    """Started with `--paused` and never resumed: its disks can be read, and nothing writes to them."""
     SUSPENDED = "held"
-    """Somebody has paused it, or it has crashed or sleeps: what is in its memory would be lost."""
+    """Paused after it has run, crashed, or suspended. Migrating it would lose its memory state."""
     OFF = "off"
     SAVED = "saved"
-    """Off, and its memory lies in a file."""
+    """Shut off, with its memory in a managed save image."""
 
 
 class TargetState(StrEnum):
+    """The state of the VM on the target host."""
+
     ABSENT = "absent"
-    """Not with the mark of this start."""
+    """The target has no domain with this migration's failover ID."""
     READY = "ready"
-    """All is there, and it has never run."""
+    """Defined, with all its disks, and never started."""
     OFF = "off"
-    """It may have run."""
+    """Shut off, but it may have run."""
     RUNNING = "runs"
     UNKNOWN = "unknown"
-    """Its host doesn't say."""
+    """The target host cannot be queried."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class MigrationState:
-    """What has to be known when a move that was cut goes on. It is on the disk before that is done."""
+    """The state that an interrupted migration needs in order to resume.
+
+    It is written to disk before the step that it describes. The field names are part of the file format.
+    """
 
     format: Literal[1] = 1
     ran: bool
-    """Whether the machine ran here: if the move comes to nothing, it does so again."""
+    """True if the VM was running on the source. If so, a failed migration restarts it."""
     autostart: bool
-    """Whether it started with this host."""
+    """True if the VM started automatically when the source host booted."""
     to: str | None = None
-    """The new host."""
+    """The target host."""
     point: str = ""
-    """The last copy."""
+    """The final recovery point."""
     start: str = ""
-    """The mark that the machine has there."""
+    """The failover ID of the VM on the target."""
     given: bool = False
-    """Whether it may run there."""
+    """True after the handover: the VM may be running on the target."""
 
 
 class Step(Enum):
+    """The steps of a migration, in their normal order."""
+
     SYNC = auto()
-    """While it runs, so that the last copy is small."""
+    """Replicate the running VM, so that the final sync is small."""
     PREFLIGHT = auto()
-    """What the new host lacks."""
+    """Check the prerequisites on the target."""
     SHUT_DOWN = auto()
     START_PAUSED = auto()
     FINAL_SYNC = auto()
     PREPARE = auto()
-    """Bring all to the new host, and leave it off there."""
+    """Download the disks and define the VM on the target, without starting it."""
     HAND_OVER = auto()
-    """From now on it may run there."""
+    """Record that the VM may run on the target from now on."""
     STOP_SOURCE = auto()
-    """It can't run here any more."""
+    """Destroy the paused domain, so that it cannot be resumed on the source."""
     START_TARGET = auto()
     FINISH = auto()
     DISCARD_STATE = auto()
-    """Somebody has it run on here: what the note says is past."""
+    """Delete the state file, which is obsolete because someone has restarted the VM on the source."""
 
 
 class Refusal(StrEnum):
-    """Where a person has to decide."""
+    """Situations in which an administrator must decide. The values are the error messages."""
 
     SUSPENDED = "the VM is paused on this host. Resume it with `virsh resume`, or shut it down"
     SAVED = "the VM has a managed save image on this host. Start it with `virsh start` first"
@@ -107,7 +119,12 @@ class Refusal(StrEnum):
 def next_step(
     source: SourceState, target: TargetState, migration: MigrationState | None, done: Collection[Step]
 ) -> Step | Refusal:
-    """`done` are the steps of this run. `there` counts only where the note says that it may run there."""
+    """Return the next step, or the reason why the migration cannot continue.
+
+    Args:
+        target: Ignored unless `migration` records the handover.
+        done: The steps that this run has completed.
+    """
     if migration is not None and migration.given:
         return _next_step_after_handover(source, target, done)
     match source:
@@ -136,5 +153,5 @@ def _next_step_after_handover(
         return Refusal.MISSING_ON_TARGET
     if source is SourceState.STARTED_PAUSED:
         return Step.STOP_SOURCE
-    # It may have ended at once, by itself.
+    # The VM may have shut itself down right after it started.
     return Step.FINISH if target is TargetState.RUNNING or Step.START_TARGET in done else Step.START_TARGET

@@ -1,4 +1,6 @@
-"""Moves one machine, a step at a time: a run may be cut anywhere, and the next one goes on."""
+"""Executes a planned migration step by step. A run can be interrupted anywhere, and the next run resumes
+it.
+"""
 
 from __future__ import annotations
 
@@ -30,14 +32,19 @@ from dwcp_runtime.vms.protect.state_directory import migration_state_file, moved
 
 
 class MigrationStateFile:
-    """Keeps the note of a move, one for each machine of this host. OSError where the disk fails."""
+    """Stores the migration state of one VM of this host. Its methods raise OSError if the disk fails."""
 
     def __init__(self, directory: Path, uuid: str) -> None:
         self.path = migration_state_file(directory, uuid)
         self._moved_marker = moved_marker(directory, uuid)
 
     def read(self) -> MigrationState | None:
-        """UnclearError if nobody can read it: it may say that the machine runs elsewhere."""
+        """Return the stored state, or None if no migration is in progress.
+
+        Raises:
+            ManualCheckRequiredError: The file cannot be parsed. It may record that the VM runs on another
+                host.
+        """
         try:
             return msgspec.json.decode(self.path.read_bytes(), type=MigrationState)
         except FileNotFoundError:
@@ -61,16 +68,23 @@ class MigrationStateFile:
 
 @dataclass(kw_only=True)
 class Migrator:
+    """Migrates one VM by executing the steps that `next_step` chooses."""
+
     source: SourceHost
     target: TargetHost | None
-    """None: somebody else starts the last copy."""
+    """None if the user will start the VM from the final recovery point."""
     sync_runner: SyncRunner
     state_file: MigrationStateFile
     on_step: Callable[[Step], None]
     _done: dict[Step, str] = field(default_factory=dict)
 
     async def run(self) -> str:
-        """Move it; the last copy. MachineError: it goes on here, where its class doesn't say otherwise."""
+        """Migrate the VM and return the name of its final recovery point.
+
+        Raises:
+            VmError: The migration failed. The VM is back in its earlier state on the source, unless the
+                subclass says otherwise.
+        """
         try:
             return await self._run()
         except (ManualCheckRequiredError, MigrationIncompleteError):
@@ -157,7 +171,7 @@ class Migrator:
                     replace(previous, to=target.name, point=final_point, start=failover_id, given=True)
                 )
             case Step.START_TARGET if migration is not None:
-                # First: a restart of this host would start it here, too.
+                # Disable autostart first, or a reboot of this host would start a second instance.
                 await self.source.set_autostart(False)
                 await self._start_on_target(target, migration)
             case Step.FINISH if migration is not None:
@@ -195,9 +209,9 @@ class Migrator:
                     raise _refusal_error(Refusal.TARGET_UNKNOWN, migration) from error
 
     async def _finish_without_target(self) -> str:
-        """Off for good, for whoever starts the copy."""
+        """Leave the VM shut off permanently, so that the user can start it from the final recovery point."""
         await self.source.set_autostart(False)
-        # First: without it nothing lets the machine run here again.
+        # Remove the state file first. Without it, no rollback can restart the VM on this host.
         self.state_file.remove()
         await self.source.stop_paused()
         self.state_file.mark_moved()
@@ -217,7 +231,7 @@ class Migrator:
             await self.source.stop_paused()
         self.state_file.remove()
         if self.target is not None and self._done.get(Step.PREPARE):
-            # What is left there is off, and the next move removes it.
+            # Anything that remains on the target is shut off, and the next migration removes it.
             with suppress(VmError):
                 await self.target.discard()
 

@@ -1,4 +1,4 @@
-"""A move that is cut anywhere, and given again."""
+"""Randomized test of a migration that is interrupted at arbitrary steps and then run again."""
 
 import asyncio
 import random
@@ -20,12 +20,12 @@ SEEDS = 150
 
 
 class KilledError(BaseException):
-    """The process is gone: nothing of it tidies up."""
+    """Simulates a killed process: no cleanup code runs."""
 
 
 @dataclass
 class FakeWorld:
-    """Two hosts and a region. Each call may be cut: before it did anything, or after that."""
+    """Two hosts and a region. Every call can fail, either before or after it takes effect."""
 
     random: random.Random
     faults_left: int
@@ -35,18 +35,17 @@ class FakeWorld:
     autostart: bool = True
     migration: MigrationState | None = None
     source_disk: int = 0
-    """How much has been written to it here."""
+    """The number of writes that the disk on the source contains."""
     target_disk: int = 0
     points: dict[str, int] = field(default_factory=dict)
     acknowledged_writes: int = 0
-    """As the machine's clients know it."""
+    """The number of writes that the VM's clients have seen."""
     finished: bool = False
     is_marked_moved: bool = False
     target_unreachable: bool = False
-    """Whether the new host can't be reached."""
 
     def tick(self) -> None:
-        """Time goes by: who runs writes."""
+        """Advance time: a running instance of the VM writes to its disk."""
         assert (self.source, self.target) != (SourceState.RUNNING, TargetState.RUNNING), "split brain"
         if SourceState.RUNNING is self.source:
             assert self.source_disk == self.acknowledged_writes, "the source lacks writes made on the target"
@@ -71,7 +70,7 @@ class FakeWorld:
 
 
 class FakeHosts(FakeWorld):
-    """All that a mover speaks with."""
+    """Stands in for all of the migrator's collaborators: source, target, sync runner and state file."""
 
     def __getattribute__(self, name):
         attribute = super().__getattribute__(name)

@@ -42,7 +42,7 @@ def _marker_matches(marker: str, record: Record) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class TargetScripts:
-    """Builds the scripts for the VM with this UUID, whose disks go to `folder`."""
+    """Builds the scripts for the VM with this UUID, whose disks go to `directory`."""
 
     directory: str
     uuid: str
@@ -102,7 +102,7 @@ class TargetScripts:
         """Discard our download of any other recovery point, and mark the VM as never started."""
         return self._script(
             "set -e",
-            # The marker allows `forget` to undefine the domain, so it must not cover an existing one.
+            # The marker allows `discard` to undefine the domain, so it must not cover an existing one.
             "all=$(virsh list --all --uuid)",
             f'case "$all" in *{self.uuid}*) echo "A VM with this UUID already exists."; exit 1 ;; esac',
             'mkdir -p -m 711 "$folder"',

@@ -1,4 +1,4 @@
-"""What is run at the new host, beside machines and disks of others."""
+"""Tests for the scripts that run on the target host, next to other VMs and their disks."""
 
 import os
 import subprocess
@@ -21,7 +21,7 @@ DOMAIN = """<domain><name>web-1</name><uuid>u-1</uuid><os><nvram>{folder}/nvram.
 
 @pytest.fixture
 def run(tmp_path):
-    """Runs commands. Programs of the host say what they were called with."""
+    """Return a function that runs a script with stub programs, which log their arguments."""
     programs, calls = tmp_path / "programs", tmp_path / "calls"
     programs.mkdir()
     for name, body in {

@@ -1,4 +1,4 @@
-"""The machine on this host, under libvirt."""
+"""Inspects, shuts down and restarts the VM on the source host of a migration, through libvirt."""
 
 from __future__ import annotations
 
@@ -17,14 +17,18 @@ from dwcp_runtime.vms.protect.virsh import VirshError, checked, virsh, virsh_bat
 POLL_INTERVAL_SECONDS: Final = 1.0
 
 SHUTDOWN_RETRY_SECONDS: Final = 30.0
-"""A guest that is still starting hears nothing."""
+"""The shutdown request is repeated at this interval, because a guest that is still booting misses it."""
 
 _WRITES: Final = re.compile(r"\.wr\.reqs=([1-9]\d*)$", re.MULTILINE)
 
 
 class SourceHost:
-    """`seconds` is how long the machine may take to shut down. `force` says to pull the plug then. Each
-    method may raise MachineError."""
+    """Controls one libvirt domain on this host. Every method may raise VmError.
+
+    Args:
+        shutdown_timeout: How long the guest may take to shut down, in seconds.
+        force: Power the VM off when the timeout expires.
+    """
 
     def __init__(self, name: str, *, shutdown_timeout: float, force: bool) -> None:
         self._name = name
@@ -32,7 +36,7 @@ class SourceHost:
         self._force = force
 
     async def uuid(self) -> str:
-        """NeverError where there is no such machine."""
+        """Return the VM's UUID. Raises PermanentError if libvirt has no such VM."""
         try:
             return (await virsh("domuuid", self._name)).strip()
         except VirshError as error:
@@ -61,7 +65,7 @@ class SourceHost:
         await virsh("autostart", self._name, *([] if enabled else ["--disable"]))
 
     async def shut_down(self) -> None:
-        """By its own way. It is off when this returns."""
+        """Shut the guest down gracefully, and wait until the VM is off."""
         started_at = requested_at = time.monotonic()
         await virsh("shutdown", self._name)
         while await self.state() not in (SourceState.OFF, SourceState.SAVED):
@@ -77,7 +81,7 @@ class SourceHost:
                     await virsh("destroy", self._name, "--graceful")
             elif now - requested_at >= SHUTDOWN_RETRY_SECONDS:
                 requested_at = now
-                # It may have gone off since.
+                # The VM may have shut off since the last poll.
                 with suppress(VirshError):
                     await virsh("shutdown", self._name)
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
@@ -86,11 +90,11 @@ class SourceHost:
         await virsh("start", self._name, "--paused")
 
     async def resume(self) -> None:
-        """Let it run, whether it is off or shown."""
+        """Let the VM run again, whether it is shut off or was started paused."""
         await virsh("resume" if await self.state() is SourceState.STARTED_PAUSED else "start", self._name)
 
     async def stop_paused(self) -> None:
-        """While it is shown."""
+        """Destroy the domain that `start_paused` started."""
         await virsh("destroy", self._name, "--graceful")
 
 
@@ -106,7 +110,7 @@ def exclusive_disks(definition: str) -> list[str]:
 
 
 def parse_state(state: str, info: str, blocks: str) -> SourceState:
-    """By what libvirt says to `domstate`, `dominfo` and `domstats --block`."""
+    """Derive the VM's state from the output of `virsh domstate`, `dominfo` and `domstats --block`."""
     if state == "shut off":
         return SourceState.SAVED if re.search(r"^Managed save: +yes", info, re.MULTILINE) else SourceState.OFF
     if state == "paused" and not _WRITES.search(blocks):

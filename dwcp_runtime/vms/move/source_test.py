@@ -1,4 +1,4 @@
-"""How the machine is here, by libvirt's words."""
+"""Tests for parsing the source VM's state and disks from libvirt's output."""
 
 import pytest
 

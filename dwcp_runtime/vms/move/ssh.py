@@ -1,4 +1,6 @@
-"""The new host, as the system's `ssh` reaches it: with the keys, names and hosts that people have set up."""
+"""Runs scripts on the target host with the system's `ssh`, so that the user's keys and host settings
+apply.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +18,13 @@ from dwcp_runtime.vms.errors import PermanentError, RetryableError
 PROGRAM: Final = "ssh"
 
 _OPTIONS: Final = (
-    # Nobody is there to type a password.
+    # No user is present to type a password.
     *("-o", "BatchMode=yes", "-o", "ConnectTimeout=20"),
     *("-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4"),
 )
 
 _SSH_FAILURE_CODE: Final = 255
-"""The exit code where `ssh` itself failed, and not what it ran."""
+"""The exit code when `ssh` itself fails, as opposed to the remote command."""
 
 _MAX_OUTPUT_BYTES: Final = 1 << 20
 
@@ -33,21 +35,27 @@ exec 3<&0 < /dev/null
 exec 3<&-
 eval "$script"
 """
-"""The end of its standard input is how the host learns that nobody waits any more. `$0` is the size of the
-script, which comes before."""
+"""Reads a script of `$0` bytes from standard input and runs it. When standard input closes, the client is
+gone, and the wrapper kills the script.
+"""
 
 _TUNNEL_PORTS: Final = range(20_000, 32_000)
-"""Below those that systems give to connections."""
+"""Below the range of ephemeral ports."""
 
 
 class Ssh:
-    """`target` is what `ssh` takes. An `api` that only this host reaches is brought there, by a port of its
-    own, unless the new host has another way: `api_there`."""
+    """An SSH client for the target host.
+
+    Args:
+        target: The destination, as `ssh` accepts it.
+        api: The API's URL on this host. A loopback address is forwarded to a port on the target.
+        target_api: The API's URL on the target. If it is set, no port is forwarded.
+    """
 
     def __init__(self, target: str, api: str, target_api: str | None) -> None:
         self.target = target
         self.api = (target_api or api).rstrip("/")
-        """Where the API is reached from there."""
+        """The URL at which the target reaches the API."""
         self._tunnel: Sequence[str] = ()
         url = urlsplit(api)
         if target_api is None and is_loopback(url.hostname or ""):
@@ -58,9 +66,14 @@ class Ssh:
             self.api = f"{url.scheme}://127.0.0.1:{port}{url.path.rstrip('/')}"
 
     async def run(self, script: str, *, with_api: bool = False) -> tuple[int, str]:
-        """Its exit code, and what it printed. The script goes by standard input: command lines are seen by
-        all. NotNowError where the host can't be reached, or not any more: what was begun
-        there may go on."""
+        """Run a script on the target, and return its exit code and output.
+
+        The script is sent on standard input, because command lines are visible to all users.
+
+        Raises:
+            RetryableError: The host is unreachable or the connection was lost. The script may still be
+                running.
+        """
         tunnel, content = self._tunnel if with_api else (), script.encode()
         command = shlex.join(["env", "LC_ALL=C", "sh", "-c", _WRAPPER_SCRIPT, str(len(content))])
         try:
@@ -69,7 +82,7 @@ class Ssh:
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.STDOUT,
-                # Ctrl-C is for this process, which ends the other one.
+                # Only this process receives Ctrl-C. It then kills the child.
                 start_new_session=True,
             )
         except FileNotFoundError as error:

@@ -1,4 +1,6 @@
-"""Has copies made by `dwcp protect`, and sees that the region goes on from them."""
+"""Creates the recovery points of a migration by running `dwcp protect`, and checks that the region has
+them.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ BUSY_RETRY_SECONDS: Final = 2.0
 
 
 class SyncFailedError(VmError):
-    """No copy was made."""
+    """`dwcp protect` did not create a recovery point."""
 
     def __init__(self, reason: str, code: int) -> None:
         super().__init__(reason)
@@ -28,7 +30,7 @@ class SyncFailedError(VmError):
 
 
 class SyncRunner:
-    """`command` is a `dwcp protect` that makes one copy and tells of it in JSON."""
+    """Runs `command`, a `dwcp protect` invocation that creates one recovery point and prints JSON."""
 
     def __init__(self, command: Sequence[str], region: RegionClient, uuid: str) -> None:
         self._command = command
@@ -37,7 +39,14 @@ class SyncRunner:
         self._retention_args: tuple[str, ...] | None = None
 
     async def create_point(self, *, final: bool) -> str:
-        """A copy, which the region has as its newest one now. `last` says that it is off. MachineError."""
+        """Create a recovery point, check that it is the region's latest, and return its name.
+
+        Args:
+            final: True if the guest has shut down.
+
+        Raises:
+            VmError: The sync failed, or the recovery point is not the latest.
+        """
         if self._retention_args is None:
             self._retention_args = await self._current_retention_args()
         while (result := await self._run(quiet=final))["error"] and BUSY_MESSAGE in result["error"]:
@@ -56,9 +65,9 @@ class SyncRunner:
             *(self._retention_args or ()),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
-            # A machine that is off has nothing that could be frozen, and it would say so.
+            # Hide the warning that a guest that has shut down could not be quiesced.
             stderr=asyncio.subprocess.PIPE if quiet else None,
-            # Ctrl-C is for this process, which ends the other one.
+            # Only this process receives Ctrl-C. It then terminates the child.
             start_new_session=True,
         )
         try:
@@ -74,7 +83,10 @@ class SyncRunner:
             raise SyncFailedError(f"`dwcp protect` failed: {detail}", process.returncode or 0) from None
 
     async def _current_retention_args(self) -> tuple[str, ...]:
-        """The receiver keeps as many copies as the newest one says, and removes the others."""
+        """Return the `--keep` option that leaves the VM's retention unchanged.
+
+        The receiver retains as many recovery points as the latest one specifies, and deletes the rest.
+        """
         with suppress(VmError):
             matches = [
                 each for each in await self._region.list_vms() if each.uuid == self._uuid and each.point
@@ -84,7 +96,7 @@ class SyncRunner:
         return ()
 
     async def _check_newest(self, point: str) -> None:
-        """Another run may have copied the same disks since."""
+        """Require that the latest recovery point is `point`, or a later one with identical disks."""
         vm = await find_vm_with_point(self._region, self._uuid, point)
         if vm.point != point:
             ours = await self._region.record(vm.name, point)
@@ -97,8 +109,13 @@ class SyncRunner:
 
 
 async def find_vm_with_point(region: RegionClient, uuid: str, point: str) -> Machine:
-    """The machine as the region calls it. Two hosts may each have one with this UUID: only one has the copy.
-    MachineError."""
+    """Return the region's entry for the VM that has this UUID and this recovery point.
+
+    Two hosts may each have a VM with the UUID, but only one VM has the recovery point.
+
+    Raises:
+        VmError: The region is unreachable or does not list the recovery point.
+    """
     for vm in await region.list_vms():
         if vm.uuid == uuid and (vm.point == point or await _has_point(region, vm.name, point)):
             return vm

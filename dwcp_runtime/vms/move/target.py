@@ -25,7 +25,7 @@ from dwcp_runtime.vms.start.start_script import EXIT_AFTER_CHECKS, EXIT_BEFORE_S
 
 @dataclass(frozen=True, kw_only=True)
 class TargetDomain:
-    """What libvirt has there under the machine's UUID."""
+    """The domain that the target's libvirt has under the VM's UUID."""
 
     is_off: bool
     never_ran: bool
@@ -34,27 +34,27 @@ class TargetDomain:
 
 @dataclass(kw_only=True)
 class TargetHost:
-    """Each method may raise MachineError."""
+    """Controls the VM on the target host over SSH. Every method may raise VmError."""
 
     ssh: Ssh
     region: RegionClient
     uuid: str
     definition: str
-    """That of the machine here."""
+    """The domain XML of the VM on the source."""
     directory: str
-    """For its disks there."""
+    """The directory for the VM's disks on the target."""
     overrides: Mapping[str, str]
-    """For the region's commands, such as the network."""
+    """Query parameters for the region's start script, such as the network."""
     reprotect_to: str | None
-    """The receiver that gets copies from there."""
+    """The receiver to which the target replicates the VM after the migration."""
     dry_run: bool
-    """Whether all has to stay there as it is."""
+    """True if the target must not be changed."""
     moved_aside_to: str | None = None
-    """Where the machine lies that it had before."""
+    """The directory to which an earlier instance of the VM was moved."""
     differences: Sequence[str] = ()
-    """What it has otherwise there, in words."""
+    """Descriptions of how the VM will differ on the target."""
     protect_service: str | None = None
-    """By what."""
+    """The service that replicates the VM from the target."""
 
     @property
     def name(self) -> str:
@@ -65,7 +65,7 @@ class TargetHost:
         return scripts.TargetScripts(directory=self.directory, uuid=self.uuid)
 
     async def state(self, failover_id: str) -> TargetState:
-        """Of the machine that has got this mark there."""
+        """Return the state of the instance that has this failover ID."""
         domain = await self._inspect()
         if domain is None or failover_id not in failover_ids_in_domain(domain.definition):
             return TargetState.ABSENT
@@ -74,7 +74,7 @@ class TargetHost:
         return TargetState.READY if domain.never_ran else TargetState.OFF
 
     async def check(self) -> None:
-        """What can be said without a copy. NeverError."""
+        """Run the checks that need no recovery point. Raises PermanentError if a prerequisite is missing."""
         if missing := (await self._check_prerequisites(None, 0)).missing:
             raise self._missing_error(missing)
 
@@ -85,7 +85,9 @@ class TargetHost:
         return PermanentError(f"{self.name} lacks:" + "".join(f"\n- {each}" for each in missing))
 
     async def preflight(self, point: str) -> None:
-        """NeverError for what is lacking there."""
+        """Check that the target can start this recovery point. Raises PermanentError if it lacks
+        something.
+        """
         vm, script, record = await self._fetch_start_script(point, EXIT_AFTER_CHECKS)
         await self._remove_previous_instance(record)
         prerequisites = await self._check_prerequisites(
@@ -102,7 +104,7 @@ class TargetHost:
         ]
 
     async def prepare(self, point: str) -> str:
-        """Bring the machine there, off. The mark that it has got."""
+        """Download the disks and define the VM on the target, without starting it. Return its failover ID."""
         _, script, record = await self._fetch_start_script(point, EXIT_BEFORE_START)
         await self._remove_previous_instance(record)
         await self._run_checked(self._scripts.claim(record))
@@ -116,11 +118,11 @@ class TargetHost:
         await self._run_checked(self._scripts.start())
 
     async def discard(self) -> None:
-        """Remove what has never run. Afterwards nobody can start it."""
+        """Remove an instance that has never run, so that it can no longer be started."""
         await self._run_checked(self._scripts.discard())
 
     async def finish(self, migration: MigrationState) -> None:
-        """Say that it runs there, and have it protected."""
+        """Commit the failover in the region, restore autostart, and reprotect the VM."""
         vm = await find_vm_with_point(self.region, self.uuid, migration.point)
         try:
             await self.region.commit_failover(vm.name, migration.point, migration.start)
@@ -135,7 +137,10 @@ class TargetHost:
             ).strip()
 
     async def _fetch_start_script(self, point: str, required_stage: str) -> tuple[str, StartScript, Record]:
-        """What the region calls the machine, and its commands, which have to know this end."""
+        """Return the region's name for the VM, its start script, and the recovery point's record.
+
+        The script must support stopping at `required_stage`.
+        """
         vm = (await find_vm_with_point(self.region, self.uuid, point)).name
         overrides = {**self.overrides, "folder": self.directory}
         script = await self.region.get_start_script(vm, point, overrides)
@@ -151,7 +156,7 @@ class TargetHost:
         return parse_result(*await self.ssh.run(f"export UNTIL={until}\n{commands}", with_api=True))
 
     async def _remove_previous_instance(self, record: Record) -> None:
-        """What libvirt has there of this machine goes, if it is older than this one, or has never run."""
+        """Undefine an existing instance of the VM on the target if it is an ancestor or has never run."""
         domain = await self._inspect(record)
         if domain is None:
             return
@@ -199,5 +204,8 @@ class TargetHost:
 
 
 def is_older(theirs: FailoverIds, ours: FailoverIds) -> bool:
-    """Whether a machine with our starts goes on from one with theirs. Without any, each may be anybody's."""
+    """Return whether the instance with the failover IDs `theirs` is an ancestor of the one with `ours`.
+
+    If neither has a failover ID, they may be unrelated.
+    """
     return theirs[-1] in ours if theirs else bool(ours)

@@ -1,7 +1,7 @@
-"""Keeps the certificate of this host fresh: the receiver that takes it has the next one.
+"""Renews this host's TLS certificate by fetching its successor from the receiver.
 
-That is asked once an hour, and not only when the end is near: so a new authority arrives here before the
-receiver shows a certificate of it.
+The receiver is queried every hour, not only shortly before expiry. A new CA therefore reaches this host
+before the receiver presents a certificate signed by it.
 """
 
 from __future__ import annotations
@@ -28,22 +28,25 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 CHECK_INTERVAL_SECONDS: Final = 3600.0
 
 SHUTDOWN_GRACE_SECONDS: Final = 2.0
-"""How long the first look may go on when all else has ended."""
+"""How long the first check may continue after all other work has finished."""
 
 WARNING_INTERVAL_SECONDS: Final = 86400.0
-"""What still keeps a certificate from being renewed is told again after that."""
+"""A persistent renewal failure is reported again after this long."""
 
 OVERDUE_LIFETIME_DIVISOR: Final = 4
-"""A region renews a certificate when a third of its time is left. When less than a quarter is, something is
-wrong, and people hear of it."""
+"""A region renews a certificate when a third of its lifetime remains. If less than a quarter remains,
+something is wrong, and the user is warned.
+"""
 
 
 @asynccontextmanager
 async def auto_renew(
     directory: Path | None, dial: Dial, peer: str, report: Callable[[str], None]
 ) -> AsyncIterator[None]:
-    """Renew the certificate in `folder` for as long as the context lasts, and look at it at least once. None:
-    there is none. The others are those of `CertificateRenewer`."""
+    """Renew the certificate in `directory` while the block runs, checking at least once.
+
+    If `directory` is None, the host has no certificate. For the other arguments, see `CertificateRenewer`.
+    """
     if directory is None:
         yield
         return
@@ -61,8 +64,10 @@ async def auto_renew(
 
 @dataclass
 class CertificateRenewer:
-    """That of the certificate in `folder`, by the receiver that `dial` reaches and messages call `peer`.
-    `say` gets a line for people."""
+    """Renews the certificate in `directory` through the receiver that `dial` connects to.
+
+    `peer` is the receiver's name in messages, and `report` receives each message for the user.
+    """
 
     directory: Path
     dial: Dial
@@ -71,14 +76,16 @@ class CertificateRenewer:
     _warned_at: float | None = None
 
     async def run(self, first_check: asyncio.Future[None]) -> None:
-        """Look again and again after the first look."""
+        """Wait for the first check, and then check periodically."""
         await first_check
         while True:
             await asyncio.sleep(CHECK_INTERVAL_SECONDS)
             await self.check()
 
     async def check(self) -> None:
-        """Fetch the next certificate if there is one. Else copies go on with the one that there is."""
+        """Fetch a newer certificate if there is one. Otherwise, replication continues with the current
+        one.
+        """
         try:
             current = await asyncio.to_thread(tls_files.read, self.directory)
             if current is None:
@@ -86,11 +93,11 @@ class CertificateRenewer:
             failure = await self._renew(current)
             self._warn_if_overdue(leaf_certificate(current.certificate), failure)
         except (OSError, ValueError):
-            # Files that can't be read are told of by whoever connects with them.
+            # Unreadable files are reported by the code that connects with them.
             return
 
     async def _renew(self, current: TlsFiles) -> str | None:
-        """Why there is no new one; None if there is."""
+        """Install a newer certificate. Return None on success, or the reason why there is none."""
         try:
             new = await renewal.request_certificate(self.dial, current, self.peer)
             if new is None or not is_successor(current, new):
@@ -124,8 +131,11 @@ class CertificateRenewer:
 
 
 def is_successor(current: TlsFiles, new: TlsFiles) -> bool:
-    """Whether it takes the place of the present one: for the same names, and not older. ValueError for what
-    is no certificate."""
+    """Return whether `new` may replace `current`: it covers the same names and is not older.
+
+    Raises:
+        ValueError: One of the certificates is invalid.
+    """
     before, after = leaf_certificate(current.certificate), leaf_certificate(new.certificate)
     return (
         subject_alt_names(before) <= subject_alt_names(after)

@@ -1,4 +1,4 @@
-"""Tests of copies run as those of transfers do."""
+"""Makes the sender and receiver fixture of the transfer tests available to the replication tests."""
 
 from dwcp_runtime.transport.conftest import ends
 

@@ -1,6 +1,7 @@
-"""The machines that run under this host's libvirt or Proxmox VE, and which of them are to be copied.
+"""Discovers the VMs of this host under libvirt or Proxmox VE, and decides which of them to replicate.
 
-Whoever copies one for good has a file for it that is locked for as long as its process lives.
+A process that replicates a VM continuously holds a claim on it: a file that is locked until the process
+exits.
 """
 
 from __future__ import annotations
@@ -31,12 +32,12 @@ _TEMP_PREFIX: Final = "."
 class LocalVm:
     name: str
     uuid: str
-    """The next machine of that name has another one."""
+    """Distinguishes the VM from a later one with the same name."""
     running: bool = True
 
 
 async def list_local_vms() -> list[LocalVm]:
-    """All VMs of this host, in the order of their names. NotNowError, NeverError."""
+    """Return all VMs of this host, sorted by name. Raises RetryableError or PermanentError."""
     if proxmox.is_proxmox_host():
         return sorted(LocalVm(*each) for each in proxmox.list_vms())
     command = ("list", "--uuid", "--name")
@@ -47,7 +48,7 @@ async def list_local_vms() -> list[LocalVm]:
 
 
 def parse_virsh_list(text: str, *, running: bool = True) -> list[LocalVm]:
-    """What `virsh list --uuid --name` prints. A name may have spaces."""
+    """Parse the output of `virsh list --uuid --name`. A name may contain spaces."""
     lines = [line for line in text.splitlines() if line.strip()]
     return sorted(
         LocalVm(line[_UUID_CHARACTERS + 1 :].strip(), line[:_UUID_CHARACTERS], running) for line in lines
@@ -55,18 +56,18 @@ def parse_virsh_list(text: str, *, running: bool = True) -> list[LocalVm]:
 
 
 def is_excluded(name: str, patterns: Iterable[str]) -> bool:
-    """Whether one of them is of the machine. `NAME:DISK` is of a disk alone."""
+    """Return whether a pattern excludes the whole VM. A `NAME:DISK` pattern excludes only a disk."""
     return any(fnmatchcase(name, each) for each in patterns)
 
 
 def excluded_disk_patterns(name: str, patterns: Iterable[str]) -> tuple[str, ...]:
-    """Patterns of the names of its disks."""
+    """Return the disk part of each `NAME:DISK` pattern that matches the VM."""
     parts = (each.rpartition(":") for each in patterns)
     return tuple(disk for vm_pattern, colon, disk in parts if colon and fnmatchcase(name, vm_pattern))
 
 
 def unmatched_patterns(patterns: Sequence[str], names: Collection[str]) -> list[str]:
-    """Patterns of machines, or of disks of machines, that none of these names fit."""
+    """Return the VM and disk patterns that match none of these VM names."""
     return [
         each
         for each in patterns
@@ -76,12 +77,14 @@ def unmatched_patterns(patterns: Sequence[str], names: Collection[str]) -> list[
 
 @dataclass(frozen=True, kw_only=True)
 class Claim:
+    """Records that a running process replicates a VM to a receiver."""
+
     vm: str
-    """What libvirt calls the machine: it has one of that name."""
+    """The VM's name in libvirt, which is unique on the host."""
     receiver: str
-    """Stands for it: see `short`."""
+    """The receiver's hash: see `receiver_id`."""
     by_name: bool
-    """Whether the machine was named, and not only among all of the host."""
+    """True if the VM was named explicitly, and not only selected by `--all`."""
 
 
 def receiver_id(receiver: str) -> str:
@@ -90,10 +93,10 @@ def receiver_id(receiver: str) -> str:
 
 @contextmanager
 def claim_vm(vm: str, receiver: str, *, by_name: bool) -> Iterator[None]:
-    """Everybody can see it for as long as the block lasts. PointsError for a name that no copy can have."""
+    """Hold a claim that other processes can see. Raises `PointsError` if the VM's name is invalid."""
     directory = _claims_dir()
     fd, temp_path = tempfile.mkstemp(dir=directory, prefix=_TEMP_PREFIX)
-    # Nobody sees it before it is locked.
+    # The file gets its visible name only after it is locked.
     claim_path = directory / "@".join(
         [encode_vm_name(vm), receiver_id(receiver), "name" if by_name else "all", Path(temp_path).name]
     )
@@ -107,7 +110,7 @@ def claim_vm(vm: str, receiver: str, *, by_name: bool) -> Iterator[None]:
 
 
 def active_claims() -> list[Claim]:
-    """Those of all processes of this user that live."""
+    """Return the claims of this user's running processes."""
     result = []
     for path in _claims_dir().iterdir():
         vm, receiver, scope, *_ = [*path.name.split("@"), "", "", ""]
@@ -126,7 +129,7 @@ def _is_held(path: Path) -> bool:
         return True
     except FileNotFoundError:
         return False
-    # Its process was killed.
+    # The process that held the claim was killed.
     path.unlink(missing_ok=True)
     return False
 

@@ -83,7 +83,7 @@ def _version(layer: Layer, qemu: QemuProcess) -> str:
 
 
 def bitmap_name(checkpoint_id: str, disk: str, images: str) -> str:
-    """Name the bitmap that tracks the writes to `disk` since `mark`. `images` is the disk's fingerprint."""
+    """Name the bitmap that tracks the writes to `disk` since a checkpoint. `images` is its fingerprint."""
     return f"{checkpoint_id}-{disk}-{images}"
 
 

@@ -1,8 +1,8 @@
-"""What a transfer reads of a machine's disk: the blocks that were written to since the last view, and of the
-others only what is known of them.
+"""Adapts a VM's disk to a transfer, so that only the blocks written since the previous sync are read.
 
-A protection remembers that between two copies: the digests of all blocks as of its last view, and the mark
-under which the hypervisor lists what was written since.
+The other blocks are represented by their cached digests. `DigestCache` stores two things between syncs: the
+digests of all blocks as of the previous view, and the ID of the checkpoint since which the hypervisor has
+tracked writes.
 """
 
 from __future__ import annotations
@@ -31,28 +31,28 @@ from dwcp_runtime.vms.protect.nbd import ALLOCATION, DIRTY, ZERO, Extent, NbdErr
 from dwcp_runtime.vms.protect.point_in_time import DiskReader, DiskView
 
 FORMAT: Final = 2
-"""Of the state file. Its digests are run-length encoded: see `DigestTable.pack`."""
+"""The format version of the digest file. Its digests are run-length encoded: see `DigestTable.pack`."""
 
 _DENSE_FORMAT: Final = 1
 """Earlier releases wrote 16 bytes for every block."""
 
 Range: TypeAlias = tuple[int, int]
-"""Bytes from a start to an end."""
+"""The start and end offsets of a byte range."""
 
 MAX_QUERY_GAP_BYTES: Final = 64 << 20
-"""Between two writes: a question about more than both costs less than another one."""
+"""Dirty ranges at most this far apart share one block status query, which is cheaper than two."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class KnownBlocks:
-    """The digests of a disk's blocks as of the last view; `UNKNOWN` for one that is not known."""
+    """The digests of a disk's blocks as of the previous view. A block without a digest has `UNKNOWN`."""
 
     size: int
     block_size: int
     digests: DigestTable
 
     def invalidate(self, dirty: Iterable[Range]) -> KnownBlocks:
-        """What is still known after these bytes were written to."""
+        """Return a copy in which every block that overlaps one of the ranges is unknown."""
         digests = self.digests.copy()
         for start, end in dirty:
             first, last = start // self.block_size, -(-end // self.block_size)
@@ -65,11 +65,15 @@ class KnownBlocks:
 
 @dataclass(frozen=True, kw_only=True)
 class DigestCache:
-    """A first line of JSON, the digests of the disks in its order, and 16 bytes of BLAKE3 over all that."""
+    """The block digests of a VM's disks, stored between syncs.
+
+    The file consists of one line of JSON, the digests of the disks in the order in which that line lists
+    them, and a 16-byte BLAKE3 checksum of both.
+    """
 
     checkpoint_id: str | None = None
     uuid: str | None = None
-    """Of the machine that was viewed; None: it had none, or a released version has written this."""
+    """The VM's UUID. None if it has none, or if an earlier release wrote the file."""
     known: Mapping[str, KnownBlocks] = field(default_factory=dict)
 
     def write(self, path: Path) -> None:
@@ -84,12 +88,14 @@ class DigestCache:
         write_synced(path, text + blake3(text).digest(DIGEST_BYTES))
 
     def for_vm(self, uuid: str | None) -> DigestCache:
-        """What of it is of use for the machine with this UUID: nothing where it is of another one."""
+        """Return this cache, or an empty one if it belongs to a VM with another UUID."""
         return self if self.uuid in (None, uuid) else DigestCache()
 
     @classmethod
     def read(cls, path: Path) -> DigestCache:
-        """An empty one where there is none that can be used: then all is compared, and nothing is lost."""
+        """Load the cache. If the file is missing or invalid, return an empty one, so all blocks are
+        compared.
+        """
         try:
             return cls._parse(path.read_bytes())
         except (OSError, ValueError, KeyError, TypeError):
@@ -121,6 +127,8 @@ class DigestCache:
 
 
 class TextSource(BlockSource):
+    """A block source for bytes in memory, such as the record of a recovery point."""
+
     def __init__(self, text: bytes) -> None:
         self._text = text
         self.size = len(text)
@@ -133,14 +141,14 @@ class TextSource(BlockSource):
 
 
 class DiskSource(BlockSource):
-    """DwcpError `io` if the disk can't be read."""
+    """A block source for one disk of a view. Raises DwcpError with code `io` if the disk is unreadable."""
 
     def __init__(self, disk: DiskView, *, view_id: str, known: KnownBlocks | None) -> None:
-        """`known` is as of the mark that the view was asked for, `moment` stands for the view."""
+        """`known` has the digests as of the previous checkpoint, and `view_id` identifies this view."""
         self.name = disk.name
         self.size = disk.connections[0].size
         self._view_id = view_id
-        # Each thread has a connection of its own for as long as it reads.
+        # Each thread takes a connection for its exclusive use while it reads.
         self._idle_connections: SimpleQueue[DiskReader] = SimpleQueue()
         for reader in disk.connections:
             self._idle_connections.put(reader)
@@ -163,9 +171,9 @@ class DiskSource(BlockSource):
 
     def _map_disk(self, connection: DiskReader, dirty_context: str | None, known: KnownBlocks | None) -> None:
         self.known: KnownBlocks | None = None
-        """What need not be read."""
+        """The digests of the blocks that need not be read."""
         self.since: DiskDelta | None = None
-        """How the disk differs from the last view, if it is known."""
+        """How the disk differs from the previous view, if that is known."""
         dirty = [(0, self.size)]
         if dirty_context and known and known.size == self.size:
             dirty = _ranges_with_flag(connection.status(dirty_context, 0, self.size), DIRTY)
@@ -176,7 +184,7 @@ class DiskSource(BlockSource):
                 within = DirtyRanges(dirty, size=self.size).within
                 self.since = DiskDelta(root=previous_root, changes=unknown, written=within)
         self.dirty_bytes = sum(end - start for start, end in dirty)
-        """Bytes that may differ from the last view."""
+        """The number of bytes that may differ from the previous view."""
         self._zeros = merge_ranges(
             zeros
             for start, end in merge_ranges(dirty, gap=MAX_QUERY_GAP_BYTES)
@@ -190,7 +198,7 @@ class DiskSource(BlockSource):
         return self.known.digests if self.known and self.known.block_size == block_size else None
 
     def holes(self, block_size: int) -> Iterator[Run]:
-        """Also blocks that were zero at the last view and are still so."""
+        """Return the runs of zero blocks, including those that were zero before and have not been written."""
         digests = self.known_digests(block_size)
         runs = [] if digests is None else digests.runs_with(zero_digest(block_size))
         for start, end in self._zeros:
@@ -218,7 +226,7 @@ def _ranges_with_flag(extents: Iterable[Extent], flag: int) -> list[Range]:
 
 
 class DirtyRanges:
-    """Ranges in order and apart, of a disk of `size` bytes."""
+    """The sorted, disjoint ranges that were written on a disk of `size` bytes."""
 
     def __init__(self, ranges: Sequence[Range], *, size: int) -> None:
         self._ranges = ranges
@@ -226,7 +234,7 @@ class DirtyRanges:
         self._size = size
 
     def within(self, begin: int, end: int) -> list[Range]:
-        """The parts of the bytes from `begin` to `end` that were written to, in whole pages."""
+        """Return the dirty ranges between `begin` and `end`, widened to whole pages."""
         overlapping = self._ranges[bisect_right(self._ends, begin) : bisect_left(self._ranges, (end,))]
         return merge_ranges(
             (max(begin, start // PAGE * PAGE), min(end, -(-stop // PAGE) * PAGE, self._size))

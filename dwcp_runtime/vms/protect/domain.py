@@ -1,4 +1,4 @@
-"""A libvirt domain as its XML describes it, and the XML that asks for a view of it. Pure."""
+"""Parses libvirt domain XML, and builds the XML for pull backups and checkpoints. No I/O."""
 
 from __future__ import annotations
 
@@ -17,43 +17,45 @@ BITMAP: Final = "changes"
 
 NVRAM_LABEL: Final = "the UEFI variables"
 TPM_LABEL: Final = "the TPM state"
-"""For people."""
+"""The names of the firmware state in user-facing messages."""
 
 _MIN_QCOW2_VERSION_WITH_BITMAPS: Final = 3
-"""The first version of qcow2 that has them: https://www.qemu.org/docs/master/interop/qcow2.html."""
+"""The first qcow2 version with dirty bitmaps: https://www.qemu.org/docs/master/interop/qcow2.html."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DomainDisk:
     name: str
     supports_bitmaps: bool
-    """Whether libvirt can list what changes on it: only on qcow2, and not on files of its first versions."""
+    """True if libvirt can track changed blocks on the disk, which requires qcow2 version 3."""
     path: str | None = None
-    """Its file or device on this host, if it has one."""
+    """The disk's file or block device on this host, if it has one."""
     encrypted: bool = False
-    """Whether libvirt decrypts it for the guest."""
+    """True if libvirt decrypts the disk for the guest."""
     backing: tuple[Layer, ...] = ()
     """Its backing images, from top to bottom."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Domain:
+    """The parts of a libvirt domain's configuration that replication needs."""
+
     domain_id: int
     name: str
     uuid: str
     disks: tuple[DomainDisk, ...]
     has_iothreads: bool
     nvram_path: str | None = None
-    """The file with the variables of its UEFI."""
+    """The file that holds the UEFI variables."""
     has_tpm: bool = False
-    """Whether libvirt keeps the state of a TPM for it."""
+    """True if libvirt stores TPM state for the VM."""
     unsupported_state: tuple[str, ...] = ()
-    """What else it keeps, and why that can't be copied."""
+    """The firmware state that cannot be replicated, each entry with its reason."""
     display_password: bool = False
 
 
 def parse_domain(xml: str) -> Domain:
-    """The domain of `virsh dumpxml`. Drives whose medium can be taken out are not among its disks."""
+    """Parse the output of `virsh dumpxml`. Drives with removable media are not counted as disks."""
     root = ElementTree.fromstring(xml)
     nvram_path, nvram_problem = _parse_nvram(root.find("os/nvram"))
     has_tpm, tpm_problem = _parse_tpm(root.find("devices/tpm"))
@@ -75,7 +77,7 @@ def parse_domain(xml: str) -> Domain:
 
 
 def _parse_nvram(nvram: Element | None) -> tuple[str | None, str | None]:
-    """The file, or why it can't be copied."""
+    """Return the path of the NVRAM file, or None and the reason why it cannot be replicated."""
     if nvram is None:
         return None, None
     source = nvram.find("source")
@@ -86,6 +88,7 @@ def _parse_nvram(nvram: Element | None) -> tuple[str | None, str | None]:
 
 
 def _parse_tpm(tpm: Element | None) -> tuple[bool, str | None]:
+    """Return whether the VM has TPM state that can be replicated, and the reason if it cannot be."""
     backend = None if tpm is None else tpm.find("backend")
     if backend is None:
         return False, None
@@ -99,7 +102,7 @@ def _parse_tpm(tpm: Element | None) -> tuple[bool, str | None]:
 
 
 def exclude_disks(domain: Domain, patterns: Iterable[str]) -> Domain:
-    """The same without the disks whose names fit one of the shell patterns."""
+    """Return the domain without the disks whose names match one of the shell patterns."""
     included = [
         each for each in domain.disks if not any(fnmatchcase(each.name, pattern) for pattern in patterns)
     ]
@@ -149,14 +152,14 @@ def has_autostart(info: str) -> bool:
 
 
 def is_old_qcow2(header: bytes) -> bool:
-    """Whether a file begins so that has no room for such a list: `compat: 0.10` of `qemu-img info`."""
+    """Return whether this is the header of a qcow2 file without bitmap support (`compat: 0.10`)."""
     return header[:4] == b"QFI\xfb" and int.from_bytes(header[4:8]) < _MIN_QCOW2_VERSION_WITH_BITMAPS
 
 
 def backup_xml(
     disks: Sequence[DomainDisk], *, socket: Path, scratch: Mapping[str, Path], since: Mapping[str, str]
 ) -> str:
-    """`since` maps disks to the checkpoints since which their changes are wanted."""
+    """Build the XML of a pull backup. `since` maps each incremental disk to its base checkpoint."""
     root = Element("domainbackup", mode="pull")
     SubElement(root, "server", transport="unix", socket=str(socket))
     disk_list = SubElement(root, "disks")
@@ -177,7 +180,7 @@ def backup_xml(
 
 
 def checkpoint_xml(disk: str, name: str, *, redefine: bool = False) -> str:
-    """A checkpoint that tracks the writes to one disk. libvirt requires a creation time to redefine one."""
+    """Build the XML of a checkpoint for one disk. libvirt requires a creation time to redefine one."""
     root = Element("domaincheckpoint")
     SubElement(root, "name").text = name
     if redefine:

@@ -22,8 +22,12 @@ class _LastSync:
 
 
 class FinalPoint:
-    """The state for the VM and receiver of the file `digests`. With `force`, a recovery point is created even
-    if the VM is unchanged."""
+    """Tracks whether a final recovery point is due, for one VM and one receiver.
+
+    Args:
+        digests: The digest file of that VM and receiver.
+        force: Create a recovery point even if the VM is unchanged.
+    """
 
     def __init__(self, digests: Path, *, force: bool = False) -> None:
         self._directory = digests.parent

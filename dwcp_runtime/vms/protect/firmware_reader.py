@@ -1,4 +1,4 @@
-"""Reads what a machine keeps in small files of its host, while it may write to them."""
+"""Reads a VM's firmware state (UEFI variables and TPM state) from files that the VM may be writing to."""
 
 from __future__ import annotations
 
@@ -17,11 +17,15 @@ RETRY_DELAY_SECONDS: Final = 0.05
 
 
 class UnreadableError(Exception):
-    """The message says why."""
+    """A firmware state file cannot be read. The message says why."""
 
 
 def read_until_stable(read: Callable[[], bytes]) -> bytes:
-    """What two readings in turn agree on: then nothing was written in between. UnreadableError."""
+    """Read until two consecutive results are equal, which shows that no write came in between.
+
+    Raises:
+        UnreadableError: The data keeps changing or cannot be read.
+    """
     previous = read()
     for _ in range(MAX_ATTEMPTS):
         if (current := read()) == previous:
@@ -32,7 +36,12 @@ def read_until_stable(read: Callable[[], bytes]) -> bytes:
 
 
 def read_regular_file(path: Path) -> bytes:
-    """A plain one. Whoever may write to its folder could have put a link there. UnreadableError."""
+    """Read a regular file without following symlinks, which anyone who can write to its directory could
+    plant.
+
+    Raises:
+        UnreadableError: The file is unreadable, too large, or not a regular file.
+    """
     try:
         fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
         with os.fdopen(fd, "rb") as file:
@@ -49,8 +58,10 @@ def read_regular_file(path: Path) -> bytes:
 def collect_state(
     files: Iterable[tuple[str, str, Callable[[], bytes]]], missing: Iterable[str] = ()
 ) -> FirmwareState:
-    """`files` have a name each, the same in words, and what reads them once. Whatever can't be read is
-    missing: the disks are worth a copy without it."""
+    """Read the firmware state. Each entry of `files` is a name, a label, and a function that reads once.
+
+    A file that cannot be read is listed as missing, because the disks are worth replicating without it.
+    """
     contents, unreadable = {}, list(missing)
     for name, label, read in files:
         try:

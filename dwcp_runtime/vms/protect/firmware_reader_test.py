@@ -42,7 +42,7 @@ def test_unreadable_state_is_listed_as_missing_and_the_rest_is_collected(tmp_pat
 
 
 def test_symlink_fifo_and_directory_are_refused(tmp_path):
-    """Who may write to the folder of a TPM is not root."""
+    """A user other than root can write to the TPM's directory."""
     (tmp_path / "secret").write_text("of root")
     (tmp_path / "link").symlink_to("secret")
     os.mkfifo(tmp_path / "pipe")

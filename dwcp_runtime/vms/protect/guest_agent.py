@@ -1,6 +1,7 @@
-"""QEMU's guest agent, at the socket of its port: freezes the file systems of a guest and thaws them.
+"""A client for the QEMU guest agent, which quiesces (freezes) and thaws the guest's file systems.
 
-The commands: https://www.qemu.org/docs/master/interop/qemu-ga-ref.html.
+It connects to the host socket of the agent's port. The commands are specified in
+https://www.qemu.org/docs/master/interop/qemu-ga-ref.html.
 """
 
 from __future__ import annotations
@@ -20,13 +21,15 @@ from dwcp_runtime.vms.protect.host_resources import print_command, run_if_killed
 PORT: Final = "org.qemu.guest_agent.0"
 
 SYNC_TIMEOUT_SECONDS: Final = 2.0
-"""An agent that runs answers at once."""
+"""A running agent responds immediately."""
 
 FREEZE_TIMEOUT_SECONDS: Final = 5.0
-"""What the guest has written must reach its disks before. Meanwhile some of its programs wait already."""
+"""The guest must first flush its writes to disk. Some of its programs are already blocked during that
+time.
+"""
 
 THAW_TIMEOUT_SECONDS: Final = 30.0
-"""A guest that has frozen late thaws late, too."""
+"""A guest that was slow to freeze is also slow to thaw."""
 
 FROZEN_BY_OTHERS: Final = "another program has frozen the guest's file systems and may thaw them at any time"
 
@@ -38,8 +41,13 @@ _THAW: Final = "guest-fsfreeze-thaw"
 
 @asynccontextmanager
 async def frozen(path: Path) -> AsyncIterator[str | None]:
-    """During the block the file systems of the guest are frozen, or it gets the reason why not. They are
-    thawed in any case, also if this process is killed, unless others froze them."""
+    """Freeze the guest's file systems for the duration of the block.
+
+    They are always thawed afterwards, even if this process is killed, unless another program froze them.
+
+    Yields:
+        None if the file systems are frozen, or the reason why they are not.
+    """
     try:
         async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
             agent = await _Agent.connect(path)
@@ -50,7 +58,7 @@ async def frozen(path: Path) -> AsyncIterator[str | None]:
         yield f"cannot connect to the guest agent: {error.strerror or error}"
         return
     try:
-        # Nobody else can speak to the agent until this connection ends.
+        # No other program can talk to the agent until this connection closes.
         if reason := await agent.freeze_blocker():
             yield reason
             return
@@ -64,8 +72,11 @@ async def frozen(path: Path) -> AsyncIterator[str | None]:
 
 
 async def wait_until_responsive(port: socket.socket) -> None:
-    """Wait until the agent answers, however long its guest takes to start. OSError if the socket
-    is closed."""
+    """Wait until the agent responds, however long the guest takes to boot.
+
+    Raises:
+        OSError: The socket was closed.
+    """
     (await _Agent.connect(port)).close()
 
 
@@ -77,13 +88,16 @@ class _Agent:
 
     @classmethod
     async def connect(cls, port: Path | socket.socket) -> _Agent:
-        """Waits for as long as the agent doesn't answer, or another program speaks to it. OSError."""
+        """Connect and synchronize with the agent. Raises OSError.
+
+        This blocks for as long as the agent does not respond or another program is connected.
+        """
         if isinstance(port, Path):
             reader, writer = await asyncio.open_unix_connection(str(port))
         else:
             reader, writer = await asyncio.open_unix_connection(sock=port)
         try:
-            # The delimiter ends what another program left half said, in both directions.
+            # The delimiter discards partial messages of a previous client, in both directions.
             sync_id = secrets.randbelow(1 << 30)
             writer.write(_DELIMITER + _encode_command("guest-sync-delimited", id=sync_id).encode() + b"\n")
             while json.loads(await _read_after_delimiter(reader)).get("return") != sync_id:
@@ -99,7 +113,7 @@ class _Agent:
         return fd
 
     async def freeze_blocker(self) -> str | None:
-        """Why it must neither be frozen nor thawed."""
+        """Return the reason why the guest must be neither frozen nor thawed, or None."""
         try:
             async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
                 response = await self._execute(_STATUS)
@@ -110,7 +124,7 @@ class _Agent:
         return None if response.get("return") == "thawed" else FROZEN_BY_OTHERS
 
     async def freeze(self) -> str | None:
-        """Why it isn't frozen, None if it is."""
+        """Freeze the file systems. Return None on success, or the reason for the failure."""
         try:
             async with asyncio.timeout(FREEZE_TIMEOUT_SECONDS):
                 response = await self._execute(_FREEZE)
@@ -123,7 +137,7 @@ class _Agent:
         return None if response.get("return") else "the guest has no file system that can be frozen"
 
     async def thaw(self) -> None:
-        """NotNowError if it doesn't say that it did."""
+        """Thaw the file systems. Raises RetryableError if the agent does not confirm it."""
         try:
             async with asyncio.timeout(THAW_TIMEOUT_SECONDS):
                 await self._execute(_THAW)
@@ -134,7 +148,7 @@ class _Agent:
             ) from error
 
     async def _execute(self, command: str) -> dict[str, Any]:
-        """The answer to this command, which comes after those that nobody waited for."""
+        """Send a command and return its response, skipping the responses to commands that timed out."""
         self._writer.write(_encode_command(command).encode() + b"\n")
         self._pending_responses += 1
         response: dict[str, Any] = {}

@@ -10,7 +10,7 @@ from dwcp_runtime.vms.protect.guest_agent import FROZEN_BY_OTHERS, frozen
 
 
 class FakeGuestAgent:
-    """Speaks as QEMU's agent does: it refuses to freeze what is frozen."""
+    """Behaves like the QEMU guest agent, which refuses to freeze a guest that is already frozen."""
 
     def __init__(self, *, frozen=False):
         self.frozen = frozen
@@ -77,7 +77,7 @@ async def test_killed_process_thaws_guest_only_if_it_froze_it(tmp_path, by_other
     async with guest.serving(tmp_path / "agent"):
         command = [sys.executable, "-c", KILLED_SCRIPT, tmp_path / "agent"]
         await asyncio.to_thread(subprocess.run, command)
-        # Whoever carries out its will has the same connection.
+        # The cleanup process inherits the connection, so it closes only after the cleanup.
         await asyncio.wait_for(guest.disconnected.wait(), 10)
         assert guest.frozen == by_others
 

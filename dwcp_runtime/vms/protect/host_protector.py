@@ -1,5 +1,7 @@
-"""Copies all machines of a host to a receiver: those that are there, and those that come. A few at a time,
-and none waits for the trouble of another one."""
+"""Schedules the replication of all VMs of a host (`dwcp protect --all`), including VMs that appear later.
+
+Only a few syncs run concurrently, and a VM that fails or hangs does not delay the others.
+"""
 
 from __future__ import annotations
 
@@ -23,49 +25,50 @@ from dwcp_runtime.vms.protect.protector import (
 K = TypeVar("K")
 
 MAX_RECENT_SYNCS: Final = 2
-"""Copies that run at the same time."""
+"""The number of concurrent syncs that have not yet run for `SLOW_AFTER_SECONDS`."""
 
 MAX_ACTIVE_SYNCS: Final = 2 * MAX_RECENT_SYNCS
-"""The same with those that take long, so that the others go on beside them."""
+"""The limit including slow syncs, so that other VMs are still replicated while those run."""
 
 MAX_OPEN_SYNCS: Final = 2 * MAX_ACTIVE_SYNCS
-"""The same with those that stand still, as where a machine hangs. They take nothing but room."""
+"""The limit including stalled syncs, such as that of a hung VM. They use no bandwidth or CPU."""
 
 SLOW_AFTER_SECONDS: Final = 30.0
 
 STUCK_AFTER_SECONDS: Final = 120.0
-"""More than QEMU, libvirt or a receiver gets to answer. What stands still for longer may do so until a dead
-storage is back, and nobody waits for that."""
+"""Longer than the response timeouts for QEMU, libvirt and the receiver. A sync that stalls for longer may be
+waiting for failed storage, so it no longer counts toward any limit.
+"""
 
 NEVER: Final = float("-inf")
 
 DISCOVERY_INTERVAL_SECONDS: Final = 10.0
-"""From one look at which machines there are to the next."""
+"""How often the host's VMs are listed."""
 
 STAGGER_SECONDS: Final = 1.0
-"""From the begin of one copy to that of another one, unless there are too many machines for that."""
+"""The time between the starts of two syncs, unless there are too many VMs for that."""
 
 MIN_STAGGER_SECONDS: Final = 0.1
 
 MAX_SILENT_RETRIES: Final = 5
-"""A machine that moves needs no words. One that does so for longer may be stuck."""
+"""A migrating VM is not reported for this many attempts. After that, its migration may be stuck."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SyncState:
-    """A machine's. Times are seconds of one clock."""
+    """The scheduling state of one VM. All times are in seconds on the same clock."""
 
     due_at: float
     last_success_at: float = NEVER
-    """When the last copy began that became complete."""
+    """When the last successful sync started."""
     last_attempt_at: float = NEVER
-    """The same, whatever became of it."""
+    """When the last sync started, whatever its outcome."""
     is_slow: bool = True
-    """Whether the next copy probably takes long: it is the first one, or the last try hung."""
+    """True if the next sync will probably be slow: it is the initial sync, or the last attempt hung."""
     is_running: bool = False
-    """Since `tried`."""
+    """True while the sync that started at `last_attempt_at` is running."""
     last_progress_at: float = NEVER
-    """When the copy that runs was last seen to go on."""
+    """When the running sync was last observed to make progress."""
 
     def is_stuck(self, now: float) -> bool:
         return self.is_running and now - self.last_progress_at >= STUCK_AFTER_SECONDS
@@ -74,7 +77,7 @@ class SyncState:
         return replace(self, last_attempt_at=now, last_progress_at=now, is_running=True)
 
     def after_finish(self, now: float, *, complete: bool, delay: float) -> Self:
-        """The next copy is due after `pause`."""
+        """Return the state after a sync has finished. The next sync is due after `delay`."""
         if complete:
             return replace(
                 self,
@@ -90,7 +93,7 @@ class SyncState:
 
 
 def next_to_sync(states: Mapping[K, SyncState], now: float) -> K | None:
-    """Whose copy is to begin now: of those that are due, the one whose copy is the oldest."""
+    """Return the due VM with the oldest recovery point, or None if no sync may start now."""
     running = [each for each in states.values() if each.is_running and not each.is_stuck(now)]
     recent = sum(now - each.last_attempt_at < SLOW_AFTER_SECONDS for each in running)
     active = sum(now - each.last_progress_at < SLOW_AFTER_SECONDS for each in running)
@@ -115,12 +118,12 @@ class _ProtectedVm:
     state: SyncState
     schedule: SyncSchedule
     last_progress: int = 0
-    """Bytes of the copy that runs, when it was last looked at."""
+    """The progress counter of the running sync at the last check."""
     stall_reported: bool = False
-    """Whether it was said that this copy stands still."""
+    """True if the stall of the running sync has been reported."""
 
     def update_progress(self, now: float) -> None:
-        """Note whether the copy goes on."""
+        """Record whether the sync has made progress since the last check."""
         progress = self.protector.progress()
         amount = progress.durable + progress.wire if progress else self.protector.checked_blocks
         if amount != self.last_progress:
@@ -129,21 +132,24 @@ class _ProtectedVm:
 
 @dataclass(kw_only=True)
 class HostProtector:
+    """Runs one `Protector` for each VM of the host."""
+
     discover: Callable[[], Awaitable[Collection[LocalVm]]]
-    """Says which machines are to be copied."""
+    """Returns the VMs to replicate."""
     open_protector: Callable[[LocalVm], AbstractContextManager[Protector]]
-    """Each has its protector for as long as this context lasts."""
+    """Provides a VM's protector for as long as the VM is on this host."""
     report: Callable[[str], None]
-    """Gets what no protector knows."""
+    """Receives the messages that do not come from a single protector."""
     _vms: dict[LocalVm, _ProtectedVm] = field(default_factory=dict)
     _running_syncs: dict[_ProtectedVm, asyncio.Task[Exception | None]] = field(default_factory=dict)
-    """Also those that have left meanwhile."""
+    """Includes the syncs of VMs that have left the host in the meantime."""
 
     def running(self) -> list[Protector]:
-        """Those that make a copy now, in the order in which they began."""
+        """Return the protectors that are syncing, in the order in which they started."""
         return [each.protector for each in self._running_syncs]
 
     async def run(self, interval: float) -> NoReturn:
+        """Sync every VM once per `interval` seconds, until canceled."""
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._discovery_loop(interval))
@@ -155,8 +161,10 @@ class HostProtector:
             self._remove_vms(self._vms)
 
     async def sync_all(self) -> dict[LocalVm, Exception | None]:
-        """Copy each machine once that runs now. Why there is no copy of it, if there is none. One of
-        HINDRANCES where nobody knows which machines there are."""
+        """Sync each current VM once. Return each VM's error, or None if its sync succeeded.
+
+        Raises one of `SYNC_ERRORS` if the VMs cannot be listed.
+        """
         tasks: dict[LocalVm, asyncio.Task[Exception | None]] = {}
         try:
             await self._refresh_vms(interval=DISCOVERY_INTERVAL_SECONDS)
@@ -199,7 +207,7 @@ class HostProtector:
         protector = cleanup.enter_context(self.open_protector(vm))
         now = asyncio.get_running_loop().time()
         state = SyncState(due_at=now)
-        # Else it was never copied.
+        # A VM without a digest file has never been synced.
         with suppress(OSError):
             age = time.time() - protector.digest_path.stat().st_mtime
             state = replace(state, last_success_at=now - max(0.0, age), is_slow=False)
@@ -207,14 +215,14 @@ class HostProtector:
         return _ProtectedVm(vm=vm, protector=protector, cleanup=cleanup, state=state, schedule=schedule)
 
     def _remove_vms(self, vms: Collection[LocalVm]) -> None:
-        # A copy that still runs ends by itself: its machine is away.
+        # A running sync fails by itself, because its VM is gone.
         for vm in list(vms):
             self._vms.pop(vm).cleanup.close()
 
     def _start_next_sync(
         self, group: asyncio.TaskGroup, candidates: Iterable[_ProtectedVm]
     ) -> _ProtectedVm | None:
-        """Begin the copy of one of them, if it is time for one."""
+        """Report stalled syncs, and start the next sync if one is due and a slot is free."""
         now = asyncio.get_running_loop().time()
         for entry in self._running_syncs:
             entry.update_progress(now)
@@ -232,7 +240,7 @@ class HostProtector:
         return selected
 
     async def _sync(self, entry: _ProtectedVm) -> Exception | None:
-        """Why there is no copy, if there is none."""
+        """Sync one VM and schedule its next sync. Return the error, or None on success."""
         loop, before = asyncio.get_running_loop(), entry.schedule
         try:
             await entry.protector.sync()

@@ -1,4 +1,4 @@
-"""A host whose machines come, go, hang and move, at a clock that leaps."""
+"""Tests for scheduling syncs while VMs appear, disappear, hang and migrate. They use a simulated clock."""
 
 import asyncio
 import os
@@ -89,7 +89,7 @@ def local_vm(name, number=0):
 
 @dataclass
 class FakeHost:
-    """What its machines do when they are copied, by name."""
+    """A host whose VMs' sync durations and errors are configured by VM name."""
 
     durations: dict = field(default_factory=lambda: defaultdict(lambda: 1.0))
     errors: dict = field(default_factory=dict)
@@ -144,7 +144,7 @@ class FakeHost:
         )
 
     def run(self, script):
-        """Protect the host for as long as the script takes."""
+        """Run the host protector until `script` returns."""
 
         async def both():
             running = asyncio.ensure_future(self.protector().run(INTERVAL))
@@ -239,7 +239,7 @@ def test_replication_continues_while_vm_discovery_fails():
 
 @pytest.mark.parametrize("seed", range(5))
 def test_healthy_vms_stay_on_schedule_under_random_faults_of_other_vms(seed):
-    """Those that are well all the time have no gap, and those that were here are protected now."""
+    """VMs that are always healthy have no gap, and every VM that is present at the end is protected."""
     rng, host = random.Random(seed), FakeHost()
     healthy = [local_vm(f"well-{number}") for number in range(8)]
     others = [local_vm(f"vm-{number}", number) for number in range(12)]

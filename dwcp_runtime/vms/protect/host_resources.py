@@ -1,5 +1,4 @@
-"""What a run needs of its host: a folder for its sockets, the lock by which it is alone with a machine, room
-for what the machine overwrites, and somebody who tidies up when this process is killed."""
+"""Host resources for a sync: a runtime directory, per-VM locks, scratch space, and cleanup after a kill."""
 
 from __future__ import annotations
 
@@ -19,7 +18,7 @@ BUSY_MESSAGE: Final = "another dwcp protect is syncing this VM"
 """`dwcp move` recognizes this message, and waits for that sync to finish."""
 
 RESERVE_BYTES: Final = 1 << 30
-"""More than a machine overwrites from one look to the next."""
+"""More than a VM can overwrite between two checks of the scratch space."""
 
 _KEEP_SIZE: Final = 1
 """FALLOC_FL_KEEP_SIZE of fallocate(2)."""
@@ -32,19 +31,22 @@ _ARENA_MAX: Final = -8
 OUTPUT_LINGER_SECONDS: Final = 2
 
 _WATCHDOG_SCRIPT: Final = 'read -r done || exec "$@"'
-"""The end of its standard input is how the shell learns that this process is gone."""
+"""Runs its arguments if standard input closes without a line, which means that the parent has died."""
 
 
 def limit_malloc_arenas() -> None:
-    """Let threads share two heaps. With one each, glibc keeps what every thread once had, and a process that
-    copies 50 machines is twice as large."""
-    # Other libraries have no such thing.
+    """Make all threads share two malloc arenas.
+
+    With one arena per thread, glibc retains each thread's peak usage, which doubles the size of a process
+    that replicates 50 VMs.
+    """
+    # Other C libraries do not have mallopt.
     with suppress(AttributeError):
         _LIBC.mallopt(_ARENA_MAX, 2)
 
 
 def runtime_dir() -> Path:
-    """Nobody else may look into it; it is empty after a restart of the host."""
+    """Return the private directory for sockets and locks. It is empty after a reboot."""
     if os.geteuid() == 0:
         directory = Path("/run/dwcp-protect")
     else:
@@ -55,8 +57,11 @@ def runtime_dir() -> Path:
 
 @contextmanager
 def exclusive_lock(name: str, busy_message: str = BUSY_MESSAGE) -> Iterator[None]:
-    """Work on a machine without another run, until the block or this process ends. Else BusyError says
-    `why`."""
+    """Hold the named lock until the block ends or this process exits.
+
+    Raises:
+        VmBusyError: Another run holds the lock. The error has `busy_message`.
+    """
     with (runtime_dir() / f"{name}.lock").open("w") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -76,8 +81,10 @@ def no_space_message(directory: Path) -> str:
 
 
 def reserve_space(files: Iterable[tuple[Path, int]]) -> bool:
-    """Have room set aside behind what each file has now, up to its largest size in bytes. Whether there is
-    enough. Where a file system can't do that, what is free counts."""
+    """Preallocate space past the end of each file, up to its maximum size in bytes.
+
+    Return whether there is enough space. If the file system cannot preallocate, its free space decides.
+    """
     for path, max_size in files:
         with path.open("rb+") as file:
             size = os.fstat(file.fileno()).st_size
@@ -89,7 +96,7 @@ def reserve_space(files: Iterable[tuple[Path, int]]) -> bool:
 
 
 def print_command(lines: Iterable[str]) -> Sequence[str]:
-    """A command that writes these lines, and keeps its output open until they are surely read."""
+    """Return a command that prints the lines and keeps its output open until they have been read."""
     return ["/bin/sh", "-c", f'printf "%s\\n" "$@"; sleep {OUTPUT_LINGER_SECONDS}', "dwcp-last-will", *lines]
 
 
@@ -97,15 +104,19 @@ def print_command(lines: Iterable[str]) -> Sequence[str]:
 def run_if_killed(
     command: Sequence[str], *, output: int = subprocess.DEVNULL, pass_fds: Sequence[int] = ()
 ) -> Iterator[None]:
-    """If this process doesn't live to the end of the block, the command is run. It writes to `output`, and
-    has the files that it `keeps`: a lock on one is given up when it ends."""
+    """Run `command` if this process dies before the end of the block.
+
+    Args:
+        output: The file descriptor for the command's standard output.
+        pass_fds: File descriptors that the command inherits. A lock on one is held until the command exits.
+    """
     watchdog = subprocess.Popen(
         ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "dwcp-last-will", *command],
         stdin=subprocess.PIPE,
         stdout=output,
         stderr=subprocess.DEVNULL,
         pass_fds=pass_fds,
-        # What is typed at a terminal doesn't reach it.
+        # Keep terminal signals, such as Ctrl-C, away from the watchdog.
         start_new_session=True,
     )
     assert watchdog.stdin is not None

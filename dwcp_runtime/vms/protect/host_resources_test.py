@@ -29,7 +29,7 @@ def test_run_if_killed_skips_command_when_block_ends_normally(tmp_path):
     output = (tmp_path / "said").open("wb")
     with output, run_if_killed(["echo", "thaw"], output=output.fileno()):
         pass
-    # The shell has the file open for as long as it lives.
+    # The shell keeps the file open until it exits.
     pgrep = ["pgrep", "-f", "dwcp-last-will echo"]
     wait_until("the shell exits", lambda: not subprocess.run(pgrep, capture_output=True).stdout, seconds=10)
     assert (tmp_path / "said").read_bytes() == b""

@@ -1,4 +1,8 @@
-"""A machine of KubeVirt. It serves the disks, or they lie here as snapshots: devices, or files."""
+"""Point-in-time views of a KubeVirt VM.
+
+Its disks are either exported by a KubeVirt backup, or attached here as volume snapshots (block devices or
+files).
+"""
 
 from __future__ import annotations
 
@@ -22,10 +26,10 @@ from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 
 
 class SnapshotReader:
-    """Reads a disk as a connection to a hypervisor does."""
+    """Reads a volume snapshot through the `DiskReader` interface."""
 
     def __init__(self, path: str) -> None:
-        """OSError."""
+        """Open the file or block device. Raises OSError."""
         self._path = path
         self._fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         self.size = os.lseek(self._fd, 0, os.SEEK_END)
@@ -39,7 +43,7 @@ class SnapshotReader:
             raise NbdError(f"{self._path} was truncated while it was being read")
 
     def status(self, _context: str, start: int, length: int) -> Iterator[Extent]:
-        """Where it has holes. There is nothing else to be said of a snapshot."""
+        """Yield the holes and data extents. A snapshot has no other block status."""
         end = start + length
         while start < end:
             data, hole = (min(each, end) for each in next_data_range(self._fd, start, self.size))
@@ -55,11 +59,13 @@ class SnapshotReader:
 
 @dataclass(frozen=True, kw_only=True)
 class KubeVirtVm:
+    """A KubeVirt VM as a source of replication."""
+
     request: SnapshotJob
 
     @asynccontextmanager
     async def view(self, _checkpoint_id: str, *, since: str | None) -> AsyncIterator[PointInTimeView]:
-        """See `ReplicationSource`. Of snapshots nobody lists what was written since the last copy."""
+        """See `ReplicationSource`. Volume snapshots have no changed block tracking."""
         request, export = self.request, self.request.served
         with ExitStack() as stack:
             disks = []
@@ -92,9 +98,11 @@ class KubeVirtVm:
 
 
 def _delete_stale_scratch(export: BackupExport, vm: str) -> None:
-    """Remove what KubeVirt put aside for backups that ended with their machine: nobody else does, and without
-    room the guest's writes fail. Its folder for a backup is called like the mark: `getBackupPath` in
-    pkg/virt-launcher/virtwrap/storage."""
+    """Delete the scratch data of backups that ended when their VM stopped.
+
+    Nothing else deletes it, and the guest's writes fail when the volume is full. KubeVirt names a backup's
+    directory like its checkpoint: see `getBackupPath` in pkg/virt-launcher/virtwrap/storage.
+    """
     for path in (Path(export.memory).parent / vm).glob("*"):
         if not export.mark.startswith(path.name):
             shutil.rmtree(path, ignore_errors=True)
@@ -104,7 +112,9 @@ _STATE_FILES: Final = {
     NVRAM: ("the UEFI variables", "nvram/*_VARS.fd"),
     TPM: ("the TPM state", "swtpm/*/tpm2/tpm2-00.permall"),
 }
-"""In words, and where KubeVirt has them: `renderer.podVolumeMounts` in pkg/virt-controller/services."""
+"""The label and the location of each state file. See `renderer.podVolumeMounts` in KubeVirt's
+pkg/virt-controller/services.
+"""
 
 
 def _read_firmware_state(directory: Path) -> FirmwareState:

@@ -1,6 +1,6 @@
-"""A disk that KubeVirt serves over HTTPS while it makes a backup.
+"""Reads a disk that KubeVirt exports over HTTPS during a backup.
 
-Read in `pkg/storage/export/virt-exportserver` of its source.
+The protocol was taken from `pkg/storage/export/virt-exportserver` in KubeVirt's source.
 """
 
 from __future__ import annotations
@@ -22,10 +22,9 @@ from dwcp_runtime.vms.protect.nbd import CONNECTIONS_PER_DISK, RESPONSE_TIMEOUT_
 from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport
 
 CHANGES: Final = "changes"
-"""What KubeVirt says of zeros and of what was written comes together, with the flags of NBD."""
+"""The name of the dirty context. KubeVirt reports zero and dirty extents in one map, with NBD's flags."""
 
 _MAX_EXTENTS_PER_PAGE: Final = 65536
-"""Of one answer."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,10 +40,10 @@ class _Page:
 
 
 class ExportedDisk:
-    """One connection to it, which has the errors of `nbd.Connection`."""
+    """One connection to an exported disk. It raises the same errors as `nbd.Connection`."""
 
     def __init__(self, export: BackupExport, name: str, extents: Sequence[Extent] | None = None) -> None:
-        """`extents`, where another connection has asked for them. NbdError, OSError."""
+        """Pass `extents` if another connection has already fetched them. Raises NbdError or OSError."""
         self._name = name
         self._data_url, self._map_url = export.disks[name]
         self._headers = {"x-kubevirt-export-token": Path(export.token).read_text()}
@@ -57,8 +56,11 @@ class ExportedDisk:
         self.size = self.extents[-1].start + self.extents[-1].length if self.extents else 0
 
     def _list_extents(self) -> Iterator[Extent]:
-        """An answer counts up to its first gap, and its end is not the disk's: KubeVirt 1.9 joins two lists,
-        and drops the rest of the longer one."""
+        """Yield the extents of the whole disk.
+
+        A page is valid only up to its first gap, and its end need not be the end of the disk: KubeVirt 1.9
+        merges two lists and drops the rest of the longer one.
+        """
         end = 0
         while page := self._extents_from(end):
             begin = end
@@ -71,13 +73,13 @@ class ExportedDisk:
                 raise NbdError(f"{self._name}: KubeVirt's block map has a gap at byte {begin}")
 
     def _extents_from(self, offset: int) -> Sequence[_Extent]:
-        """Nothing at the end of the disk."""
+        """Return one page of extents, which is empty at the end of the disk."""
         try:
             return self._fetch_map_page(offset=offset, page_size=_MAX_EXTENTS_PER_PAGE)
         except NbdError:
             if offset == 0:
                 raise
-            # It refuses what is beyond the end. If it fails, it does so here too.
+            # The server rejects offsets past the end. If it is failing instead, this request fails too.
             self._fetch_map_page(offset=offset - 1, page_size=1)
             return ()
 
@@ -110,7 +112,7 @@ class ExportedDisk:
                 self._connection.request("GET", target, headers=self._headers)
                 response = self._connection.getresponse()
             except (ConnectionError, HTTPException):
-                # The server ends connections on which nothing was asked for a while.
+                # The server closes idle connections.
                 self._connection.close()
                 self._connection.request("GET", target, headers=self._headers)
                 response = self._connection.getresponse()
@@ -129,6 +131,6 @@ class ExportedDisk:
 
 
 def connect_to_export(export: BackupExport, name: str) -> tuple[ExportedDisk, ...]:
-    """NbdError, OSError."""
+    """Open the connections to an exported disk. Raises NbdError or OSError."""
     first = ExportedDisk(export, name)
     return (first, *(ExportedDisk(export, name, first.extents) for _ in range(CONNECTIONS_PER_DISK - 1)))

@@ -1,8 +1,8 @@
-"""A machine that runs under libvirt: its own pull backup shows the disks, its checkpoints tell what changed.
+"""Point-in-time views of a running libvirt domain, using pull backups and checkpoints.
 
-QEMU copies what the guest overwrites to scratch files. When one of them can't take it, libvirt lets the
-guest's write fail, so there is always room ahead, and the view ends before it is used up, also when this
-process is killed.
+During a backup, QEMU copies the blocks that the guest overwrites to scratch files. If a scratch file cannot
+grow, libvirt fails the guest's write. Space is therefore reserved in advance, and the backup is aborted
+before it runs out, or when this process is killed.
 """
 
 from __future__ import annotations
@@ -43,23 +43,24 @@ from dwcp_runtime.vms.protect.virsh import PROGRAM, VirshError, checked, frozen,
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM, TPM
 
 BACKUP_BEGIN_TIMEOUT_SECONDS: Final = 10.0
-"""The guest may be frozen meanwhile."""
+"""Short, because the guest may be frozen while the backup begins."""
 
 BACKUP_ABORT_TIMEOUT_SECONDS: Final = 30.0
 
 SPACE_CHECK_INTERVAL_SECONDS: Final = 0.5
 
 MIN_QEMU_VERSION_WITH_IOTHREADS: Final = (9, 0)
-"""From 7.2.14 on and below this, QEMU aborts when a reader of a disk with an I/O thread goes away, and the
-machine with it: `nbd_blockdev_client_closed` in its blockdev-nbd.c."""
+"""From 7.2.14 up to this version, QEMU aborts, and takes the VM with it, when an NBD client of a disk with an
+I/O thread disconnects. See `nbd_blockdev_client_closed` in QEMU's blockdev-nbd.c.
+"""
 
 _DIRTY_CONTEXT: Final = f"qemu:dirty-bitmap:{BITMAP}"
 
 _DOMAIN_DIRS: Final = (Path("/var/lib/libvirt/qemu"), Path("~/.config/libvirt/qemu/lib"))
-"""Where libvirt keeps what belongs to a running machine: as root, and for other users."""
+"""Where libvirt stores the files of running domains: for root, and for other users."""
 
 _TPM_DIRS: Final = (Path("/var/lib/libvirt/swtpm"), Path("~/.config/libvirt/qemu/swtpm"))
-"""And what belongs to their TPMs, by UUID: also as root, and for other users."""
+"""Where libvirt stores TPM state by UUID: for root, and for other users."""
 
 _TPM_FILE: Final = "tpm2/tpm2-00.permall"
 
@@ -67,12 +68,17 @@ ABORT_OWN_BACKUP_COMMAND: Final = (
     *("/bin/sh", "-c", f'{PROGRAM} backup-dumpxml "$1" | grep -qF "$2" && {PROGRAM} domjobabort "$1"'),
     "dwcp-end-own",
 )
-"""Ends the backup of a machine if it is served at our socket."""
+"""Aborts the backup of the domain `$1`, but only if it is exported on our socket `$2`."""
 
 
 class LibvirtVm:
-    """A libvirt domain. `key` tells the checkpoints of one protection from those of others. `without` are
-    patterns of the names of disks that are left out. For `known_keys`, see `leftovers.abandoned_prefixes`."""
+    """A libvirt domain as a source of replication.
+
+    Args:
+        key: Distinguishes the checkpoints for one receiver from those for others.
+        excluded_disks: Shell patterns for the names of disks that are not replicated.
+        known_keys: See `stale_bitmaps.abandoned_prefixes`.
+    """
 
     def __init__(
         self,
@@ -115,11 +121,11 @@ class LibvirtVm:
                 try:
                     yield await self._open_view(inspection, directory, connections)
                 except DwcpError as error:
-                    # Where the machine stopped, that is the reason.
+                    # If the VM has stopped, report that as the cause instead.
                     await self._inspect(checkpoint_id, None)
                     raise error from None
                 finally:
-                    # First the server ends, then its readers.
+                    # Stop the NBD server before disconnecting its clients.
                     await asyncio.shield(self._close_view(inspection, directory, connections))
 
     async def _inspect(self, checkpoint_id: str, since: str | None) -> _Inspection:
@@ -129,7 +135,7 @@ class LibvirtVm:
             ("dominfo", name),
             ("domjobinfo", name),
             ("dumpxml", name),
-            # By this alone libvirt tells that a display has a password. Not everybody may ask.
+            # Only this dump shows whether a display has a password. Not every user may request it.
             ("dumpxml", name, "--security-info"),
             ("dumpxml", name, "--migratable"),
             ("backup-dumpxml", name),
@@ -175,7 +181,7 @@ class LibvirtVm:
         return [name for name in names if name.startswith(prefixes)]
 
     async def _abort_own_backup(self, directory: Path) -> None:
-        """End our own backup, whether it is this run's or that of one that was killed."""
+        """Abort our backup job, whether this run or a killed run started it."""
         deadline = asyncio.get_running_loop().time() + BACKUP_ABORT_TIMEOUT_SECONDS
         while True:
             try:
@@ -196,9 +202,9 @@ class LibvirtVm:
     async def _close_view(
         self, inspection: _Inspection, directory: Path, connections: Sequence[Connection]
     ) -> None:
-        """End the backup of this run, and drop what is older than the checkpoint that it asked for."""
+        """Abort this run's backup, and delete the checkpoints that are older than its base."""
         try:
-            # While it is served the backup is ours, so there is no need to ask whose it is.
+            # A live connection proves that the backup is ours, so its owner need not be checked.
             if connections and connections[0].is_connected():
                 with suppress(VirshError):
                     abort = [("domjobabort", self.name)]
@@ -233,7 +239,7 @@ class LibvirtVm:
             with checkpoints.xml_files(xml) as files:
                 return await self._begin_backup(files)
 
-        # They begin shortly before the view, so the next view reads the writes in between again.
+        # The bitmaps start shortly before the view, so the next sync reads the writes in between again.
         await checkpoints.create(self.name, inspection.new_checkpoints)
         base_checkpoints = inspection.base_checkpoints
         try:
@@ -281,8 +287,10 @@ class LibvirtVm:
         )
 
     async def _begin_backup(self, files: Sequence[str]) -> tuple[datetime, str | None]:
-        """Begin the backup that the files describe while the guest is frozen. The instant, and why it isn't
-        frozen if it isn't."""
+        """Begin the backup that the XML files describe, while the guest is frozen.
+
+        Return the timestamp, and the reason if the guest could not be frozen.
+        """
         async with frozen(self.name) as freeze:
             timestamp = datetime.now(UTC)
             thaw = [("domfsthaw", self.name)] if freeze.failure is None else []
@@ -298,7 +306,7 @@ class LibvirtVm:
 class _Inspection:
     domain: Domain
     definition: str
-    """As another host can have it."""
+    """The domain XML in migratable form."""
     autostart: bool
     backup: str | None
     base_checkpoints: Mapping[str, str]
@@ -326,10 +334,10 @@ def _pid(domain: Domain) -> int | None:
 
 
 def _disable_bitmaps_on_old_qcow2(domain: Domain) -> Domain:
-    """The same; of qcow2 files without room for a list of changes none is asked for."""
+    """Return the domain with bitmaps disabled on the qcow2 files whose version does not support them."""
 
     def is_old(disk: DomainDisk) -> bool:
-        # One that can't be read here is on a network, and libvirt will tell.
+        # A disk that cannot be opened here is on the network. libvirt will report any problem with it.
         with suppress(OSError), Path(disk.path or "").open("rb") as file:
             return domains.is_old_qcow2(file.read(8))
         return False
@@ -341,7 +349,7 @@ def _disable_bitmaps_on_old_qcow2(domain: Domain) -> Domain:
 
 
 def _domain_dir(domain: Domain) -> Path:
-    """QEMU may write into the folder that libvirt has made for it, also under AppArmor and SELinux."""
+    """Return the domain's own libvirt directory, which QEMU may write to even under AppArmor and SELinux."""
     for directory in _DOMAIN_DIRS:
         for path in directory.expanduser().glob(f"domain-{domain.domain_id}-*"):
             return path
@@ -352,6 +360,7 @@ def _domain_dir(domain: Domain) -> Path:
 
 
 def read_firmware_state(domain: Domain, *, exclude_tpm: bool) -> FirmwareState:
+    """Read the domain's UEFI variables and TPM state."""
     files = []
     if domain.nvram_path is not None:
         files.append(
@@ -372,16 +381,17 @@ def _scratch_paths(domain: Domain, directory: Path) -> Mapping[str, Path]:
 
 
 def _max_scratch_size(disk_size: int) -> int:
-    """Bytes of a qcow2 file with all of a disk in it, its own tables included."""
+    """Return the size in bytes of a qcow2 file that holds the whole disk, including its metadata."""
     return disk_size + disk_size // 100 + (1 << 20)
 
 
 async def _watch_scratch_space(directory: Path, files: Sequence[tuple[Path, int]]) -> str:
+    """Keep reserving scratch space. When that fails, return the reason to abort the view."""
     try:
         while await asyncio.to_thread(reserve_space, files):
             await asyncio.sleep(SPACE_CHECK_INTERVAL_SECONDS)
     except FileNotFoundError:
-        # libvirt removes them at the end of a backup.
+        # libvirt deletes the scratch files when a backup ends.
         return "another program stopped the libvirt backup job that this sync was reading from"
     return no_space_message(directory)
 
@@ -389,7 +399,7 @@ async def _watch_scratch_space(directory: Path, files: Sequence[tuple[Path, int]
 async def _check_iothread_support(domain: Domain) -> None:
     version = None
     with suppress(OSError):
-        # The program that runs, also where a newer one was installed since.
+        # Query the binary that is running, because a newer one may have been installed since.
         process = await asyncio.create_subprocess_exec(
             f"/proc/{_pid(domain)}/exe", "--version", stdout=asyncio.subprocess.PIPE
         )

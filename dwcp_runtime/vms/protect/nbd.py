@@ -1,7 +1,8 @@
-"""A disk read over NBD on a unix socket: its bytes, and what is known of its blocks.
+"""A minimal NBD client that reads a disk's data and block status over a Unix socket.
 
-The protocol: https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md. Of it, what QEMU speaks: the
-fixed newstyle handshake, structured replies, one request at a time on a connection.
+It implements the subset that QEMU needs: the fixed newstyle handshake and structured replies, with one
+request at a time per connection. The protocol is specified in
+https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md.
 """
 
 from __future__ import annotations
@@ -19,25 +20,25 @@ from typing import Final
 from dwcp_runtime.vms.errors import RetryableError
 
 ALLOCATION: Final = "base:allocation"
-"""The context that tells holes and zeros."""
+"""The metadata context that reports holes and zeros."""
 
 ZERO: Final = 2
-"""Its flag for what is zero."""
+"""The flag of the allocation context for extents that read as zeros."""
 
 DIRTY: Final = 1
-"""The flag of a bitmap's context: written to since the bitmap began."""
+"""The flag of a dirty bitmap's context for extents that were written since the bitmap was created."""
 
 RESPONSE_TIMEOUT_SECONDS: Final = 60.0
-"""A disk that takes longer for one answer is as good as gone."""
+"""A disk that takes longer to respond to one request is considered failed."""
 
 MAX_READ_BYTES: Final = 32 << 20
-"""Bytes of one request: QEMU refuses more."""
+"""QEMU rejects larger read requests."""
 
 CONNECTIONS_PER_DISK: Final = 2
-"""Connections to a disk. More would keep it busier than its machine likes."""
+"""More connections would take too much of the disk's throughput away from the VM."""
 
 _MAX_STATUS_BYTES: Final = 2 << 30
-"""Bytes that one question covers. Lengths are 32 bits on the wire."""
+"""The range of one block status request. Lengths are 32 bits on the wire."""
 
 _DRAIN_BYTES: Final = 1 << 20
 
@@ -65,7 +66,7 @@ _BLOCK_STATUS: Final = 7
 
 _SIMPLE: Final = struct.Struct(">IQ")
 _SIMPLE_MAGIC: Final = 0x67446698
-"""An answer without content may be a simple one: an error or 0, and the request's number."""
+"""A reply without a payload may be a simple reply: an error number or 0, and the request's cookie."""
 
 _CHUNK: Final = struct.Struct(">HHQI")
 _CHUNK_MAGIC: Final = 0x668E33EF
@@ -78,7 +79,7 @@ _ERROR: Final = 1 << 15
 
 
 class NbdError(RetryableError):
-    """The server refused, broke the protocol, or is gone; the message says why."""
+    """The server rejected a request, violated the protocol, or disconnected."""
 
 
 @dataclass(frozen=True)
@@ -89,10 +90,10 @@ class Extent:
 
 
 class Connection:
-    """One connection to one export. One thread at a time may use it."""
+    """One connection to one export. Only one thread at a time may use it."""
 
     def __init__(self, path: Path, export: str, *, contexts: Sequence[str] = ()) -> None:
-        """NbdError if the server has no such export, or doesn't know one of the contexts."""
+        """Connect. Raises NbdError if the server lacks the export or one of the metadata contexts."""
         self._socket = socket.socket(socket.AF_UNIX)
         self._socket.settimeout(RESPONSE_TIMEOUT_SECONDS)
         self._requests = 0
@@ -169,7 +170,7 @@ class Connection:
                 raise NbdError(f"the NBD server sent {filled} of {len(part)} bytes")
 
     def status(self, context: str, start: int, length: int) -> Iterator[Extent]:
-        """What a context says of `length` bytes from `start` on, in order and without gaps."""
+        """Yield a context's extents for `length` bytes from `start`, in order and without gaps."""
         context_id, end = self._contexts[context], start + length
         while start < end:
             self._request(_BLOCK_STATUS, start, min(end - start, _MAX_STATUS_BYTES))
@@ -198,7 +199,9 @@ class Connection:
         self._send(_REQUEST.pack(_REQUEST_MAGIC, 0, kind, self._requests, offset, length))
 
     def _chunks(self) -> Iterator[tuple[int, int]]:
-        """Kind and length of each part of an answer; its content is to be read before the next one."""
+        """Yield the type and length of each reply chunk. The caller must read each payload before the
+        next.
+        """
         failure = None
         flags = 0
         while not flags & _DONE:
@@ -250,7 +253,7 @@ class Connection:
             raise NbdError(f"lost the connection to the NBD server: {error.strerror or error}") from error
 
     def is_connected(self) -> bool:
-        """Whether the server is still there."""
+        """Return whether the server still has the connection open."""
         self._socket.settimeout(0)
         try:
             return self._socket.recv(1, socket.MSG_PEEK) != b""
@@ -260,7 +263,9 @@ class Connection:
             return False
 
     def wait_closed(self, timeout: float) -> bool:
-        """Whether the server ends within this time. What it still answers is dropped."""
+        """Return whether the server closes the connection within the timeout. Pending replies are
+        discarded.
+        """
         self._socket.settimeout(timeout)
         try:
             while self._socket.recv(_DRAIN_BYTES):

@@ -12,7 +12,7 @@ REQUEST = struct.Struct(">IHHQQI")
 
 
 class FakeNbdServer(threading.Thread):
-    """Speaks the protocol as QEMU does, from the words of the specification."""
+    """An NBD server that behaves like QEMU's, written independently from the specification."""
 
     def __init__(self, path, disk, extents=(), refuses=()):
         super().__init__(daemon=True)
@@ -23,7 +23,7 @@ class FakeNbdServer(threading.Thread):
         self.start()
 
     def run(self):
-        # A client may go at any time.
+        # A client may disconnect at any time.
         with suppress(struct.error, OSError):
             self.serve()
 

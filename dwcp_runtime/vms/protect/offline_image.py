@@ -112,9 +112,12 @@ def bitmap_context(bitmap: str) -> str:
 
 @asynccontextmanager
 async def exported(chain: Sequence[Image], bitmap: str | None) -> AsyncIterator[tuple[Connection, ...]]:
-    """Provide connections that read the disk, and a dirty bitmap of its top image. UnreadableImageError.
+    """Provide connections that read the disk, and a dirty bitmap of its top image.
 
     If this process is killed, `qemu-nbd` exits because its last client has disconnected.
+
+    Raises:
+        UnreadableImageError: `qemu-nbd` is missing or cannot export the disk.
     """
     with tempfile.TemporaryDirectory(dir=runtime_dir()) as directory:
         socket = Path(directory) / "nbd"

@@ -1,4 +1,6 @@
-"""Hosts that call their machines the same, at one store: whatever one does, the copies of the other stay."""
+"""Tests that owners who use the same VM name in one replica store cannot affect each other's recovery
+points.
+"""
 
 import random
 from contextlib import AsyncExitStack, suppress
@@ -17,7 +19,7 @@ from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_
 from tests.fakes.transfer_ends import receiving
 
 HOSTS_BY_OWNER = {"one": ("kvm-1.example", "kvm-2.example"), "two": ("kvm-3.example",)}
-"""Between the hosts of one its machine moves."""
+"""A VM migrates between the hosts of its owner."""
 
 HOSTS = [host for hosts in HOSTS_BY_OWNER.values() for host in hosts]
 NAMES = ("db", "db@kvm-1.example", "db@kvm-3.example", "db@2")
@@ -27,7 +29,7 @@ SEED, STEPS = 1, 25
 
 
 class VmOwner:
-    """Who has one machine, which says on its disk whose it is."""
+    """The owner of one VM. The first bytes of the VM's disk are the owner's name."""
 
     def __init__(self, name, uuid, directory):
         self.name, self.directory, self.host, self.vm_name = name, directory, HOSTS_BY_OWNER[name][0], "db"
@@ -66,7 +68,7 @@ def stored_files(directory, owner):
 
 
 async def random_step(rng, owner, ends):
-    """What the hosts of a side do, or people with its copies."""
+    """Perform a random action of the owner's hosts, or of an administrator on the owner's recovery points."""
     match rng.choice(["protect"] * 5 + ["rename", "move", "replace", "update", "person"]):
         case "protect":
             await owner.protect(ends, keep=rng.choice([1, 3]))

@@ -1,4 +1,7 @@
-"""All disks of a running machine as of one instant, to be read while the machine goes on."""
+"""The interface between replication and the hypervisors: a point-in-time view of all disks of a VM.
+
+A view is read while the VM keeps running. Each hypervisor implements `ReplicationSource`.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from dwcp_runtime.vms.protect.nbd import Extent
 
 
 class DiskReader(Protocol):
-    """As `nbd.Connection`, whose errors it has."""
+    """Reads one disk. It has the interface of `nbd.Connection` and raises the same errors."""
 
     size: int
 
@@ -23,56 +26,68 @@ class DiskReader(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class DiskView:
+    """One disk of a point-in-time view."""
+
     name: str
-    """As in the record of the recovery point."""
+    """The disk's name in the record of the recovery point."""
     connections: tuple[DiskReader, ...]
-    """They read it as it was. The machine closes them when the view ends."""
+    """Readers of the point-in-time content. The source closes them when the view ends."""
     dirty_context: str | None
-    """The NBD context of what was written since the mark that was asked for; None where that is not known."""
+    """The NBD context with the writes since the requested checkpoint. None if they are unknown."""
     supports_bitmaps: bool = True
     encrypted: bool = False
-    """Whether the host's own file or device is. It is read as the guest sees it."""
+    """True if the file or device on the host is encrypted. The view has the plaintext that the guest sees."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class FirmwareState:
-    """What the machine keeps beside its disks."""
+    """The state that a VM has besides its disks: UEFI variables and TPM state."""
 
     contents: Mapping[str, bytes] = field(default_factory=dict, repr=False)
-    """Secrets, by the names of `recovery_points.state_files`."""
+    """The secret contents, keyed by the names in `recovery_points.state_files`."""
     missing: tuple[str, ...] = ()
-    """What it also keeps, and why that can't be read."""
+    """The state that exists but cannot be read, each entry with its reason."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PointInTimeView:
+    """All disks of a VM as of one point in time, with the metadata for a recovery point."""
+
     timestamp: datetime
-    """No disk is older than this. UTC."""
+    """No disk is older than this time, which is in UTC."""
     uuid: str | None
-    """What the hypervisor knows the machine by, whatever people call it; None if it has no such thing."""
+    """The hypervisor's identifier for the VM, which is independent of its name. None if there is none."""
     disks: tuple[DiskView, ...]
     hypervisor: str
     definition: str
-    """Both as in the record of the recovery point."""
+    """`hypervisor` and `definition` are copied to the record of the recovery point."""
     not_frozen_reason: str | None
-    """Why the guest's file systems were not frozen at the instant; None if they were."""
+    """Why the guest's file systems were not quiesced for the view. None if they were."""
     wait_for_abort: Callable[[], Awaitable[str]]
-    """Returns when the view has to end before all was read, and says why."""
+    """Returns, with the reason, when the view must end before it has been read completely."""
     checkpoint_id: str | None = None
-    """Under which the hypervisor lists what is written from now on, where it calls that as it likes."""
+    """The checkpoint that tracks the writes from now on, if the hypervisor chooses its name."""
     firmware_state: FirmwareState = FirmwareState()
     display_password: bool = False
-    """Whether a display asks for one."""
+    """True if one of the VM's displays requires a password."""
     stopped: bool = False
     autostart: bool | None = None
-    """Both as in the record of the recovery point."""
+    """`stopped` and `autostart` are copied to the record of the recovery point."""
     check_unchanged: Callable[[], Awaitable[None]] | None = None
     """Set if the disks are read directly instead of from a snapshot. It raises NotNowError if they may have
     changed since the view began. Such a view starts no dirty bitmap."""
 
 
 class ReplicationSource(Protocol):
+    """A VM that can be replicated."""
+
     def view(self, checkpoint_id: str, *, since: str | None) -> AbstractAsyncContextManager[PointInTimeView]:
-        """Show all disks as of now, for as long as the context lasts. What is written from now on is listed
-        under `mark`, and the view tells what was written since the mark `since`. All older marks of this
-        protection are dropped. NotNowError, NeverError."""
+        """Provide a view of all disks as of now, for the duration of the context.
+
+        Writes from now on are tracked under `checkpoint_id`, and the view reports the writes since the
+        checkpoint `since`. All older checkpoints for the same receiver are deleted.
+
+        Raises:
+            RetryableError: The VM cannot be viewed at the moment.
+            PermanentError: The VM's configuration or its host does not support views.
+        """

@@ -1,4 +1,8 @@
-"""Copies a machine to a receiver, once or for as long as it is asked to."""
+"""Replicates one VM to a receiver, once or at an interval.
+
+A sync opens a point-in-time view of the VM, sends the changed blocks of each disk, and then sends the record
+that completes the recovery point.
+"""
 
 from __future__ import annotations
 
@@ -38,26 +42,28 @@ from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 T = TypeVar("T")
 
 MAX_CONCURRENT_DISKS: Final = 4
-"""Each transfer spends a few round trips on its beginning and end."""
+"""Disks are sent concurrently because each transfer spends a few round trips on setup and completion."""
 
 
 KnownDisks = Mapping[str, KnownBlocks]
-"""By disk."""
+"""The known block digests, by disk name."""
 
 SYNC_ERRORS: Final = (DwcpError, VmError)
 
 INITIAL_BACKOFF_SECONDS: Final = 5.0
-"""After a first failure. Each further one doubles it, up to the time between two copies."""
+"""The delay after the first failure. It doubles with each further failure, up to the replication interval."""
 
 MIN_DELAY_SECONDS: Final = 1.0
-"""Where a copy takes longer than the time to the next one."""
+"""The delay between syncs when a sync takes longer than the replication interval."""
 
 REPORT_INTERVAL_SECONDS: Final = 3600.0
-"""What still holds a copy up is told again after that."""
+"""An error that persists is reported again after this long."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ReplicationSettings:
+    """The settings of a replication that are stored in each recovery point's record."""
+
     vm: str
     host: str
     every_seconds: int | None
@@ -65,7 +71,10 @@ class ReplicationSettings:
 
 
 class PointSender:
-    """One point. `run` may be called once. `before` is what is known of each disk as of the last view."""
+    """Sends one recovery point. `run` may be called only once.
+
+    `previous` has the block digests of each disk as of the previous view.
+    """
 
     def __init__(
         self,
@@ -81,11 +90,11 @@ class PointSender:
         self._dial = dial
         self._previous = previous
         self.known: dict[str, KnownBlocks] | None = None
-        """The same as of this view, whatever came of the point; None where the view was not looked at."""
+        """The digests as of this view, even if the sync failed. None until the disks have been mapped."""
         self.dirty_bytes = 0
-        """Bytes of the disks that may differ from the last view."""
+        """The number of bytes that may differ from the previous view."""
         self.diverged_reason: str | None = None
-        """Why the receiver has put the point aside; None: it is the newest there."""
+        """Why the receiver has set the recovery point aside as diverged. None if it is the latest."""
         self.retention_cost: RetentionCost | None = None
         """Reported by a receiver without reflinks for the first recovery point, and while it does not fit."""
         # A receiver without the capability would refuse the name.
@@ -97,7 +106,9 @@ class PointSender:
         self._started_at = asyncio.get_running_loop().time()
 
     async def run(self) -> Record:
-        """The record of the point, once the receiver has all of it. DwcpError."""
+        """Send the recovery point, and return its record once the receiver has all of it. Raises
+        DwcpError.
+        """
         view_id = self._view.timestamp.isoformat()
         sources = await asyncio.gather(
             *(
@@ -192,30 +203,34 @@ class PointSender:
 
 @dataclass(frozen=True, kw_only=True)
 class SyncResult:
+    """The outcome of a successful sync."""
+
     record: Record
     age: float
-    """Seconds from its instant to its arrival."""
+    """The replication lag: seconds from the recovery point's timestamp to its arrival."""
     seconds: float
-    """From the begin of the copy to then."""
+    """The duration of the sync."""
     dirty_bytes: int
     progress: Progress
     diverged_reason: str | None
-    """Why the receiver has put it aside; None: it is the newest there."""
+    """Why the receiver has set the recovery point aside as diverged. None if it is the latest."""
     retention_cost: RetentionCost | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
 class SyncCallbacks:
+    """The callbacks through which a `Protector` reports its events."""
+
     on_start: Callable[[PointInTimeView, DigestCache], None]
     on_complete: Callable[[SyncResult], None]
     on_retry: Callable[[str, float], None]
-    """Why, and in how many seconds it tries again."""
+    """Receives the reason for a failure, and the seconds until the retry."""
     on_mismatch: Callable[[Mismatch], None] = lambda _: None
 
 
 @dataclass(frozen=True, kw_only=True)
 class SyncSchedule:
-    """When the next copy is due, and what to say meanwhile. Times are seconds of one clock."""
+    """Decides when the next sync is due and which failures to report. Times are seconds on one clock."""
 
     interval: float
     failures: int = 0
@@ -223,12 +238,12 @@ class SyncSchedule:
     reported_at: float = 0.0
 
     def after_success(self, *, started_at: float, now: float) -> tuple[SyncSchedule, float]:
-        """A copy that began then is complete. How long to wait for the next one."""
+        """Return the new schedule and the delay until the next sync."""
         delay = max(MIN_DELAY_SECONDS, started_at + self.interval - now)
         return SyncSchedule(interval=self.interval), delay
 
     def after_failure(self, reason: str, *, now: float) -> tuple[SyncSchedule, float, bool]:
-        """There is no copy. How long to wait, and whether to say why."""
+        """Return the new schedule, the delay until the retry, and whether to report the failure."""
         delay = min(self.interval, INITIAL_BACKOFF_SECONDS * 2 ** min(self.failures, 20))
         should_report = reason != self.last_reason or now - self.reported_at >= REPORT_INTERVAL_SECONDS
         after = replace(self, failures=self.failures + 1)
@@ -239,7 +254,7 @@ class SyncSchedule:
 
 @dataclass
 class Protector:
-    """One machine to one receiver. `memory` is the file in which it remembers between two copies."""
+    """Replicates one VM to one receiver. `digest_path` is the file of its `DigestCache`."""
 
     source: ReplicationSource
     settings: ReplicationSettings
@@ -257,6 +272,7 @@ class Protector:
         return self._sender.progress() if self._sender else None
 
     async def run(self, interval: float) -> NoReturn:
+        """Sync every `interval` seconds until canceled. Failures are retried with backoff."""
         loop = asyncio.get_running_loop()
         schedule = SyncSchedule(interval=interval)
         while True:
@@ -271,7 +287,7 @@ class Protector:
             await asyncio.sleep(delay)
 
     async def sync(self) -> SyncResult:
-        """Make one recovery point. One of HINDRANCES where that can't be."""
+        """Create one recovery point. Raises one of `SYNC_ERRORS` on failure."""
         try:
             return await self._connect_and_sync()
         except DwcpError as error:
@@ -288,7 +304,7 @@ class Protector:
     async def _connect_and_sync(self) -> SyncResult:
         started_at, line = time.monotonic(), ControlConnectionCache()
         try:
-            # The machine is left alone while nobody would take a copy.
+            # Connect first, so that the VM is not disturbed while the receiver is unavailable.
             capabilities = await self._connect(line)
             optional = capabilities & (Capability.UUID | Capability.RETENTION)
             request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
@@ -300,7 +316,7 @@ class Protector:
         cache = await asyncio.to_thread(DigestCache.read, self.digest_path)
         checkpoint_id = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
         async with self.source.view(checkpoint_id, since=cache.checkpoint_id) as view:
-            # Another machine may have taken the name.
+            # Another VM may have taken over the name.
             cache = cache.for_vm(view.uuid)
             self.callbacks.on_start(view, cache)
             known, position = await self._trusted_digests(view, cache)
@@ -364,7 +380,7 @@ class Protector:
         return {}, position
 
     async def _connect(self, line: ControlConnectionCache) -> Capability:
-        """What the receiver and this side can do."""
+        """Open the control connection, and return the capabilities that both peers support."""
         channel = await self.dial(SocketOptions())
         try:
             agreement = await negotiate(channel, self.request.offer, initiator=True)
@@ -385,11 +401,12 @@ def from_os_error(error: OSError) -> RetryableError:
 
 
 def error_message(error: Exception) -> str:
-    """One of HINDRANCES in words."""
+    """Return the user-facing message for one of `SYNC_ERRORS`."""
     return error.display_message if isinstance(error, DwcpError) else str(error)
 
 
 async def _run_unless_aborted(work: Awaitable[T], view: PointInTimeView) -> T:
+    """Await `work`, but cancel it and raise RetryableError if the view is aborted first."""
     work_task = asyncio.ensure_future(work)
     abort_task = asyncio.ensure_future(view.wait_for_abort())
     try:

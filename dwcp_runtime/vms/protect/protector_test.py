@@ -37,7 +37,7 @@ CHANGES = "changes"
 
 
 class FakeDiskReader:
-    """A disk as it was, in the place of a connection to QEMU."""
+    """Stands in for an NBD connection to a point-in-time view of a disk."""
 
     def __init__(self, vm, content, written):
         self.vm, self.content, self.written = vm, content, written
@@ -58,7 +58,7 @@ class FakeDiskReader:
 
 
 class FakeVm:
-    """Disks of random bytes, and lists of what was written since each mark."""
+    """A VM with disks of random bytes, and a set of dirty blocks for each checkpoint."""
 
     def __init__(self, uuid=None, **disks):
         self.uuid = uuid
@@ -130,7 +130,7 @@ def make_protector(source, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET,
 
 
 async def sync_and_verify(vm, ends, tmp_path, **options):
-    """One whole copy, which has what the disks have."""
+    """Run one sync, and assert that the recovery point matches the VM's disks."""
     result = await make_protector(vm, ends, tmp_path, **options).sync()
     for disk, content in vm.disks.items():
         assert find_newest_point(ends.directory, "web-1").disk(disk).read_bytes() == content
@@ -156,7 +156,7 @@ async def test_incremental_sync_reads_only_dirty_blocks(ends, tmp_path):
     assert vm.blocks_read == set(range(BLOCKS + 1))
     vm.write("vda", 7)
     vm.write("vda", BLOCKS)
-    # What is remembered outlives the process.
+    # The digest cache outlives the process.
     result = await sync_and_verify(vm, ends, tmp_path)
     # Block 0 is the slice that checks changed block tracking.
     assert vm.blocks_read == {0, 7, BLOCKS}
@@ -167,7 +167,7 @@ async def test_digest_cache_is_ignored_for_new_vm_with_same_name(tmp_path):
     async with receiving(tmp_path / "there", offer=Offer(capabilities=ALL & ~Capability.UUID)) as ends:
         old = FakeVm(uuid="5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", vda=BLOCKS * MIN_BLOCK)
         await sync_and_verify(old, ends, tmp_path)
-        # Its disk was made of the other one's, with the list of changes that is on it.
+        # The new VM's disk was cloned from the old one, including its dirty bitmap.
         new = FakeVm(uuid="c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")
         new.disks, new.bitmaps = {"vda": bytearray(random_bytes(BLOCKS * MIN_BLOCK, seed=2))}, old.bitmaps
         await sync_and_verify(new, ends, tmp_path)
@@ -335,7 +335,7 @@ async def test_sync_after_failover_is_reported_as_diverged(tmp_path):
         assert (await sync_and_verify(vm, ends, tmp_path)).diverged_reason is None
         commit_failover(ends.directory, "web-1", by="ann", point=None, now=datetime.now(UTC))
         assert "has failed over" in (await make_protector(vm, ends, tmp_path).sync()).diverged_reason
-        # A peer without the word for it isn't told, and its copy is there all the same.
+        # A peer without the capability is not notified, but its recovery point is still stored.
         offer = Offer(capabilities=ALL & ~Capability.BUNDLES)
         assert (await make_protector(vm, ends, tmp_path, offer=offer).sync()).diverged_reason is None
         assert [each.diverged for each in list_points(ends.directory, "web-1")] == [False, True, True]

@@ -1,8 +1,8 @@
-"""Machines that run under Proxmox VE.
+"""Point-in-time views of a VM under Proxmox VE.
 
-Their QEMU is looked at by the monitor that Proxmox uses, too, and under the lock that Proxmox takes before
-it changes a machine: `lock_config` in its src/PVE/AbstractConfig.pm. As soon as somebody waits for that lock,
-the view ends.
+The VM's QEMU is controlled through the QMP socket that Proxmox VE also uses, while holding the lock that
+Proxmox VE takes before it changes a VM (`lock_config` in its src/PVE/AbstractConfig.pm). The view is aborted
+as soon as another process waits for that lock.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from dwcp_runtime.vms.protect.qemu import QemuVm
 from dwcp_runtime.vms.recovery_points import proxmox_config
 
 ROOT: Final = Path(os.environ.get("DWCP_PROXMOX_ROOT", "/"))
-"""Tests have a host of their own below another folder."""
+"""Tests set this to the directory of a fake host."""
 
 _CONFIG_DIR: Final = "etc/pve/qemu-server"
-"""Configurations of the machines of this node. One that moves away takes its own along."""
+"""The configurations of this node's VMs. A VM that migrates away takes its file along."""
 _LOCK_DIR: Final = "var/lock/qemu-server"
 _RUN_DIR: Final = "var/run/qemu-server"
 
 LOCK_POLL_INTERVAL_SECONDS: Final = 0.5
-"""From one look at who waits for the lock to the next. Proxmox gives up after 10."""
+"""How often to check for lock waiters. Proxmox VE gives up after 10 seconds."""
 
 
 def is_proxmox_host() -> bool:
@@ -41,7 +41,7 @@ def is_proxmox_host() -> bool:
 
 
 class ProxmoxVm:
-    """The one with this number. `key`, `scratch` and `without` are those of `QemuVm`."""
+    """The Proxmox VE VM with this ID. For `key`, `scratch` and `excluded_disks`, see `QemuVm`."""
 
     def __init__(self, vmid: str, *, key: str, scratch: Path, excluded_disks: Sequence[str] = ()) -> None:
         self._vmid = vmid
@@ -83,15 +83,15 @@ class ProxmoxVm:
                     hypervisor="proxmox",
                     definition=without_passwords(text),
                     wait_for_abort=lambda: _wait_for_abort(view, lock),
-                    # Proxmox makes one whenever somebody looks.
+                    # Proxmox VE generates a new password for each console session.
                     display_password=False,
                 )
 
 
 def list_vms() -> Iterator[tuple[str, str, bool]]:
-    """The ID and UUID of each VM on this host, and whether it is running."""
+    """Yield the ID and UUID of each VM on this host, and whether it is running."""
     for path in (ROOT / _CONFIG_DIR).glob("*.conf"):
-        # One may go meanwhile.
+        # A VM may be removed in the meantime.
         with suppress(OSError):
             uuid = proxmox_config.identity(path.stem, path.read_text(errors="replace"))
             yield path.stem, uuid or "", _is_running(path.stem)
@@ -112,7 +112,7 @@ def _read_config(vmid: str) -> str:
 
 
 def without_passwords(text: str) -> str:
-    """What a copy has of a configuration."""
+    """Return the current part of a VM configuration, without its secrets, for the recovery point."""
     lines = []
     for line in proxmox_config.strip_sections(text).splitlines():
         name, _, value = line.partition(":")
@@ -133,7 +133,7 @@ def _locked(vmid: str) -> Iterator[IO[str]]:
         try:
             yield file
         finally:
-            # Who tidies up if this process is killed has the file, too, for a moment more.
+            # Unlock explicitly, because the cleanup watchdog keeps the file open a moment longer.
             fcntl.flock(file, fcntl.LOCK_UN)
 
 
@@ -150,6 +150,6 @@ async def _wait_for_abort(view: PointInTimeView, lock: IO[str]) -> str:
 
 
 def has_lock_waiter(file: os.stat_result, locks: str) -> bool:
-    """Whether somebody waits for a lock on the file, by what proc_locks(5) tells."""
+    """Return whether a process waits for a lock on the file. `locks` is the content of proc_locks(5)."""
     device = f"{os.major(file.st_dev):02x}:{os.minor(file.st_dev):02x}"
     return re.search(rf"^\d+: +-> .* {device}:{file.st_ino} ", locks, re.MULTILINE) is not None

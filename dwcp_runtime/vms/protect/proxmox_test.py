@@ -18,7 +18,7 @@ LOCK_WAITER_SCRIPT = "import fcntl, sys; fcntl.flock(open(sys.argv[1]), fcntl.LO
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    """A folder in the place of the host's root."""
+    """A directory that stands in for the root of a Proxmox VE host."""
     monkeypatch.setattr(proxmox, "ROOT", tmp_path)
     for each in ("etc/pve/qemu-server", "var/lock/qemu-server", "var/run/qemu-server"):
         (tmp_path / each).mkdir(parents=True)

@@ -1,4 +1,8 @@
-"""A machine that runs under a QEMU without libvirt."""
+"""Point-in-time views of a VM that runs under QEMU without libvirt, controlled through QMP.
+
+Do not rename this module. If a sync is killed, its watchdog runs the module with `python -m` to clean up, and
+a service that was started before an upgrade still uses the old name.
+"""
 
 from __future__ import annotations
 
@@ -40,29 +44,29 @@ from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM
 
 MIN_VERSION: Final = (7, 1)
-"""The first QEMU whose guests don't notice when a view breaks."""
+"""The first QEMU version in which a broken view does not affect the guest."""
 
 MIN_VERSION_WITH_IOTHREADS: Final = (10, 0)
-"""Older ones can end when disks with I/O threads are looked at, or were not tried."""
+"""Older versions can crash during a view of disks with I/O threads, or have not been tested."""
 
 POLL_INTERVAL_SECONDS: Final = 1.0
 
 _DIRTY_CONTEXT: Final = f"qemu:dirty-bitmap:{CHANGES_BITMAP}"
 
 _CLEANUP_COMMAND: Final = (sys.executable, "-m", "dwcp_runtime.vms.protect.qemu")
-"""Is told the path of the monitor."""
+"""Takes the path of the QMP socket as its argument."""
 
 _MIGRATION_RUN_STATES: Final = frozenset(
     {"inmigrate", "postmigrate", "finish-migrate", "preconfig", "restore-vm"}
 )
-"""States of a QEMU in which its disks belong to another one, or to nobody yet."""
+"""Run states in which the disks belong to another QEMU process, or to none yet."""
 
 _ACTIVE_MIGRATION_STATES: Final = frozenset(
     {"setup", "active", "device", "pre-switchover", "postcopy-active", "postcopy-paused"}
 )
 
 _NO_UUID: Final = "00000000-0000-0000-0000-000000000000"
-"""What QEMU tells where it was started without `-uuid`."""
+"""The UUID that QEMU reports if it was started without `-uuid`."""
 
 TPM_NOT_REPLICATED: Final = f"{TPM_LABEL}: swtpm stores it in a directory that QEMU does not report"
 
@@ -71,17 +75,19 @@ _SOCKET: Final = re.compile(r"(?:disconnected:)?unix:(.*?)(?:,server=on|,server|
 
 @dataclass(frozen=True, kw_only=True)
 class QemuVm:
+    """A QEMU process as a source of replication."""
+
     path: Path
-    """Of its QMP socket."""
+    """The path of the QMP socket."""
     key: str
-    """Tells the marks of one protection from those of others."""
+    """Distinguishes the bitmaps for one receiver from those for others."""
     scratch: Path
     lock: int | None = None
-    """A file by whose lock other programs leave the disks alone; they need that socket, too."""
+    """The descriptor of a locked file that keeps other programs off the disks. They share the QMP socket."""
     excluded_disks: Sequence[str] = ()
-    """Patterns of disks that are left out."""
+    """Shell patterns for the names of disks that are not replicated."""
     no_freeze_reason: str | None = None
-    """Why the guest must not be frozen."""
+    """If set, the guest is not frozen, and this is reported as the reason."""
     final: FinalPoint | None = None
     """Enables a final recovery point if QEMU outlives its guest, as it does with `-no-shutdown`."""
 
@@ -106,7 +112,7 @@ class QemuVm:
             images = await asyncio.to_thread(_fingerprints, disks, monitor.pid)
             base_bitmaps = self._bitmap_names(since, images) if since else {}
             await self._remove_old_bitmaps(monitor, disks, keep=base_bitmaps)
-            # Else the scratch files of a killed run would grow until the next one.
+            # Clean up after a kill, or the scratch files would keep growing until the next run.
             lock_fds = () if self.lock is None else (self.lock,)
             once = await self._final_point(monitor)
             with once or nullcontext(), run_if_killed([*_CLEANUP_COMMAND, str(self.path)], pass_fds=lock_fds):
@@ -116,7 +122,7 @@ class QemuVm:
                     )
                     yield replace(view, stopped=True, not_frozen_reason=None) if once else view
                 except DwcpError as error:
-                    # Where the machine stopped, that is the reason.
+                    # If the VM has stopped, report that as the cause instead.
                     await _check_not_migrating(monitor)
                     raise error from None
                 finally:
@@ -146,7 +152,7 @@ class QemuVm:
             monitor.close()
 
     def _bitmap_names(self, checkpoint_id: str, images: Mapping[str, str]) -> dict[str, str]:
-        """The name of each disk's dirty bitmap for a mark."""
+        """Return the name of each disk's dirty bitmap for a checkpoint."""
         return {
             disk: bitmap_name(self._bitmap_prefix + checkpoint_id, disk, each)
             for disk, each in images.items()
@@ -170,14 +176,14 @@ class QemuVm:
     ) -> PointInTimeView:
         await server.start()
         for disk in disks:
-            # It begins a little before the view: what is written in between is read once more.
+            # The bitmap starts shortly before the view, so the next sync reads the writes in between again.
             await monitor.execute(
                 "block-dirty-bitmap-add",
                 {"node": disk.node, "name": new[disk.name], "granularity": GRANULARITY},
             )
         await qemu_disks.insert_nodes(monitor, disks, scratch_dir=self.scratch)
         for disk in disks:
-            # QEMU does it again at the instant, and the guest's disks stand still meanwhile.
+            # Flush in advance. QEMU flushes again when the view begins, and guest I/O stalls while it does.
             await server.flush(disk.nodes.bottom, disk.name)
         async with _frozen(monitor, self.no_freeze_reason) as not_frozen_reason:
             timestamp = datetime.now(UTC)
@@ -208,7 +214,7 @@ class QemuVm:
 
 
 class _NbdServer:
-    """QEMU's own NBD server, for one view at a time."""
+    """QEMU's built-in NBD server, which serves one view at a time."""
 
     def __init__(self, monitor: Monitor) -> None:
         self._monitor = monitor
@@ -216,7 +222,7 @@ class _NbdServer:
         self._connections: list[Connection] = []
 
     async def start(self) -> None:
-        """Have QEMU listen at a socket that only this user can open."""
+        """Make QEMU listen on a socket that only this user can open."""
         async with self._monitor.session() as session:
             with socket.socket(socket.AF_UNIX) as listening:
                 listening.bind(str(self._path))
@@ -228,13 +234,13 @@ class _NbdServer:
                 raise RetryableError(f"another program is using QEMU's NBD server: {error}") from error
 
     async def flush(self, node: str, name: str) -> None:
-        """Have what the guest has written to a disk on stable storage, while the guest goes on."""
+        """Flush a disk's writes to stable storage while the guest keeps running."""
         async with self.export_temporarily(node, f"{PREFIX}flush-{name}") as connection:
             await asyncio.to_thread(connection.flush)
 
     @asynccontextmanager
     async def export_temporarily(self, node: str, name: str) -> AsyncIterator[Connection]:
-        """Serve a node for a moment, as it is now. `name` is used by nobody else."""
+        """Export the live content of a node for the duration of the block. `name` must be unique."""
         await self._monitor.execute(
             "block-export-add", {"type": "nbd", "id": name, "node-name": node, "name": name}
         )
@@ -246,7 +252,7 @@ class _NbdServer:
             await self._monitor.execute("block-export-del", {"id": name, "mode": "hard"})
 
     async def export(self, node: str, name: str, bitmap: tuple[str, str] | None) -> tuple[Connection, ...]:
-        """Serve a node as `name`, with a dirty bitmap given as node and name. The connections to it."""
+        """Export a node as `name`, and return connections to it. `bitmap` is a node and a bitmap name."""
         bitmaps = [{"node": bitmap[0], "name": bitmap[1]}] if bitmap else []
         await self._monitor.execute(
             "block-export-add",
@@ -257,7 +263,7 @@ class _NbdServer:
         return connections
 
     async def stop(self) -> None:
-        """Also the server of a run that was killed. Another program's goes on."""
+        """Stop our server, even if a killed run started it. Another program's server keeps running."""
         if self._is_ours():
             await self._monitor.execute("nbd-server-stop")
         self._path.unlink(missing_ok=True)
@@ -265,7 +271,7 @@ class _NbdServer:
             self._connections.pop().close()
 
     def _is_ours(self) -> bool:
-        """Whether the socket that was made under our name is still open. To try it would worry QEMU's log."""
+        """Return whether our socket is still open. A test connection would cause errors in QEMU's log."""
         open_sockets = Path("/proc/net/unix").read_text().splitlines()
         return any(line.endswith(f" {self._path}") for line in open_sockets)
 
@@ -281,7 +287,7 @@ async def _frozen(monitor: Monitor, no_freeze_reason: str | None) -> AsyncIterat
 
 
 async def _agent_socket(monitor: Monitor) -> Path | str:
-    """The socket, or why there is none that could be used."""
+    """Return the path of the guest agent's socket, or the reason why no usable socket exists."""
     for parent in ("/machine/peripheral", "/machine/peripheral-anon"):
         for child in await monitor.execute("qom-list", {"path": parent}):
             if child["type"] != "child<virtserialport>":
@@ -319,7 +325,7 @@ async def _read_firmware_state(monitor: Monitor, server: _NbdServer) -> Firmware
     except NotRunningError:
         raise
     except (QmpError, NbdError) as error:
-        # The disks are worth a copy without them.
+        # The disks are worth replicating even without the UEFI variables.
         return FirmwareState(missing=(*missing, f"{NVRAM_LABEL}: {error}"))
 
 
@@ -337,7 +343,7 @@ async def _has_tpm(monitor: Monitor) -> bool:
     except NotRunningError:
         raise
     except QmpError:
-        # It was built without any.
+        # This QEMU was built without TPM support.
         return False
 
 
@@ -373,7 +379,7 @@ async def _check_supported(monitor: Monitor, *, has_disk_lock: bool) -> None:
     if not await monitor.execute("query-iothreads"):
         return
     if not has_disk_lock:
-        # 10.0 stopped answering the guest for good, with copies and others' snapshots in turn.
+        # QEMU 10.0 hung guest I/O permanently when syncs alternated with another program's snapshots.
         raise PermanentError(
             "the VM has I/O threads, so replication could hang its disks. Restart the VM without I/O "
             "threads, or run it under libvirt"
@@ -399,7 +405,7 @@ async def _check_not_migrating(monitor: Monitor) -> None:
 
 
 async def _clean_up(monitor: Monitor, server: _NbdServer) -> None:
-    """Take out what is ours, also what was left by a run that was killed. The marks stay."""
+    """Remove our exports and block nodes, including those of a killed run. The dirty bitmaps stay."""
     with suppress(NotRunningError):
         await server.stop()
         await qemu_disks.remove_nodes(monitor)
@@ -413,7 +419,7 @@ def _command_line(pid: int) -> list[str]:
 
 
 async def _clean_up_after_kill(path: Path) -> None:
-    """Take out what a killed run put in. One that began meanwhile does it itself."""
+    """Remove what a killed run left in QEMU. If a new run has started since, it cleans up instead."""
     with suppress(RetryableError):
         monitor = await SharedMonitor.connect(path)
         with exclusive_lock(str(monitor.pid)):

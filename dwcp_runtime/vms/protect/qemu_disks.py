@@ -1,9 +1,9 @@
-"""The disks of a running QEMU, and what is put between them and their devices, so that they can be read as
-they were.
+"""Lists the disks of a running QEMU, and inserts the block nodes that provide a point-in-time view of them.
 
-A node copies what the guest overwrites to a scratch file. All disks get theirs by one command, which is the
-instant. When the scratch file is full or too slow, QEMU gives the view up and the guest's write goes on, also
-when nobody is there any more who could tidy up: `on-cbw-error` and `cbw-timeout` of `copy-before-write` in
+A `copy-before-write` filter saves each block to a scratch file before the guest overwrites it. One QMP
+command activates the filters of all disks, which makes the view consistent across disks. If a scratch file is
+full or too slow, QEMU breaks the view and lets the guest's write proceed, even if this process is no longer
+there to clean up. See `on-cbw-error` and `cbw-timeout` in
 https://www.qemu.org/docs/master/interop/qemu-qmp-ref.html.
 """
 
@@ -34,22 +34,22 @@ from dwcp_runtime.vms.protect.qemu_graph import (
 from dwcp_runtime.vms.protect.qmp import Monitor, NotRunningError, QmpError
 
 CBW_TIMEOUT_SECONDS: Final = 3
-"""A write of the guest that waits longer for the scratch file goes on without it."""
+"""A guest write that waits longer for the scratch file proceeds without it, which breaks the view."""
 
 GRANULARITY: Final = 1 << 16
-"""Bytes that are noted as written to at once: QEMU's own choice for most disks, and libvirt's."""
+"""The bytes per bit of a dirty bitmap. This is QEMU's default for most disks, and libvirt's."""
 
 CHANGES_BITMAP: Final = "changes"
-"""The list of what was written since the last view, as this one shows it."""
+"""The name of the exported bitmap, which has the writes since the previous view."""
 
 _UNLIMITED_THROTTLE_GROUP: Final = f"{PREFIX}no-limits"
-"""QEMU's filter that does nothing but limit has to have a group with limits. This one has none."""
+"""QEMU's throttle filter is used as a pass-through node. It requires a group, and this one has no limits."""
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,62}")
 _PERIPHERAL: Final = re.compile(r"/machine/peripheral/([^/]+)")
 
 _FLASH: Final = re.compile(r"/machine/[^/]+\.flash\d+")
-"""The chips with UEFI and its variables."""
+"""Matches the flash chips that hold the UEFI firmware and its variables."""
 
 _WITH_BACKING: Final = frozenset({"qcow2", "qcow", "qed", "vmdk"})
 """The image formats that can have a backing file."""
@@ -58,7 +58,7 @@ _CLUSTER: Final = 512
 _BLANK_IMAGE: Final = b"".join(
     part.ljust(_CLUSTER, b"\0")
     for part in (
-        # One cluster that nobody wrote to. Its tables follow: https://www.qemu.org/docs/master/interop/qcow2.html.
+        # One unallocated cluster. The tables follow: https://www.qemu.org/docs/master/interop/qcow2.html.
         struct.pack(
             ">4sIQIIQIIQQIIQ", b"QFI\xfb", 2, 0, 0, 9, _CLUSTER, 0, 1, _CLUSTER, 2 * _CLUSTER, 1, 0, 0
         ),
@@ -67,7 +67,9 @@ _BLANK_IMAGE: Final = b"".join(
         struct.pack(">4H", 1, 1, 1, 1),
     )
 )
-"""An image in qcow2 without content: it can have a backing file, and a disk that is one is left alone."""
+"""An empty qcow2 image. A node with it can have a backing file, and QEMU protects a node that serves as
+one.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,22 +80,22 @@ class QemuDisk:
     node: str
     size: int
     bitmaps: frozenset[str]
-    """Its dirty bitmaps that record and can be read."""
+    """The names of the disk's dirty bitmaps that are recording and consistent."""
     read_only: bool
     encrypted: bool = False
-    """Whether QEMU decrypts it for the guest."""
+    """True if QEMU decrypts the disk for the guest."""
     layers: tuple[Layer, ...] = ()
     """Its filters and images, from top to bottom."""
     nodes: ViewNodes = field(default_factory=ViewNodes.new, compare=False)
 
     @property
     def export_node(self) -> str:
-        """The node that reads it as it was. Nobody writes to a read-only one."""
+        """The node that reads the point-in-time content. A read-only disk needs no snapshot."""
         return self.nodes.bottom if self.read_only else self.nodes.access
 
 
 def parse_disks(blocks: Sequence[Mapping[str, Any]]) -> tuple[QemuDisk, ...]:
-    """From the answer to `query-block`, without removable media and flash chips."""
+    """Parse the response to `query-block`, omitting removable media and flash chips."""
     result: list[QemuDisk] = []
     for block in blocks:
         inserted, device = block.get("inserted"), block.get("qdev")
@@ -130,8 +132,10 @@ def _layers(image: Mapping[str, Any] | None) -> Iterator[Layer]:
 
 
 def nvram_node(blocks: Sequence[Mapping[str, Any]]) -> str | None:
-    """The node of the flash chip with the variables of UEFI, from the same answer. Its program is in one that
-    nobody writes to, or in the same one."""
+    """Return the node of the flash chip that holds the UEFI variables, given the response to `query-block`.
+
+    The firmware code is either in a read-only chip or in the same chip.
+    """
     chips = {
         each["qdev"]: each["inserted"]["node-name"]
         for each in blocks
@@ -141,7 +145,7 @@ def nvram_node(blocks: Sequence[Mapping[str, Any]]) -> str | None:
 
 
 def _disk_name(block: Mapping[str, Any], device: str, *, taken: Iterable[str]) -> str:
-    """The id of the device, else that of the drive, else a number."""
+    """Name a disk after its device ID, or failing that its drive ID, or failing that a number."""
     peripheral = _PERIPHERAL.match(device)
     device_id = peripheral[1] if peripheral else device
     for name in (device_id, block.get("device", "")):
@@ -159,14 +163,18 @@ async def query_graph(monitor: Monitor) -> BlockGraph:
 
 
 async def query_disks(monitor: Monitor) -> tuple[QemuDisk, ...]:
-    """NotNowError while others work with the disks."""
+    """Return the VM's disks. Raises RetryableError while another program is operating on them."""
     if reason := busy_reason(await query_graph(monitor)):
         raise RetryableError(reason)
     return parse_disks(await monitor.execute("query-block"))
 
 
 async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_dir: Path) -> None:
-    """All that the disks need, without any effect yet. NotNowError if others begin to work with them."""
+    """Insert the block nodes for a view. They have no effect until `start_copy_before_write`.
+
+    Raises:
+        RetryableError: Another program has started to operate on the disks.
+    """
     await _try_execute(monitor, "object-add", {"qom-type": "throttle-group", "id": _UNLIMITED_THROTTLE_GROUP})
     for disk in disks:
         nodes = disk.nodes
@@ -175,7 +183,7 @@ async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_d
         if not disk.read_only:
             await _add_passthrough(monitor, nodes.top, nodes, below=nodes.bottom)
             await _add_guard(monitor, nodes.guard, nodes, backing=nodes.top)
-            # It has no name: nothing is left behind when QEMU closes it.
+            # The file is anonymous, so nothing remains after QEMU closes it.
             with tempfile.TemporaryFile(dir=scratch_dir) as scratch:
                 os.truncate(scratch.fileno(), disk.size)
                 await _add_file(monitor, nodes.scratch, scratch)
@@ -184,7 +192,7 @@ async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_d
         raise RetryableError(reason)
     if any(block_graph.attached.get(disk.device) != disk.node for disk in disks):
         raise RetryableError("another program has just changed the VM's disks")
-    # From here on, what others put above a disk gets between it and our bottom, too.
+    # From here on, a filter that another program puts above a disk also ends up below our bottom node.
     for disk in disks:
         if not disk.read_only:
             await monitor.execute("qom-set", _drive_property(disk.device, disk.nodes.top))
@@ -202,7 +210,7 @@ async def insert_nodes(monitor: Monitor, disks: Sequence[QemuDisk], *, scratch_d
 
 
 async def start_copy_before_write(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
-    """From now on what is overwritten is copied, on all of these disks."""
+    """Activate the filters of all disks atomically. This is the view's point in time."""
     tops = [
         _passthrough_options(disk.nodes.top, below=disk.nodes.filter) for disk in disks if not disk.read_only
     ]
@@ -211,7 +219,7 @@ async def start_copy_before_write(monitor: Monitor, disks: Sequence[QemuDisk]) -
 
 
 async def add_snapshot_access(monitor: Monitor, disks: Sequence[QemuDisk]) -> None:
-    """Make the nodes that read the disks as they were when it began."""
+    """Add the nodes that read the disks as they were when the filters were activated."""
     for disk in disks:
         if not disk.read_only:
             reader = {"driver": "snapshot-access", "node-name": disk.nodes.access, "file": disk.nodes.filter}
@@ -219,8 +227,10 @@ async def add_snapshot_access(monitor: Monitor, disks: Sequence[QemuDisk]) -> No
 
 
 async def copy_bitmap(monitor: Monitor, disk: QemuDisk, since: str) -> bool:
-    """Have the list of what was written since a mark beside the view, or tell that there is none. The mark
-    itself isn't shown: QEMU would end if others removed its disk meanwhile."""
+    """Copy the dirty bitmap `since` for the export. Return False if that bitmap is not usable.
+
+    The original is not exported, because QEMU would crash if another program removed its disk meanwhile.
+    """
     if since not in disk.bitmaps or (await query_graph(monitor)).disk_below(disk.nodes.bottom) != disk.node:
         return False
     bottom = {"node": disk.nodes.bottom}
@@ -236,8 +246,11 @@ async def copy_bitmap(monitor: Monitor, disk: QemuDisk, since: str) -> bool:
 
 
 async def remove_nodes(monitor: Monitor) -> None:
-    """All that is ours, whether this run put it in or one that was killed. What can't go now, because others
-    work with the disks, copies nothing any more and stays until the next time."""
+    """Remove all of our block nodes, whether this run or a killed run inserted them.
+
+    Nodes that cannot be removed while another program operates on the disks stop copying, and stay until the
+    next run.
+    """
     block_graph = await query_graph(monitor)
     for nodes in block_graph.view_nodes():
         await _delete_nodes(monitor, block_graph, nodes.access)
@@ -261,20 +274,23 @@ async def remove_nodes(monitor: Monitor) -> None:
 
 
 async def _reattach_disks(monitor: Monitor, block_graph: BlockGraph) -> None:
-    """Give the devices their disks back."""
+    """Attach the devices directly to their disks again."""
     for release in possible_releases(block_graph):
         if release.nodes.hold not in block_graph.below:
             if release.nodes.blank not in block_graph.below:
                 await _add_blank(monitor, release.nodes, size=0)
-            # So nobody can begin a job or a snapshot between the look and the change.
+            # This keeps other programs from starting a job or a snapshot between the check and the change.
             await _add_guard(monitor, release.nodes.hold, release.nodes, backing=release.disk)
     for release in possible_releases(await query_graph(monitor)):
         await _try_execute(monitor, "qom-set", _drive_property(release.device, release.disk))
 
 
 async def _detach_top(monitor: Monitor, nodes: ViewNodes) -> None:
-    """QEMU never frees the node above a disk for which it refused a stream: `stream_start` in its
-    block/stream.c. So that node gets an empty image in the place of the disk."""
+    """Point the top node at the empty image instead of the disk.
+
+    QEMU never frees the node above a disk for which it has refused a stream job: see `stream_start` in its
+    block/stream.c.
+    """
     if nodes.top in (await query_graph(monitor)).below:
         await _try_execute(
             monitor,
@@ -307,8 +323,11 @@ async def _add_blank(monitor: Monitor, nodes: ViewNodes, *, size: int) -> None:
 async def _add_passthrough(
     monitor: Monitor, name: str, nodes: ViewNodes, *, below: str, read_only: bool = False
 ) -> None:
-    """It begins above the empty image, and keeps the size of that. QEMU 10.0 ends where one is made above a
-    disk with an I/O thread: `throttle_open` in its block/throttle.c follows the disk there too early."""
+    """Create a pass-through node above the empty image, and then move it above `below`.
+
+    The node keeps the size of the empty image. QEMU 10.0 crashes if the node is created directly above a disk
+    with an I/O thread, because `throttle_open` in its block/throttle.c switches to that thread too early.
+    """
     await _add_node(monitor, _passthrough_options(name, below=nodes.blank, read_only=True))
     options = _passthrough_options(name, below=below, read_only=read_only)
     await monitor.execute("blockdev-reopen", {"options": [options]})
@@ -320,8 +339,10 @@ async def _add_guard(monitor: Monitor, name: str, nodes: ViewNodes, *, backing: 
 
 
 def _passthrough_options(name: str, *, below: str, read_only: bool = False) -> dict[str, Any]:
-    """A node that passes all on, also what the guest discards. It is a filter, so that others who name a disk
-    by its drive reach what is below."""
+    """Return the options of a node that passes all requests through, including discards.
+
+    The node is a filter, so other programs that address a disk by its drive reach the node below it.
+    """
     options = {"throttle-group": _UNLIMITED_THROTTLE_GROUP, "discard": "unmap", "read-only": read_only}
     return {"driver": "throttle", "node-name": name, "file": below, **options}
 
@@ -337,7 +358,7 @@ async def _delete_nodes(monitor: Monitor, block_graph: BlockGraph, *names: str) 
 
 
 async def _try_execute(monitor: Monitor, command: str, arguments: Mapping[str, Any]) -> None:
-    """QEMU refuses what others' work doesn't allow, and then it is left as it is."""
+    """Run a command and ignore a refusal. QEMU refuses changes that conflict with other programs' jobs."""
     try:
         await monitor.execute(command, arguments)
     except NotRunningError:
@@ -347,8 +368,11 @@ async def _try_execute(monitor: Monitor, command: str, arguments: Mapping[str, A
 
 
 async def _close_files(monitor: Monitor) -> None:
-    """Whoever closes a large file last waits for the file system. So that this isn't QEMU, whose guest would
-    wait too, the files are opened here before."""
+    """Make QEMU close the files that we passed to it.
+
+    The last process to close a large file waits for the file system. The files are opened here first, so that
+    this process waits instead of QEMU and its guest.
+    """
     with ExitStack() as stack:
         for fdset in await monitor.execute("query-fdsets"):
             for entry in fdset["fds"]:

@@ -1,8 +1,7 @@
-"""What stands between the devices of a running QEMU and their disks: what is ours, and what others work with.
-Pure.
+"""Models QEMU's block graph: which nodes are ours, and which disks other programs are using. No I/O.
 
-Others may put a filter above a disk at any time, and QEMU takes it out when their job ends. So ours stand
-between nodes of their own, and only those are ever changed.
+Another program can put a filter above a disk at any time, and QEMU removes it when that job ends. Our filter
+therefore sits between two nodes of our own, and only those nodes are ever changed.
 """
 
 from __future__ import annotations
@@ -22,33 +21,37 @@ _ROLES: Final = ("top", "filter", "bottom", "scratch", "access", "guard", "hold"
 _OWN_NODE_NAME: Final = re.compile(rf"{PREFIX}({'|'.join(_ROLES)})-([0-9a-f]{{16}})")
 
 _CBW_DRIVER: Final = "copy-before-write"
-"""The driver by which a program reads a disk as it was."""
+"""The driver with which a program reads a point-in-time view of a disk."""
 
 _FINISHED_JOB_STATES: Final = frozenset({"concluded", "null"})
-"""States of a job that has left the disks."""
+"""The states of a job that no longer uses the disks."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ViewNodes:
-    """What belongs to one disk for as long as there is a view."""
+    """The names of the block nodes that exist for one disk during a view. The fields match `_ROLES`."""
 
     top: str
-    """What the device uses. It passes all on to the filter or to the bottom, for all disks at once."""
+    """The node that the device uses. It passes requests to the filter or the bottom node, and is switched for
+    all disks at once.
+    """
     filter: str
-    """Copies what is overwritten."""
+    """Copies blocks to the scratch file before they are overwritten."""
     bottom: str
-    """Passes all on to the disk. The filter keeps notes in the node below itself, and older versions of QEMU
-    end if that goes first."""
+    """Passes requests to the disk. The filter stores its bookkeeping in the node below it, and older QEMU
+    versions crash if that node is removed first.
+    """
     scratch: str
     access: str
-    """Reads the disk as it was."""
+    """Reads the point-in-time content of the disk."""
     guard: str
-    """Has the top as its backing file: so QEMU refuses snapshots of it, which would name ours as their own
-    backing file."""
+    """Has the top node as its backing file. QEMU then refuses snapshots of the top node, which would record
+    our node as their backing file.
+    """
     hold: str
-    """Does the same to the disk, while its device is handed from one node to the other."""
+    """Protects the disk in the same way while its device is switched from one node to the other."""
     blank: str
-    """The empty image of both."""
+    """The empty image that `guard` and `hold` use."""
 
     @classmethod
     def from_key(cls, key: str) -> ViewNodes:
@@ -60,39 +63,41 @@ class ViewNodes:
 
 
 def _with_checksum(token: str) -> str:
-    """The number, and what shows that it is one of ours: a name alone can be anybody's."""
+    """Append a checksum that marks the token as ours, because any program could use a similar name."""
     return token + blake3(f"{PREFIX}{token}".encode()).hexdigest(2)
 
 
 @dataclass(frozen=True, kw_only=True)
 class BlockGraph:
+    """The block nodes of a QEMU process, and the operations of other programs on them."""
+
     below: Mapping[str, str | None]
-    """All nodes, each with the one that has its data."""
+    """Maps every node to the child node that holds its data."""
     attached: Mapping[str, str]
-    """What each device uses, by its path. Filters that QEMU hides are left out."""
+    """Maps each device path to the node that it uses. Filters that QEMU hides are omitted."""
     jobs: Sequence[str] = ()
-    """Those of others that aren't over, in words."""
+    """Descriptions of other programs' unfinished jobs."""
     views: Sequence[str] = ()
-    """Nodes by which others read what a device uses as it was."""
+    """The nodes through which other programs read a point-in-time view of a device's disk."""
 
     def chain(self, name: str) -> Iterator[str]:
-        """This node, and what is below it in turn."""
+        """Yield this node and the nodes below it, from top to bottom."""
         node: str | None = name
         while node is not None:
             yield node
             node = self.below.get(node)
 
     def view_nodes(self) -> tuple[ViewNodes, ...]:
-        """Of this run, or of one that was killed. Not all of the nodes need to be there."""
+        """Return our node sets, including those of a killed run. Some of their nodes may not exist."""
         keys = {key for name in self.below if (key := _own_key(name))}
         return tuple(ViewNodes.from_key(key) for key in sorted(keys))
 
     def disk_below(self, node: str) -> str | None:
-        """The first node below one of ours that isn't."""
+        """Return the first node at or below `node` that is not ours."""
         return next((name for name in self.chain(node) if not _own_key(name)), None)
 
     def is_used(self, name: str) -> bool:
-        """Whether a device or a node uses it, as far as can be seen."""
+        """Return whether a device or another node uses the node, as far as QEMU reveals."""
         return name in self.attached.values() or name in self.below.values()
 
 
@@ -103,7 +108,7 @@ def _own_key(name: str) -> str | None:
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
-    """A device that can have its disk back."""
+    """A device that can be attached directly to its disk again."""
 
     device: str
     nodes: ViewNodes
@@ -113,10 +118,10 @@ class Release:
 def parse_graph(
     blocks: Sequence[Mapping[str, Any]], stats: Sequence[Mapping[str, Any]], jobs: Sequence[Mapping[str, Any]]
 ) -> BlockGraph:
-    """From the answers to `query-block`, `query-blockstats` with nodes, and `query-jobs`.
+    """Build the graph from the responses to `query-block`, `query-blockstats` with nodes, and `query-jobs`.
 
-    `query-named-block-nodes` would tell more, and ends QEMU (7.2 and 10.0) while a stream is over that nobody
-    has dismissed: `bdrv_refresh_filename` in its block.c.
+    `query-named-block-nodes` would give more detail, but it crashes QEMU (7.2 and 10.0) while a finished
+    stream job has not been dismissed: see `bdrv_refresh_filename` in its block.c.
     """
     used = {
         device_path(each["qdev"]): each["inserted"]
@@ -138,7 +143,10 @@ def device_path(qdev: str) -> str:
 
 
 def busy_reason(graph: BlockGraph) -> str | None:
-    """Why nothing may be put in now: others work with the disks, or ours is still there because they did."""
+    """Return the reason why no nodes may be inserted now, or None.
+
+    Either another program is operating on the disks, or it kept an earlier run from removing its nodes.
+    """
     if graph.jobs:
         return f"another program is running a job on the VM's disks: {', '.join(graph.jobs)}"
     if graph.views:
@@ -150,8 +158,10 @@ def busy_reason(graph: BlockGraph) -> str | None:
 
 
 def possible_releases(graph: BlockGraph) -> tuple[Release, ...]:
-    """The devices that can have their disks back now. While others work, a filter of theirs may be between,
-    and what is written would miss it."""
+    """Return the devices that can be attached directly to their disks now.
+
+    While another program runs a job, its filter may be in between, and the guest's writes would bypass it.
+    """
     if graph.jobs:
         return ()
     nodes_by_top = {each.top: each for each in graph.view_nodes()}

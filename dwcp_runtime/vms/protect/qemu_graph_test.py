@@ -11,7 +11,7 @@ NODES = ViewNodes.new()
 
 
 def make_graph(*chain, above=None, **fields):
-    """A machine with one disk: the node that its device uses, and what is below that in turn."""
+    """Build the graph of a VM with one disk. `chain` starts with the node that the device uses."""
     below = dict(zip(chain, (*chain[1:], None), strict=True))
     return BlockGraph(below=below | ({above: chain[0]} if above else {}), attached={VDA: chain[0]}, **fields)
 

@@ -1,4 +1,4 @@
-"""QEMU's machine protocol over its unix socket: commands and their answers, events, and open files."""
+"""A client for the QEMU Machine Protocol (QMP) over a Unix socket, with file descriptor passing."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ from typing import Any, Final, Self
 from dwcp_runtime.vms.errors import RetryableError, VmUnavailableError
 
 RESPONSE_TIMEOUT_SECONDS: Final = 60.0
-"""A command that waits for a disk may take long; one that takes longer is lost."""
+"""A command that waits for a disk can be slow. One that takes longer than this is considered lost."""
 
 GREETING_TIMEOUT_SECONDS: Final = 5.0
-"""QEMU greets at once. It serves one client at a time and lets the others wait."""
+"""QEMU sends its greeting immediately, but it serves one client at a time and makes the others wait."""
 
 CONNECT_RETRY_SECONDS: Final = 0.02
-"""From one try to connect to the next where as many wait as there is room for."""
+"""The delay between connection attempts while the socket's backlog is full."""
 
 _CHUNK: Final = 65536
 _CREDENTIALS: Final = struct.Struct("3i")
 
 
 class QmpError(RetryableError):
-    """QEMU refused a command, or can't be spoken to; the message says why."""
+    """QEMU rejected a command or cannot be reached."""
 
 
 class NotRunningError(QmpError, VmUnavailableError):
-    """Nobody answers at the socket: the machine is off."""
+    """No QEMU is listening on the socket, so the VM is not running."""
 
 
 class Monitor:
-    """One connection, which takes commands for a QEMU. They are answered in their order."""
+    """One QMP connection. Commands are executed in order."""
 
     def __init__(self, connection: socket.socket, path: Path) -> None:
         self._socket = connection
@@ -46,7 +46,7 @@ class Monitor:
         self._last_id = 0
         self.version: tuple[int, int, int] = (0, 0, 0)
         self.pid = 0
-        """The id of QEMU's process; 0 if that can't be known."""
+        """QEMU's process ID, or 0 if it cannot be determined."""
 
     @classmethod
     async def connect(cls, path: Path) -> Self:
@@ -87,7 +87,7 @@ class Monitor:
         while True:
             with suppress(BlockingIOError):
                 self._socket.connect(str(self._path))
-                # Who made the socket.
+                # The peer credentials identify the process that created the socket.
                 credentials = self._socket.getsockopt(
                     socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size
                 )
@@ -97,14 +97,18 @@ class Monitor:
 
     @asynccontextmanager
     async def session(self) -> AsyncIterator[Monitor]:
-        """For commands that need one connection: QEMU forgets a file that nobody uses when that ends."""
+        """Provide one connection for several commands. QEMU drops unused descriptors on disconnect."""
         yield self
 
     async def execute(
         self, command: str, arguments: Mapping[str, Any] | None = None, *, file: int | None = None
     ) -> Any:
-        """Run a command, and hand an open file over with it. What it returns; QmpError if QEMU refuses."""
-        # Whoever waits may be cancelled. The answer is read all the same, or the next command would get it.
+        """Run a command and return its result. `file` is a file descriptor to pass with it.
+
+        Raises:
+            QmpError: QEMU rejected the command or did not respond.
+        """
+        # Read the response even if the caller is canceled, or the next command would receive it.
         return await asyncio.shield(asyncio.ensure_future(self._exchange(command, arguments, file)))
 
     async def _exchange(
@@ -117,7 +121,7 @@ class Monitor:
         try:
             async with self._lock, asyncio.timeout(RESPONSE_TIMEOUT_SECONDS):
                 await self._send(json.dumps(message).encode() + b"\n", file)
-                # There are events, and answers to whoever used the connection before.
+                # Skip events, and responses that were meant for a previous client.
                 while (response := await self._read_message()).get("id") != message["id"]:
                     pass
         except TimeoutError as error:
@@ -133,7 +137,7 @@ class Monitor:
 
     async def _send(self, data: bytes, file: int | None) -> None:
         if file is not None:
-            # A file goes with the first byte. There is room for it: each command waits for its answer.
+            # The descriptor goes with the first byte. The buffer has space, as commands are not pipelined.
             sent = socket.send_fds(self._socket, [data], [file])
             data = data[sent:]
         await asyncio.get_running_loop().sock_sendall(self._socket, data)
@@ -154,7 +158,7 @@ class Monitor:
         return message
 
     async def close_when_idle(self) -> None:
-        """Close it once the last answer is here, also that of a command for which nobody waits any more."""
+        """Close the connection after the last response has arrived, even if its caller was canceled."""
         async with self._lock:
             self.close()
 
@@ -164,8 +168,10 @@ class Monitor:
 
 
 class SharedMonitor(Monitor):
-    """One that other programs need, too. Each command has a connection of its own, so nobody waits for more
-    than one of them."""
+    """A monitor for a socket that other programs also use.
+
+    Each command gets its own connection, so no other client waits for more than one command.
+    """
 
     @classmethod
     async def connect(cls, path: Path) -> Self:

@@ -47,7 +47,7 @@ class _Stopped:
     definition: str
     autostart: bool
     reason: str
-    """Why it is shut off, in the words of `virsh domstate --reason`."""
+    """Why the VM is shut off, as `virsh domstate --reason` reports it."""
     chains: Mapping[str, Sequence[Image]]
     version: str
     """Changes with the disks and the definition."""

@@ -1,4 +1,4 @@
-"""What a recovery point writes and allocates at the replica store."""
+"""Tests for how much a recovery point writes and allocates in the replica store."""
 
 import errno
 import os

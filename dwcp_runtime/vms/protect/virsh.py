@@ -1,8 +1,8 @@
-"""libvirt, spoken to by its own command.
+"""Runs libvirt commands through `virsh`, and freezes a guest's file systems.
 
-A process of its own freezes the file systems of a machine, and thaws what it has frozen: also when this one
-is killed, and also when the guest takes so long that nobody waits any more. What others have frozen libvirt
-refuses to freeze again, so it isn't thawed.
+A separate process freezes the file systems and thaws them again, even if this process is killed or has
+stopped waiting for a slow guest. libvirt refuses to freeze a guest that another program has frozen, so such a
+guest is never thawed.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from dwcp_runtime.vms.protect.guest_agent import FREEZE_TIMEOUT_SECONDS, THAW_TI
 PROGRAM: Final = "virsh"
 
 RESPONSE_TIMEOUT_SECONDS: Final = 60.0
-"""libvirt itself gives up on another job of the same machine after 30."""
+"""libvirt itself waits up to 30 seconds for another job on the same VM."""
 
 _SEPARATOR: Final = "//dwcp//"
-"""What `virsh` is told to say behind each command. No answer of libvirt has it."""
+"""`virsh` echoes this after each command. It does not occur in libvirt's own output."""
 
 _STDERR_SEPARATOR: Final = f"error: {_SEPARATOR}\n"
 
@@ -40,15 +40,21 @@ read -r thawed && exit
 for _ in 1 2 3 4 5 6 7 8 9 10; do "$1" --quiet domfsthaw "$2" && exit; sleep 1; done
 exit 1
 """
-"""The end of its standard input is how the shell learns that nobody else will thaw the guest."""
+"""If standard input closes without a line, nothing else will thaw the guest, so the script does."""
 
 
 class VirshError(RetryableError):
-    """libvirt refused, or can't be reached; the message is its own."""
+    """libvirt rejected a command or cannot be reached. The message is libvirt's own."""
 
 
 async def virsh(*command: str, timeout: float = RESPONSE_TIMEOUT_SECONDS) -> str:
-    """What it prints. VirshError, NeverError where it isn't installed, NotNowError after `seconds`."""
+    """Run one command and return its output.
+
+    Raises:
+        VirshError: The command failed.
+        PermanentError: `virsh` is not installed.
+        RetryableError: There was no response within `timeout` seconds.
+    """
     (result,) = await virsh_batch(command, timeout=timeout)
     return checked(result)
 
@@ -56,8 +62,15 @@ async def virsh(*command: str, timeout: float = RESPONSE_TIMEOUT_SECONDS) -> str
 async def virsh_batch(
     *commands: Sequence[str], timeout: float = RESPONSE_TIMEOUT_SECONDS
 ) -> list[CommandResult]:
-    """Each is given whatever becomes of those before: starting `virsh` takes ten times the CPU time of a
-    command. VirshError if it doesn't get to all, NotNowError if it doesn't answer."""
+    """Run several commands in one `virsh` process, and return each one's output or error.
+
+    Every command runs even if an earlier one fails. Starting `virsh` takes ten times the CPU time of a
+    command.
+
+    Raises:
+        VirshError: `virsh` exited before it had run all commands.
+        RetryableError: There was no response within `timeout` seconds.
+    """
     script = "; ".join(f"{shlex.join(each)}; echo {_SEPARATOR}; echo --err {_SEPARATOR}" for each in commands)
     try:
         process = await asyncio.create_subprocess_exec(
@@ -67,7 +80,7 @@ async def virsh_batch(
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
-            # Its words are compared.
+            # The error messages are matched, so they must not be translated.
             env={**os.environ, "LC_ALL": "C"},
         )
     except FileNotFoundError as error:
@@ -88,7 +101,7 @@ async def virsh_batch(
 
 
 def split_results(output: str, errors: str, *, count: int) -> list[CommandResult]:
-    """What `virsh` said to each of so many commands. VirshError if it did not get to all."""
+    """Split the output of `count` commands into their results. Raises VirshError if some are missing."""
     outputs, error_outputs = output.split(_SEPARATOR), errors.split(_STDERR_SEPARATOR)
     if len(outputs) != count + 1 or len(error_outputs) != count + 1:
         raise VirshError(f"libvirt: {format_error(error_outputs[-1]) or 'virsh exited unexpectedly'}")
@@ -99,12 +112,12 @@ def split_results(output: str, errors: str, *, count: int) -> list[CommandResult
 
 
 def format_error(stderr: str) -> str:
-    """What `virsh` says on its standard error, in one line."""
+    """Join the standard error of `virsh` into one line."""
     return "; ".join(line.removeprefix("error: ") for line in stderr.strip().splitlines())
 
 
 def checked(result: CommandResult) -> str:
-    """The answer to a command that had to work. VirshError if it did not."""
+    """Return the output of a command that must succeed, or raise its VirshError."""
     if isinstance(result, VirshError):
         raise result
     return result
@@ -113,21 +126,21 @@ def checked(result: CommandResult) -> str:
 @dataclass
 class Freeze:
     failure: str | None = None
-    """Why the guest isn't frozen; None if it is."""
+    """Why the guest is not frozen. None if it is."""
     is_thawed: bool = False
-    """To be set by whoever has thawed it, which is quicker than to have it done."""
+    """Set by a caller that has thawed the guest itself, which is faster than leaving it to the script."""
 
 
 @asynccontextmanager
 async def frozen(name: str) -> AsyncIterator[Freeze]:
-    """During the block the file systems are frozen, if the guest can do that."""
+    """Freeze the guest's file systems for the duration of the block, if the guest supports it."""
     process = await asyncio.create_subprocess_exec(
         *("/bin/sh", "-c", _FREEZE_SCRIPT, "dwcp-freeze", PROGRAM, name),
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.DEVNULL,
         env={**os.environ, "LC_ALL": "C"},
-        # What is typed at a terminal doesn't reach it.
+        # Keep terminal signals, such as Ctrl-C, away from the script.
         start_new_session=True,
     )
     assert process.stdin is not None and process.stdout is not None

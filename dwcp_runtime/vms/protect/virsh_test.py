@@ -44,7 +44,7 @@ esac
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    """A folder with the state of a machine that the `virsh` on the path speaks of."""
+    """A directory with the state of the VM that the stub `virsh` on the PATH controls."""
     (tmp_path / "bin").mkdir()
     virsh = tmp_path / "bin/virsh"
     virsh.write_text(VIRSH.format(folder=tmp_path))

@@ -1,7 +1,7 @@
-"""The drill of all machines: they run under QEMU from their copies, all together, and then they are gone. The
-region is told of no start, and its copies stay as they are.
+"""Test failover of many VMs: boots them together under QEMU from their recovery points, then discards them.
 
-The machines have a network of their own: they see each other and nothing else. It is gone with them.
+No failover is committed in the region, and its recovery points do not change. The VMs run in a temporary
+network namespace, where they can reach each other and nothing else.
 """
 
 from __future__ import annotations
@@ -28,8 +28,10 @@ from dwcp_runtime.vms.start.targets import source_hardware
 
 
 def plan_taps(nics: Mapping[str, Sequence[str]]) -> tuple[Mapping[str, Sequence[str]], Sequence[str]]:
-    """The taps of each machine, whose cards are in these networks, and the commands of `ip` that make them:
-    a bridge for each network. Pure."""
+    """Return each VM's tap devices, and the `ip` commands that create them. No I/O.
+
+    `nics` has the network of each of a VM's interfaces. Every network gets one bridge.
+    """
     bridges: dict[str, str] = {}
     taps: dict[str, list[str]] = {}
     commands = []
@@ -48,10 +50,10 @@ def plan_taps(nics: Mapping[str, Sequence[str]]) -> tuple[Mapping[str, Sequence[
 
 @asynccontextmanager
 async def isolated_network(commands: Iterable[str]) -> AsyncIterator[Sequence[str]]:
-    """What goes before a command that is to run in it. NeverError."""
+    """Create a network namespace, and yield the prefix that runs a command in it. Raises PermanentError."""
     script = "\n".join(["set -e", *(f"ip {each}" for each in commands), "echo made", "exec cat"])
     try:
-        # Nothing on the disk stands for the network: it ends with the last process in it.
+        # The namespace is anonymous, so it disappears with its last process.
         holder = await asyncio.create_subprocess_exec(
             *("unshare", "--net", "sh", "-c", script),
             stdin=asyncio.subprocess.PIPE,
@@ -80,15 +82,15 @@ async def isolated_network(commands: Iterable[str]) -> AsyncIterator[Sequence[st
 
 @dataclass(frozen=True, kw_only=True)
 class DrillEnvironment:
-    """Where the machines run."""
+    """The directory and the network that the VMs of a drill share."""
 
     directory: Path
-    """For their disks, and what they write."""
+    """Holds the VMs' disks and everything that they write."""
     command_prefix: Sequence[str]
-    """What goes before a command that is to run in their network."""
+    """The prefix that runs a command in the drill's network namespace."""
     taps: Mapping[str, Sequence[str]]
     exit_stack: AsyncExitStack
-    """Ends them."""
+    """Stops the VMs when it is closed."""
     options: FailoverOptions
 
 
@@ -96,7 +98,11 @@ class DrillEnvironment:
 async def drill_environment(
     region: RegionClient, selections: Sequence[Selection], directory: Path, options: FailoverOptions
 ) -> AsyncIterator[DrillEnvironment]:
-    """For all machines that have a copy. MachineError where they have no room here."""
+    """Set up a drill for all VMs that have a recovery point.
+
+    Raises:
+        VmError: This host lacks the memory or the disk space for them.
+    """
     needs, networks = {}, {}
     for selection in selections:
         vm = selection.vm
@@ -124,7 +130,7 @@ async def drill_environment(
 
 
 class DrillVm:
-    """One machine of the drill."""
+    """One VM of a drill: first `restore` its disks, then `start` it."""
 
     def __init__(
         self,
@@ -158,7 +164,7 @@ class DrillVm:
         self._on_status("is ready to start")
 
     async def start(self) -> FailoverResult:
-        """It runs until the site ends."""
+        """Boot the VM. It keeps running until the drill's environment is closed."""
         assert self._local_point is not None
         environment, options = self._environment, self._environment.options
         if options.leaves_off(self.selection):

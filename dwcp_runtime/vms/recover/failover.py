@@ -1,5 +1,7 @@
-"""The start of one machine from its copy, or the rest of one that was cut. What is noted of it lies beside
-the disks of all, in `.starts/NAME.json`."""
+"""Fails over one VM: restores it from a recovery point, commits the failover and starts it under libvirt.
+
+An interrupted failover is resumed. Its state is stored in `.starts/NAME.json` in the images directory.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +34,7 @@ from dwcp_runtime.vms.start.autostart import autostart
 _STATE_DIR: Final = ".starts"
 
 _LOCK_TIMEOUT_SECONDS: Final = 10.0
-"""What was killed is gone by then."""
+"""The processes of a killed run have exited by then."""
 
 Outcome = Literal["answered", "started", "stopped", "failed"]
 """`started`: the VM runs, but has no console or guest agent. `stopped`: the VM was restored but not started,
@@ -48,16 +50,16 @@ FAILOVER_ERRORS: Final = (VmError, OSError)
 
 @dataclass(frozen=True, kw_only=True)
 class RestoreState:
-    """The last start that was begun here."""
+    """The last restore of a VM that was begun on this host. The field names are part of the file format."""
 
     format: Literal[1] = 1
     point: str
     start: str
-    """The mark that the machine gets."""
+    """The failover ID that the VM gets."""
     folder: str
-    """Where its disks lie."""
+    """The directory of the VM's disks."""
     is_ready: bool = False
-    """Whether all is here, and libvirt has the machine."""
+    """True once all disks are downloaded and the domain is defined."""
     stopped: bool = False
     """True if the VM was shut off at the recovery point."""
     autostart: bool = False
@@ -67,7 +69,7 @@ class RestoreState:
 
 
 class VmStorage:
-    """Where the disks of one machine go, below `images`."""
+    """The disk directory, state file and lock of one VM, below `images_dir`."""
 
     def __init__(self, images_dir: Path, vm: Machine) -> None:
         self._images = images_dir
@@ -82,7 +84,7 @@ class VmStorage:
             return None
 
     def disk_dir(self, point: str) -> Path:
-        """For the disks of this copy. Those of another one stay as they are, whoever has put them there."""
+        """Return the directory for this recovery point's disks. Any other disks are left untouched."""
         restore_state = self.read()
         is_free = not any(self._default_dir.glob(f"*{THIN_SUFFIX}"))
         if is_free or (
@@ -93,13 +95,17 @@ class VmStorage:
         return self._images / f"{self._encoded_name}.{point}"
 
     def write(self, restore_state: RestoreState) -> None:
-        """OSError."""
+        """Store the state durably. Raises OSError."""
         write_synced(self._state_file, msgspec.json.encode(restore_state))
 
     @asynccontextmanager
     async def locked(self) -> AsyncIterator[int]:
-        """Nobody else starts the machine meanwhile. The descriptor of the lock is for those who go on with
-        that. OSError, NotStartedError."""
+        """Keep other runs from starting the VM, and yield the lock's descriptor for child processes.
+
+        Raises:
+            OSError: The lock file cannot be created.
+            StartFailedError: Another run holds the lock.
+        """
         self._state_file.parent.mkdir(mode=0o700, exist_ok=True)
         lock = os.open(self._state_file.with_suffix(".lock"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
@@ -123,15 +129,15 @@ def _try_lock(fd: int) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class FailoverOptions:
-    """What holds for all machines."""
+    """The options that apply to all VMs of a failover or drill."""
 
     images_dir: Path
     overrides: Mapping[str, str] = field(default_factory=dict)
-    """For the region's commands, such as the network."""
+    """Query parameters for the region's start script, such as the network."""
     expected_output: str
     boot_timeout: float
     again: bool
-    """Whether to start machines, too, that were started elsewhere since."""
+    """Also start the VMs that have already been failed over to another host."""
     point_in_time: datetime | None = None
     """Use no recovery point after this time."""
     boot_stopped: bool = False
@@ -143,16 +149,18 @@ class FailoverOptions:
 
 @dataclass(frozen=True, kw_only=True)
 class FailoverResult:
+    """The outcome of one VM's failover or drill."""
+
     selection: Selection
     state: Outcome
     download_seconds: float | None = None
-    """Seconds until its disks were here; None: they had been."""
+    """How long the download took. None if the disks were already on this host."""
     boot_seconds: float | None = None
-    """Seconds from its start."""
+    """The time from the VM's start to its first response."""
     responder: str | None = None
-    """Who answered: `console` or `agent`."""
+    """What responded first: `console` or `agent`."""
     error: str | None = None
-    """Why it failed."""
+    """The reason for a failure."""
 
     @property
     def vm(self) -> Machine:
@@ -160,9 +168,9 @@ class FailoverResult:
 
 
 class VmFailover:
-    """The failover of one VM: first `bring` its disks, then `start` it.
+    """The failover of one VM: first `restore` its disks, then `start` it.
 
-    `does` receives the current step, and `warn` a message for the operator.
+    `on_status` receives the current step, and `warn` a message for the operator.
     """
 
     def __init__(
@@ -186,7 +194,7 @@ class VmFailover:
         return self.selection.vm
 
     async def restore(self) -> None:
-        """Have the machine here, off, unless it runs. One of HINDRANCES."""
+        """Download and define the VM, unless an earlier run has done so. Raises one of `FAILOVER_ERRORS`."""
         started_at = time.monotonic()
         async with self._storage.locked() as lock:
             domain, restore_state = await find_restored_domain(self._storage, self.vm), self._storage.read()
@@ -194,7 +202,7 @@ class VmFailover:
                 self.selection = restored
                 return
             if domain is not None:
-                # Without its disks, or as it was before it ran elsewhere.
+                # The domain's disks are incomplete, or date from before the VM ran on another host.
                 await hypervisor.undefine(domain)
                 # The user may have started that domain, so its disks stay.
                 restore_state = None
@@ -226,7 +234,7 @@ class VmFailover:
         raise RetryableError(no_usable_point_message(self.vm))
 
     async def _restore_point(self, point: str, lock: int) -> None:
-        """Raise DamagedError if the recovery point is at fault. Repeat a download that went wrong once."""
+        """Raise DamagedPointError if the recovery point is at fault. Retry a corrupted download once."""
         for _ in range(2):
             try:
                 result = await self._run_script(point, lock)
@@ -274,12 +282,12 @@ class VmFailover:
         await partial_downloads.discard(directory, self.vm.name, record, lock=lock, only=only)
 
     async def start(self) -> FailoverResult:
-        """Start what is here unless it runs, and wait for its answer. One of HINDRANCES."""
+        """Start the VM unless it is running, and wait for it to boot. Raises one of `FAILOVER_ERRORS`."""
         async with self._storage.locked():
             domain = await self._require_domain()
             is_new, restore_state = not domain.is_on, self._storage.read()
             if not _is_committed(self.vm, domain):
-                # First: the region knows whether the machine has gone on elsewhere since.
+                # Commit first, because the region knows whether the VM has failed over elsewhere since.
                 point = None if restore_state is None else restore_state.point
                 await self._region.commit_failover(self.vm.name, point, domain.failover_ids[-1])
             if is_new and self._options.leaves_off(self.selection):
@@ -319,17 +327,18 @@ class VmFailover:
 
 
 async def find_restored_domain(storage: VmStorage, vm: Machine) -> Domain | None:
-    """The machine, if it was started on this host from its copy."""
+    """Return the domain that a failover of this VM has created on this host, if there is one."""
     failover_ids = {known.start for known in (storage.read(), vm.takeover) if known is not None}
     return match_domain(vm, await hypervisor.list_domains(), failover_ids)
 
 
 def filter_vms(vms: Iterable[Machine], only: Sequence[str]) -> list[Machine]:
+    """Return the VMs that match one of the patterns in `only`, or all VMs if it is empty."""
     return [each for each in vms if not only or matches_any(only, (each.name, each.called))]
 
 
 def boot_groups(vms: Iterable[Machine]) -> list[list[Machine]]:
-    """One after the other; those of one start together."""
+    """Return the VMs by boot group, in boot order. The VMs of one group start together."""
     ordered = sorted(vms, key=lambda each: (each.group, each.name))
     return [list(members) for _, members in groupby(ordered, key=lambda each: each.group)]
 
@@ -337,8 +346,10 @@ def boot_groups(vms: Iterable[Machine]) -> list[list[Machine]]:
 def match_domain(
     vm: Machine, domains: Iterable[Domain], failover_ids: Collection[str | None]
 ) -> Domain | None:
-    """The machine, where a start with one of these marks has put it here. A name alone makes nobody the
-    machine, nor does a mark: a clone has its original's."""
+    """Return the VM's domain, if one of these failovers created it.
+
+    Neither the name nor the failover ID is sufficient alone: a clone has the failover ID of its original.
+    """
     for domain in domains:
         is_same_vm = domain.uuid == vm.uuid or domain.name == vm.called
         if is_same_vm and domain.failover_ids and domain.failover_ids[-1] in failover_ids:
@@ -351,7 +362,7 @@ def already_restored(
 ) -> Selection | None:
     """Return the recovery point from which an earlier run restored the VM, or None if it must be restored.
 
-    No I/O. Raises NotNowError if the VM cannot or may not be restored.
+    No I/O. Raises RetryableError if the VM cannot or may not be restored.
     """
     vm = selection.vm
     if domain is not None and is_ready(vm, domain, restore_state):
@@ -384,18 +395,18 @@ def no_usable_point_message(vm: Machine) -> str:
 
 
 def is_ready(vm: Machine, domain: Domain, restore_state: RestoreState | None) -> bool:
-    """Whether it runs, or can go on from its disks here."""
+    """Return whether the VM is running, or can be started from its disks on this host."""
     if _is_committed(vm, domain):
         return True
     is_complete = restore_state is not None and restore_state.is_ready
     if domain.is_on:
-        # The commands may show a machine to libvirt before it is whole, and without letting it run.
+        # The start script may create the domain paused before its disks are complete.
         return is_complete or not domain.is_paused
     return restore_state is not None and is_complete and restore_state.point == vm.point
 
 
 def _is_committed(vm: Machine, domain: Domain) -> bool:
-    """Whether the region says that this one is the machine."""
+    """Return whether the region has committed the failover to this domain."""
     return vm.takeover is not None and vm.takeover.start == domain.failover_ids[-1]
 
 

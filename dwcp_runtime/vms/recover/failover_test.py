@@ -57,7 +57,7 @@ def test_domain_with_only_same_name_or_failover_id_is_not_matched():
     ]
     assert match_domain(web, neighbours, [FAILOVER_IDS[0]]) is None
     assert match_domain(web, [*neighbours, mine], [FAILOVER_IDS[0]]) == mine
-    # A machine that was no libvirt's gets another UUID here.
+    # A VM that did not come from libvirt gets a new UUID on this host.
     assert (
         match_domain(replace(web, uuid="qemu's"), [make_domain("web", FAILOVER_IDS[0])], [FAILOVER_IDS[0]])
         is not None
@@ -75,5 +75,5 @@ def test_failover_resumes_from_local_disks_only_if_restore_is_complete():
     assert is_ready(web, paused, state) and not is_ready(web, paused, incomplete)
     assert is_ready(web, make_domain("web", FAILOVER_IDS[0]), incomplete)
     assert is_ready(committed, off, incomplete)
-    # The region has a newer copy since.
+    # The region has received a newer recovery point since.
     assert not is_ready(replace(web, point="q"), off, state)

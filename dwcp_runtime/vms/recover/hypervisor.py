@@ -1,4 +1,4 @@
-"""libvirt on this host, as far as the start of copies needs it."""
+"""Lists, starts and undefines the libvirt domains on this host for a failover, and waits for them to boot."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from dwcp_runtime.vms.recover.sandbox_boot import Console
 from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, failover_ids_in_domain
 
 POLL_INTERVAL_SECONDS: Final = 2.0
-"""From one question to a guest agent to the next."""
+"""How often the guest agent and the domain's state are polled."""
 
 CONSOLE_IDLE_SECONDS: Final = 10.0
 
@@ -30,7 +30,7 @@ _PING: Final = '{"execute":"guest-ping"}'
 
 @dataclass(frozen=True, kw_only=True)
 class Domain:
-    """A machine that libvirt has on this host."""
+    """A libvirt domain on this host."""
 
     name: str
     uuid: str
@@ -41,14 +41,14 @@ class Domain:
 
 
 async def list_domains() -> list[Domain]:
-    """NotNowError, NeverError."""
+    """Return all domains of this host. Raises RetryableError or PermanentError."""
     uuids = (await virsh("list", "--all", "--uuid")).split()
     results = await virsh_batch(
         *(command for uuid in uuids for command in (("dumpxml", uuid), ("domstate", uuid)))
     )
     domains = []
     for uuid, definition, state in zip(uuids, results[::2], results[1::2], strict=True):
-        # One may go meanwhile.
+        # A domain may be removed in the meantime.
         if isinstance(definition, str) and isinstance(state, str):
             root = ElementTree.fromstring(definition)
             domains.append(
@@ -65,33 +65,41 @@ async def list_domains() -> list[Domain]:
 
 
 async def start(domain: Domain) -> None:
-    """VirshError."""
+    """Start the domain. Raises VirshError."""
     await virsh("start", domain.uuid)
 
 
 async def enable_autostart(domain: Domain) -> None:
-    """Raises VirshError."""
+    """Make the domain start when the host boots. Raises VirshError."""
     await virsh("autostart", domain.uuid)
 
 
 async def undefine(domain: Domain) -> None:
-    """Forget a machine that never ran, or is off. Its disks stay, and what opens them. VirshError."""
+    """Undefine a domain that has never run or is off, keeping its disks, NVRAM and TPM. Raises VirshError."""
     if domain.is_on:
         await virsh("destroy", domain.uuid)
-    # Those are of its last copies from here, and of no use for its next life.
+    # The checkpoints belong to the VM's earlier replication from this host, and the new instance cannot use
+    # them.
     command = ("undefine", "--keep-nvram", "--checkpoints-metadata", domain.uuid)
     try:
         await virsh(*command, _KEEP_TPM)
     except VirshError as error:
-        # libvirt before 8.9 doesn't know the option.
+        # libvirt before 8.9 does not support this option.
         if _KEEP_TPM not in str(error):
             raise
         await virsh(*command)
 
 
 async def wait_for_boot(domain: Domain, *, expected: str, timeout: float, is_new: bool) -> str | None:
-    """Who answered: `agent` or `console`, None if it has neither. `found` is as it is while it runs. Unless
-    it `is_new`, it may have said before that it is up. NotStartedError."""
+    """Wait until the VM responds. Return `agent` or `console`, or None if the VM has neither.
+
+    Args:
+        domain: The domain as it was listed while running.
+        is_new: True if the VM was just started. Otherwise, it may already have printed `expected`.
+
+    Raises:
+        StartFailedError: The VM stopped, or did not respond within `timeout` seconds.
+    """
     root = ElementTree.fromstring(domain.definition)
     console = next(_console_paths(root), None)
     has_agent = root.find(f"devices/channel/target[@name='{guest_agent.PORT}']") is not None
@@ -115,7 +123,7 @@ async def wait_for_boot(domain: Domain, *, expected: str, timeout: float, is_new
 
 
 def _console_paths(root: ElementTree.Element) -> Iterator[str]:
-    """The files in which a running machine's first serial port can be read."""
+    """Yield the files from which the serial ports and consoles of a running VM can be read."""
     for port in (*root.findall("devices/serial"), *root.findall("devices/console")):
         source = port.find("source")
         path = port.get("tty") or (None if source is None else source.get("path"))
@@ -140,8 +148,10 @@ async def _wait_for_agent(domain: Domain) -> str | None:
 
 
 async def _read_console(path: str | None, stream: asyncio.StreamReader, *, press_enter: bool) -> None:
-    """Feed the stream with what the console says from now on. With `asks`, press Enter where it says nothing:
-    it asks for a login again."""
+    """Feed the console's output into the stream.
+
+    With `press_enter`, send Enter whenever the console is idle, so that the guest repeats its login prompt.
+    """
     if path is None:
         return
     try:
@@ -161,7 +171,7 @@ async def _read_console(path: str | None, stream: asyncio.StreamReader, *, press
                 os.write(fd, b"\r")
                 idle_seconds = 0.0
     except OSError:
-        # The machine has ended, and its console with it.
+        # The VM has stopped, which closes its console.
         return
     finally:
         os.close(fd)

@@ -32,8 +32,8 @@ def select(directory: Path, vm: str, limit: datetime | None) -> tuple[StoredPoin
     File times are ignored, because a restore from backup changes them. `verify` decides by content.
 
     Raises:
-        NotNowError: There is no such recovery point.
-        DamagedError: All are damaged, or the newest one cannot be read.
+        RetryableError: There is no such recovery point.
+        DamagedPointError: All are damaged, or the newest one cannot be read.
     """
     stored_vm = stored_vms.find_vm(directory, vm)
     if stored_vm is None:
@@ -70,7 +70,7 @@ async def verify(point: StoredPoint, on_read: Callable[[int], None]) -> LocalPoi
     """Compare the disks and the VM state with their checksums. `on_read` receives counts of bytes.
 
     Raises:
-        DamagedError: The content differs or cannot be read.
+        DamagedPointError: The content differs or cannot be read.
         PermissionError: This user may not read the files.
     """
     # Keep retention from deleting the recovery point during the test.

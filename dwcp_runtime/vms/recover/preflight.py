@@ -1,4 +1,4 @@
-"""What this host lacks for all machines together, found before anything is fetched."""
+"""Preflight checks for a failover: finds what this host lacks for all VMs, before anything is downloaded."""
 
 from __future__ import annotations
 
@@ -36,19 +36,21 @@ _AVAILABLE: Final = re.compile(r"^MemAvailable:\s*(\d+) kB$", re.MULTILINE)
 
 @dataclass(frozen=True, kw_only=True)
 class Requirements:
-    """Of one machine that is not here yet."""
+    """What one VM that is not yet running needs from this host."""
 
     missing: tuple[str, ...] = ()
     memory: int = 0
-    """Bytes."""
+    """In bytes."""
     disk_space: int = 0
-    """Bytes that are yet to come. Its disks grow while it runs."""
+    """The bytes that remain to be downloaded. The disks grow further while the VM runs."""
 
 
 async def check_host(
     region: RegionClient, options: FailoverOptions, selections: Iterable[Selection]
 ) -> Mapping[str, Sequence[str]]:
-    """What is missing, and for which machines. MachineError where the region can't be asked."""
+    """Map each missing prerequisite to the VMs that need it. Raises VmError if the region cannot be
+    queried.
+    """
     slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
 
     async def check_vm(selection: Selection) -> tuple[str, Requirements]:
@@ -61,7 +63,7 @@ async def check_host(
 def combine_requirements(
     requirements: Mapping[str, Requirements], directory: Path
 ) -> Mapping[str, Sequence[str]]:
-    """One list for all. Their disks go to `folder`."""
+    """Merge the VMs' missing prerequisites, and check their total memory and disk space in `directory`."""
     missing: dict[str, list[str]] = {}
     for name, each in requirements.items():
         for item in each.missing:
@@ -118,7 +120,7 @@ async def _requirements(region: RegionClient, options: FailoverOptions, selectio
 async def _missing_prerequisites(
     region: RegionClient, options: FailoverOptions, vm: str, point: str, directory: Path, lock: int
 ) -> tuple[str, ...]:
-    """What the region's commands find, which then end. They leave nothing."""
+    """Run only the checks of the region's start script, and return what they miss. No files remain."""
     existed = directory.exists()
     script = await region.get_start_script(vm, point, {**options.overrides, "folder": str(directory)})
     try:

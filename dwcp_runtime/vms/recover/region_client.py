@@ -1,4 +1,4 @@
-"""The region that has the copies, as its API tells of them and gives them."""
+"""A client for a region's API: lists VMs and recovery points, downloads disks and commits failovers."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ from dwcp_runtime.vms.start.targets import Hypervisor
 READ_TIMEOUT_SECONDS: Final = 60.0
 
 MAX_ATTEMPTS: Final = 9
-"""Of each disk, without a byte more."""
+"""The number of consecutive attempts without progress, for each disk."""
 
 RETRY_DELAY_SECONDS: Final = 5.0
 
@@ -61,15 +61,15 @@ _PointName: TypeAlias = Annotated[str, msgspec.Meta(pattern=rf"^{POINT_NAME_PATT
 
 @dataclass(frozen=True, kw_only=True)
 class StartScript:
-    """What starts a machine."""
+    """The region's script that starts a VM from a recovery point. The field names are those of the API."""
 
     point: str
     commands: str
     start: str
-    """The mark that it gives the machine."""
+    """The failover ID that the script gives the VM."""
     differences: tuple[Difference, ...] = ()
     lost: tuple[str, ...] = ()
-    """What isn't taken over from the old host."""
+    """The parts of the source VM's configuration that are not restored."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -107,7 +107,7 @@ class _ConflictError(RetryableError):
 
 
 class RegionClient:
-    """All methods raise MachineError. `vm` is what the region calls a machine."""
+    """A session with a region's API. `vm` is the region's name for a VM. Every method may raise VmError."""
 
     def __init__(self, url: str, token: str, *, retry_delay: float = RETRY_DELAY_SECONDS) -> None:
         self._url = url.rstrip("/")
@@ -133,12 +133,14 @@ class RegionClient:
         raise RetryableError(f"{self._url} did not respond like the NovaCron API: there is no list of VMs")
 
     async def get_start_script(self, vm: str, point: str, overrides: Mapping[str, str]) -> StartScript:
-        """Under libvirt."""
+        """Return the script that starts the recovery point under libvirt."""
         query = urlencode({"for": Hypervisor.LIBVIRT, "point": point, **overrides})
         return await self._request_json("GET", f"{_path(vm)}/start?{query}", StartScript)
 
     async def commit_failover(self, vm: str, point: str | None, failover_id: str) -> None:
-        """Say that the machine with this mark runs. What was said before stays so."""
+        """Record that the instance with this failover ID is the active one. Repeating this changes
+        nothing.
+        """
         await self._request_json(
             "POST", f"{_path(vm)}/takeover", dict[str, Any], {"point": point, "start": failover_id}
         )
@@ -155,7 +157,7 @@ class RegionClient:
             raise StartFailedError(f"cannot read the recovery point of {vm}: {error}") from None
 
     async def qcow2_size(self, vm: str, point: str, record: Record) -> int:
-        """Bytes of all disks on their way here."""
+        """Return the download size of all disks in bytes."""
         sizes = await self._qcow2_sizes(_path(vm, point), record)
         if sizes is None:
             raise RetryableError(
@@ -165,8 +167,10 @@ class RegionClient:
         return sum(sizes)
 
     async def _qcow2_sizes(self, path: str, record: Record) -> list[int] | None:
-        """None where there are no such disks: regions of older releases have none, nor has a copy whose
-        digests are lost."""
+        """Return the size of each disk as qcow2, or None if the region does not offer that format.
+
+        Older regions never offer it, and newer ones cannot if the recovery point's block digests are lost.
+        """
         lengths = [
             await self._content_length(child_path(path, thin_file(disk.name))) for disk in record.disks
         ]
@@ -211,7 +215,9 @@ class RegionClient:
     async def download(
         self, vm: str, point: str, record: Record, directory: Path, on_progress: Callable[[int], None]
     ) -> LocalPoint:
-        """A copy with its disks in `folder`, checked. `got` hears of bytes that came."""
+        """Download a recovery point into `directory` and verify it. `on_progress` receives counts of
+        bytes.
+        """
         path = _path(vm, point)
         try:
             sizes = await self._qcow2_sizes(path, record)
@@ -254,7 +260,7 @@ class RegionClient:
     ) -> dict[str, Path]:
         checksums_path = f"{path}/SHA256SUMS-qcow2.txt"
         disks = {disk.name: directory / thin_file(disk.name) for disk in record.disks}
-        # The store reads the disks meanwhile, for the check at the end. This may be cut.
+        # Have the store compute the checksums during the download. This request may be interrupted.
         prefetch = asyncio.ensure_future(self._read("GET", checksums_path))
         try:
             for file, size in zip(disks.values(), sizes, strict=True):
@@ -313,7 +319,7 @@ class RegionClient:
         return text
 
     async def _content_length(self, path: str) -> int | None:
-        """None where there is no such file."""
+        """Return the size of a file, or None if it is not available."""
         try:
             async with self._request("HEAD", path) as response:
                 length: int | None = response.content_length
@@ -328,7 +334,7 @@ class RegionClient:
     async def _download_file(
         self, path: str, into: Path, size: int, on_progress: Callable[[int], None]
     ) -> None:
-        """What is cut goes on where it was."""
+        """Download a file, and resume with a range request if the transfer is interrupted."""
         done, attempts = 0, 0
         with into.open("wb") as file:
             file.truncate(size)
@@ -361,7 +367,8 @@ class RegionClient:
                     ) from None
 
     def _request(self, method: str, path: str, **options: Any) -> Any:
-        # Already encoded: else parts such as `..` would be resolved. A redirection would get the token.
+        # Mark the URL as encoded, or segments such as `..` would be resolved. A redirect would receive the
+        # token.
         url = URL(f"{self._url}{path}", encoded=True)
         return self._session.request(method, url, allow_redirects=False, **options)
 

@@ -22,7 +22,7 @@ DISKS = {"vda": DATA + bytes(20 << 20), "vdb": b"data"}
 @pytest.fixture
 @asynccontextmanager
 async def region(tmp_path, monkeypatch):
-    """The API of a region, and its store."""
+    """The URL of a region's API, and its replica store."""
     directory = tmp_path / "store"
     directory.mkdir()
     monkeypatch.setattr(sha256_sums, "POLL_INTERVAL_SECONDS", 0.05)
@@ -32,7 +32,7 @@ async def region(tmp_path, monkeypatch):
 
 @pytest.fixture
 def download(tmp_path):
-    """Gets the newest copy."""
+    """Return a function that downloads the latest recovery point."""
 
     async def newest(url, *, token=ADMIN.token):
         (tmp_path / "here").mkdir(exist_ok=True)
@@ -124,7 +124,7 @@ async def test_silently_corrupted_disk_is_reported_as_damaged(region, download):
     disk = store.seal() / "vda.raw"
     before = disk.stat()
     disk.write_bytes(b"x" * before.st_size)
-    # As a disk does it that loses what it has.
+    # Silent corruption does not change the modification time.
     os.utime(disk, ns=(before.st_atime_ns, before.st_mtime_ns))
     with pytest.raises(StartFailedError, match=r"recovery point .* is damaged: vda: "):
         await download(url)

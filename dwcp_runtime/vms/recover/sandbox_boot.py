@@ -1,4 +1,7 @@
-"""A copy that runs until it answers: what it writes is thrown away, and it reaches no others but copies."""
+"""Boots a recovery point in an isolated QEMU, and waits until the guest responds.
+
+The guest's writes are discarded, and it can reach nothing except other VMs of the same drill.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ from dwcp_runtime.vms.start.libvirt import unversioned_machine_type
 from dwcp_runtime.vms.start.targets import drill_hardware
 
 RESPONDER_LABELS: Final = {"console": "its console", "agent": "its guest agent"}
-"""For people, what `Answer.by` says."""
+"""The user-facing label for each value of `BootResult.responder`."""
 
 _TPM_PROGRAM: Final = "swtpm"
 _TPM_START_TIMEOUT_SECONDS: Final = 10.0
@@ -43,13 +46,15 @@ _CONSOLE_TAIL_LINES: Final = 3
 
 @dataclass(frozen=True, kw_only=True)
 class LocalPoint:
+    """A recovery point whose disks are files on this host."""
+
     record: Record
     disks: Mapping[str, Path]
     firmware_state: Mapping[str, bytes] = field(default_factory=dict, repr=False)
-    """What it has beside its disks, by the names of `state_files`."""
+    """The UEFI variables and TPM state, keyed by the names in `state_files`."""
 
     def age(self) -> float:
-        """Seconds since its instant."""
+        """Return the seconds since the recovery point's timestamp."""
         return (datetime.now(UTC) - self.record.instant).total_seconds()
 
 
@@ -62,18 +67,18 @@ def command_line(
     taps: Sequence[str] = (),
     machine_types: Collection[str] = (),
 ) -> list[str]:
-    """Return the QEMU command line of a test VM. Its console is standard output. Raises NotStartedError.
+    """Return the QEMU command line of a test VM. Its console is standard output. Raises StartFailedError.
 
     Args:
         agent: The file descriptor of the guest agent's port.
-        variables: A writable file with the VM's UEFI variables.
+        nvram_path: A writable file with the VM's UEFI variables.
         taps: One tap device for each network interface. An interface without one can reach nothing.
         machine_types: The machine types of this host's QEMU. As in a real failover, a missing type is
             replaced by the newest one of its family.
     """
 
     def drive(disk: str, node: str) -> list[str]:
-        # QEMU opens the file for reading, and writes to one of its own that has no name.
+        # QEMU opens the file read-only, and writes to an anonymous overlay.
         image_format = point.disks[disk].suffix.removeprefix(".")
         options = {"if": "none", "id": node, "format": image_format, "snapshot": "on"}
         return ["-drive", format_properties({"file": str(point.disks[disk])} | options)]
@@ -106,14 +111,20 @@ def command_line(
 
 
 def needed_files(record: Record) -> list[str]:
-    """NotStartedError."""
+    """Return the host files that the VM needs to boot. Raises StartFailedError."""
     return qemu_builder.needed_files(_hardware(record), qemu_builder.find_uefi_variables(record, ""))
 
 
 def check_prerequisites(record: Record, *, with_tpm: bool = False) -> None:
-    """NeverError for all that the copy starts with and this machine lacks, NotStartedError. Most start also
-    without their TPM."""
-    # Reading a device can do something to this machine.
+    """Check that this host has the files and programs that the recovery point needs to boot.
+
+    swtpm is required only if `with_tpm` is set, because most VMs also boot without their TPM.
+
+    Raises:
+        PermanentError: Something is missing. The message lists all of it.
+        StartFailedError: The VM's definition is invalid.
+    """
+    # Accept only regular files, because reading a device can have side effects on this host.
     missing = [
         f"{record.vm} needs {file} to boot: copy that file to this host"
         for file in needed_files(record)
@@ -161,7 +172,7 @@ async def _machine_types(vm_hardware: Hardware) -> list[str]:
 
 @asynccontextmanager
 async def _tpm_emulator(directory: Path) -> AsyncIterator[bool]:
-    """Whether one listens in the machine's folder. Without swtpm it has none: most start so, too."""
+    """Run swtpm in the VM's directory, and yield whether it is running. Most VMs also boot without it."""
     if not (directory / TPM_FILE).exists() or not shutil.which(_TPM_PROGRAM):
         yield False
         return
@@ -192,18 +203,20 @@ async def _tpm_emulator(directory: Path) -> AsyncIterator[bool]:
 @dataclass(frozen=True, kw_only=True)
 class BootResult:
     responder: str
-    """What answered first: `console` or `agent`."""
+    """What responded first: `console` or `agent`."""
     seconds: float
-    """From its start."""
+    """The time from the VM's start to its response."""
 
 
 class Console:
+    """Watches the output of a VM's serial console."""
+
     def __init__(self, stream: asyncio.StreamReader) -> None:
         self._stream = stream
         self._text = ""
 
     async def wait_for_text(self, text: str) -> str | None:
-        """Wait until it says these words: `console`. None: it ended before."""
+        """Wait until the console prints `text`. Return `console`, or None if it closes first."""
         while text not in self._text:
             if not (chunk := await self._stream.read(_CONSOLE_BUFFER_SIZE)):
                 return None
@@ -211,7 +224,7 @@ class Console:
         return "console"
 
     async def drain(self) -> None:
-        """Wait until it says nothing more."""
+        """Discard the output until the console closes."""
         while await self._stream.read(_CONSOLE_BUFFER_SIZE):
             pass
 
@@ -221,8 +234,11 @@ class Console:
         timeout: float,
         timeout_message: str = "the VM did not respond",
     ) -> str:
-        """Who of these is first. One that says None knows that the machine has ended. NotStartedError, with
-        `silent` where nobody answers."""
+        """Return the result of the first probe that finishes. A probe returns None if the VM has stopped.
+
+        Raises:
+            StartFailedError: The VM stopped, or no probe finished within `timeout` seconds.
+        """
         waiting = [asyncio.ensure_future(task) for task in probes]
         try:
             done, _ = await asyncio.wait(waiting, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -256,11 +272,16 @@ async def boot_in_sandbox(
     taps: Sequence[str] = (),
     command_prefix: Sequence[str] = (),
 ) -> AsyncIterator[BootResult]:
-    """Start the copy in `folder`, and wait until its console says what is `expected` or its guest agent
-    answers. It runs until the end of the block, and ends also when this is cancelled. `inside` goes before
-    its command. NeverError, NotStartedError."""
+    """Boot the recovery point in `directory`, and wait for `expected` on its console or for its guest agent.
+
+    The VM runs until the block ends or is canceled. `command_prefix` precedes the QEMU command.
+
+    Raises:
+        PermanentError: This host lacks a prerequisite.
+        StartFailedError: The VM did not boot.
+    """
     check_prerequisites(point.record)
-    # It has the rest where the commands of `start` put that for a plain QEMU.
+    # Put the firmware state where the start script for plain QEMU would put it.
     nvram_path = None
     if NVRAM in point.firmware_state:
         nvram_path = directory / NVRAM_FILE
@@ -284,7 +305,7 @@ async def boot_in_sandbox(
                 responder = await console.first_response(
                     _wait_for_agent(agent), console.wait_for_text(expected), timeout=timeout
                 )
-                # Whoever says more than is read waits.
+                # Keep reading, or the guest would block when the console's pipe is full.
                 reading = asyncio.ensure_future(console.drain())
                 try:
                     yield BootResult(responder=responder, seconds=time.monotonic() - started_at)
@@ -310,14 +331,14 @@ async def _qemu_process(argv: Sequence[str], agent: int, directory: Path) -> Asy
     try:
         yield Console(process.stdout)
     finally:
-        # What is called so may be a script that starts the real one, which would run on.
+        # Kill the whole group, because the program may be a wrapper script that starts the real QEMU.
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         await process.wait()
 
 
 async def _wait_for_agent(agent: socket.socket) -> str:
-    # What is no agent may say anything. Then its console alone can tell.
+    # A program other than the agent may send anything. Then only the console can confirm the boot.
     with suppress(Exception):
         await guest_agent.wait_until_responsive(agent)
         return "agent"

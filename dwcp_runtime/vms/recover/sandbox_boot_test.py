@@ -16,7 +16,7 @@ DEFINITION = (
 
 @pytest.fixture
 def make_point(tmp_path):
-    """One of this machine, whose disks lie below `folder`."""
+    """Return a function that builds a recovery point of this VM, with its disks in `directory`."""
 
     def make(*extra_args, program="qemu-system-x86_64", directory="/copies", **fields):
         argv = [program, *DEFINITION.split()[1:], *extra_args]

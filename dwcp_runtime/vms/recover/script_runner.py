@@ -1,4 +1,7 @@
-"""Runs the region's own commands for one machine. Nothing of them outlives this process."""
+"""Runs the start script that the region generates for a VM, and parses its output.
+
+No process of the script outlives this process.
+"""
 
 from __future__ import annotations
 
@@ -18,32 +21,35 @@ from dwcp_runtime.vms.start.start_script import MISSING_HEADER
 _MAX_OUTPUT_BYTES: Final = 1 << 16
 
 _PROGRESS: Final = re.compile(r"\s*(% Total|Dload|\d+\s+[\d.]+[kMGTP]?\s+\d+\s).*")
-"""What curl shows while it gets a disk."""
+"""Matches the progress meter that curl prints while it downloads a disk."""
 
 _MISMATCH: Final = re.compile(r"([A-Za-z0-9_-]+\.qcow2): FAILED")
 """A line of `sha256sum -c` in the C locale."""
 
 _LAUNCHER: Final = 'read -r go && exec sh "$0"'
-"""So it begins only when somebody watches over it."""
+"""Delays the script until the watchdog that would kill it is running."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ScriptResult:
-    """How the commands ended."""
+    """The outcome of a start script."""
 
     succeeded: bool
     missing: tuple[str, ...]
-    """What the host has not, as they tell it."""
+    """The prerequisites that the script reported as missing on the host."""
     message: str
-    """What they said last."""
+    """The reason for a failure, taken from the end of the output."""
     mismatched: tuple[str, ...] = ()
     """The downloaded disk files that did not match their checksums."""
 
 
 async def run(commands: str, *, lock: int | None = None, until: Literal["looked", "defined"]) -> ScriptResult:
-    """All of them, as far as `until`: see `start.start_script`. Whoever holds `lock`, a descriptor,
-    works on the machine: the commands do until they are gone, also if this process is killed."""
-    # The commands hold a right to the copy, which is in no file and in no list of processes.
+    """Run a start script up to the stage `until`: see `start.start_script`.
+
+    `lock` is the descriptor of the VM's lock. The script inherits it, so the lock is held until the script
+    has exited, even if this process is killed.
+    """
+    # The script contains a scoped token, which must not appear in a file or in the process list.
     script = os.memfd_create("start")
     try:
         os.write(script, commands.encode())
@@ -77,6 +83,7 @@ async def run(commands: str, *, lock: int | None = None, until: Literal["looked"
 
 
 def parse_result(code: int, text: str) -> ScriptResult:
+    """Extract the missing prerequisites, the error and the checksum mismatches from a script's output."""
     lines = [each for each in re.split(r"[\r\n]+", text) if each.strip() and not _PROGRESS.fullmatch(each)]
     missing: tuple[str, ...] = ()
     if code and MISSING_HEADER in lines:
@@ -93,12 +100,12 @@ def parse_result(code: int, text: str) -> ScriptResult:
 
 
 def _with_cli_options(text: str) -> str:
-    """The scripts of older regions name only the API's query parameter."""
+    """Name the CLI option instead. The scripts of older regions name only the API's query parameter."""
     return text.replace("ask for the commands with &network=", "use --network ")
 
 
 def _parse_entries(lines: Iterable[str]) -> list[str]:
-    """What one command said may have several lines."""
+    """Parse a bulleted list whose entries may span several lines."""
     entries: list[str] = []
     for text in lines:
         if text.startswith("- ") or not entries:
@@ -109,7 +116,7 @@ def _parse_entries(lines: Iterable[str]) -> list[str]:
 
 
 def _trailing_errors(lines: list[str]) -> list[str]:
-    """Those of libvirt go from what failed to why."""
+    """Return the error lines at the end. libvirt prints the failed operation first, and then the cause."""
     first = len(lines)
     while first and lines[first - 1].startswith("error: "):
         first -= 1

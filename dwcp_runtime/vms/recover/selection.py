@@ -75,7 +75,7 @@ async def select(
     limit: datetime | None,
     rejected: Mapping[str, str] = MappingProxyType({}),
 ) -> Selection:
-    """Select a recovery point. A problem with this VM is returned in `why`. Raises RefusedError."""
+    """Select a recovery point. A problem with this VM is returned in `why`. Raises TokenRejectedError."""
     if vm.point is None:
         return Selection(vm=vm)
     skipped: Mapping[str, str] = {}
