@@ -1,18 +1,24 @@
-"""The regional API server: how the region is now, its images and their copies, and copies of machines.
+"""The regional API server: region status, disk images, replication jobs and the recovery points of VMs.
 
-    client ──> Connection ──> Front ──> Guard ──> routes ──> Store, the agent that keeps images
-               time and size  health,   tokens      │
-                              counts                └──────> ReplicationStore, in consensus
-                                                                  ^
-                                                    ReplicationWorker ──┘
+A request takes this path:
 
-1. `server` starts the processes. Each has all of this; `processes` watches them, and `counts` adds them up.
-2. A new route is a handler with a row of `routes`, by which it is described, too. It needs one in
-   `http_paths.API_ROUTES`: who may ask for it, and whether it takes long.
-3. What is to be copied to another region is kept in consensus (`replication_store`). One API server does it
-   for all (`replication_worker`), and pure functions decide what comes next (`replication_state`,
-   `schedules`).
-4. `GET /v1/region` asks all parts of the region (`ask`) and sums up what they say (`region_summary`).
-5. Answers are JSON, and for people pages (`pages`). `problem` is what every refusal looks like.
-6. `front_page` is for browsers: the files of `browser/` ask the same routes.
+    client ──> Connection ──> Middleware ──> Guard ──> routes ──> ReplicaStoreClient
+               time and size  health checks, tokens      │
+               limits         metrics                    └──────> JobStore (etcd) <── ReplicationWorker
+
+Start with `server.py`, which wires these together in each worker process. `application.py` registers all
+routes and generates the OpenAPI document. The packages are layers, and each imports only from those after it:
+
+- `serving/`: worker processes, middleware, metrics and the web UI.
+- `vms/`: VMs, recovery points and failover scripts.
+- `region/`: the region status.
+- `replication/`: disk images, replication jobs and schedules.
+- `models/`: request and response models, and their plain-text rendering.
+- `auth/`: tokens, roles and single sign-on.
+- `http/`: the route table, bodies, error responses and connection limits.
+
+Most routes get their data from the region's replica store, through `replica_store.py`.
+
+To add a route, register a handler with `Routes.add`, which also adds it to the OpenAPI document. The path
+also needs an entry in `http_paths.API_ROUTES`, which says who may call it and whether it is long-running.
 """

@@ -1,5 +1,7 @@
-"""All routes, and OpenAPI's description of them. Its texts are those below the fields of the classes, and of
-the handlers."""
+"""Register all routes of the API and generate its OpenAPI document.
+
+The descriptions in the document are the docstrings of the handlers, the models and the models' fields.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ from dwcp_runtime.api.serving import web_ui
 from dwcp_runtime.api.vms import vm_routes
 
 VERSION: Final = "1"
-"""Of the API, not of the program: it grows and breaks nothing."""
+"""The version of the API, not of the program. Changes within a version are additive."""
 
 _SCHEMA_REF_PREFIX: Final = "#/components/schemas/"
 _ERROR_RESPONSES: Final = {
@@ -56,8 +58,15 @@ def build_routes(
     region_name: str,
     sso_enabled: bool = False,
 ) -> Routes:
-    """`region` tells how the region is, `store` has its images and the copies of machines, `orders` keeps
-    what is asked for, and the region is called `name`. `signs_on`: a proxy may say who people are."""
+    """Return the route table of one region's API.
+
+    Args:
+        region_status: Returns the response to `GET /v1/region`.
+        store: The replica store, which holds the disk images and recovery points.
+        job_store: Stores the replication jobs and schedules.
+        region_name: The name of this region.
+        sso_enabled: True if a single sign-on proxy may identify users.
+    """
     routes = Routes()
 
     @routes.add("GET", http_paths.API_REGION, ResponseSpec(model=RegionNow, media_types=(TEXT,)))
@@ -82,6 +91,7 @@ def build_routes(
 
 
 def openapi_document(routes: Iterable[Route]) -> dict[str, Any]:
+    """Return the OpenAPI 3.1 document for the routes under the API prefix."""
     paths: dict[str, dict[str, Any]] = {}
     classes: set[type] = {Problem}
     for route in routes:
@@ -107,7 +117,7 @@ def _operation(route: Route) -> dict[str, Any]:
     operation: dict[str, Any] = {
         "summary": name.replace("_", " ").title(),
         "description": inspect.getdoc(route.handler),
-        # Made clients call their functions like this.
+        # Generated clients name their functions after this ID.
         "operationId": name,
     }
     parameters = [
@@ -145,7 +155,7 @@ def _response(spec: ResponseSpec) -> dict[str, Any]:
 
 
 def _schemas(models: Iterable[type]) -> dict[str, Any]:
-    """Of these classes by name, with the texts of their fields."""
+    """Return the JSON schemas of `models` by class name, with field docstrings as descriptions."""
     classes = sorted(models, key=lambda model: model.__name__)
     _, schemas = msgspec.json.schema_components(classes, ref_template=f"{_SCHEMA_REF_PREFIX}{{name}}")
     for model in classes:
@@ -155,7 +165,7 @@ def _schemas(models: Iterable[type]) -> dict[str, Any]:
 
 
 def _model_classes(annotation: Any) -> Iterator[type]:
-    """Our own ones that a type consists of."""
+    """Yield the NovaCron classes that a type annotation contains, recursively."""
     is_model = inspect.isclass(annotation) and annotation.__module__.startswith("dwcp_runtime.")
     if is_model:
         yield annotation
@@ -164,7 +174,7 @@ def _model_classes(annotation: Any) -> Iterator[type]:
 
 
 def _field_docstrings(model: type) -> dict[str, str]:
-    """Those below its fields, and below the ones that it inherits."""
+    """Return the docstrings of a model's fields by field name, including inherited fields."""
     docstrings: dict[str, str] = {}
     for base in reversed(model.__mro__):
         if base.__module__.startswith("dwcp_runtime."):
@@ -174,7 +184,7 @@ def _field_docstrings(model: type) -> dict[str, str]:
 
 @cache
 def _module_field_docstrings(name: str) -> dict[str, dict[str, str]]:
-    """The texts below the fields of a module's classes."""
+    """Return a module's field docstrings by class and field name. They exist only in the source code."""
     return {
         node.name: {
             field.target.id: inspect.cleandoc(text)

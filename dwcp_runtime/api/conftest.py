@@ -1,4 +1,4 @@
-"""A real consensus, and a server whose store has a folder."""
+"""Fixtures for the API tests: a real etcd, and an API server in front of a replica store."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -16,6 +16,6 @@ __all__ = ["etcd", "start_etcd", "tools"]
 @pytest.fixture
 @asynccontextmanager
 async def api(tmp_path: Path) -> AsyncIterator[ApiHarness]:
-    """A region whose store has the test's own folder, and whose consensus is away."""
+    """An API server whose replica store serves `tmp_path` and whose consensus cluster is unreachable."""
     async with node_agent(tmp_path) as store, running_api(store) as server:
         yield server

@@ -1,4 +1,4 @@
-"""The region's store, asked over the HTTP port that every agent has."""
+"""An HTTP client for the region's replica store, using the admin port that every agent has."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ from dwcp_runtime.process.sendfile_socket import SEND_TIMEOUT_SECONDS, duplicate
 from dwcp_runtime.transport.connection.splice import splice_bytes
 
 RESPONSE_TIMEOUT_SECONDS: Final = 8.0
-"""How long the store may take. It may have to look through a large folder, and the mesh gives a read 10 s."""
+"""The replica store may have to scan a large directory, and the service mesh allows a read 10 s."""
 
 UPLOAD_COMMIT_TIMEOUT_SECONDS: Final = 600.0
-"""How long it may take to write the last of a file to its disk."""
+"""How long the replica store may take to write the end of an upload to its disk."""
 
 MAX_CONCURRENT_REQUESTS: Final = 32
-"""Requests of one process at a time. The store serves 256 connections, and probes need some."""
+"""The limit per process. The replica store serves 256 connections, and its probes need some of them."""
 
 MAX_LINE_BYTES: Final = 8000
-"""Of a request target or header value. The store's HTTP parser rejects lines above 8190 bytes."""
+"""The limit for a request target or header value. The store's HTTP parser rejects lines above 8190 bytes."""
 
 _DOWNLOAD_REQUEST_HEADERS: Final = ("Range", "If-Range")
 _DOWNLOAD_RESPONSE_HEADERS: Final = (
     *("Accept-Ranges", "Content-Disposition", "Content-Length", "Content-Range"),
     *("Content-Type", "ETag", "Repr-Digest"),
 )
-"""Headers of a download that go through, each way."""
+"""The headers of a download that are forwarded in each direction."""
 
 _CHUNK_BYTES: Final = 1 << 20
 
@@ -51,9 +51,14 @@ _T = TypeVar("_T")
 
 
 class ReplicaStoreClient:
-    """Asks it. `place` is None where the region has none; `token` is a file that may be missing or change.
-    Needs a running event loop. Close it. Whatever goes wrong is an HttpError, in the words of the API's
-    clients."""
+    """A client for the replica store. Create it on a running event loop, and call `close` when you are done.
+
+    Every failure is raised as an HttpError that can be returned to the API client.
+
+    Args:
+        address: The replica store's admin port, or None if the region has no replica store.
+        token_file: The file with the replica store's token. It may be missing or change at any time.
+    """
 
     def __init__(
         self,
@@ -75,7 +80,9 @@ class ReplicaStoreClient:
             )
             for limit in (MAX_CONCURRENT_REQUESTS, 0)
         )
-        """For answers, and for what takes as long as it takes: that is bounded by the store."""
+        """One session is for short requests. The other is for uploads and downloads, which the store
+        limits.
+        """
 
     async def close(self) -> None:
         await self._session.close()
@@ -90,7 +97,7 @@ class ReplicaStoreClient:
         query: Mapping[str, str] | None = None,
         json_body: Mapping[str, Any] | None = None,
     ) -> tuple[int, _T]:
-        """Status and content of its answer; no content is null."""
+        """Send a request, and return the status and the decoded body. An empty body is decoded as null."""
         async with (
             self._request_context(method, path) as (address, headers),
             asyncio.timeout(self._timeout_seconds),
@@ -107,7 +114,8 @@ class ReplicaStoreClient:
             body = await client_response.read_body(response, client_response.MAX_LISTING_BYTES)
         if response.status // 100 != 2:
             raise self._translate_error(response.status, response.headers.get("Retry-After"), body)
-        # What is a region to our clients, agents call a peer. In a text the quotes have backslashes.
+        # Agents say "peer" where the API says "region". String values cannot match, because their quotes are
+        # escaped.
         body = body.replace(b'"peer":', b'"region":')
         try:
             return response.status, from_json(body or b"null", model)
@@ -115,7 +123,7 @@ class ReplicaStoreClient:
             raise _invalid_response(str(error)) from None
 
     async def download(self, request: web.BaseRequest, path: str) -> DownloadResponse:
-        """What the client asks for by GET or HEAD, or the part of it."""
+        """Proxy a client's GET or HEAD request, including any range, to `path`."""
         client_headers = {
             name: request.headers[name] for name in _DOWNLOAD_REQUEST_HEADERS if name in request.headers
         }
@@ -130,7 +138,7 @@ class ReplicaStoreClient:
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(total=None),
             )
-            # The headers of 416 say more than its words.
+            # Pass a 416 through, because its headers say more than its error message.
             if response.status // 100 == 2 or response.status == 416 or request.method == "HEAD":
                 if response.content_length is None and request.method != "HEAD":
                     response.close()
@@ -143,7 +151,7 @@ class ReplicaStoreClient:
     async def upload(
         self, path: str, client_headers: Mapping[str, str], chunks: AsyncIterator[bytes]
     ) -> tuple[int, Mapping[str, str]]:
-        """Status and headers of the answer to a PUT that takes as long as it takes."""
+        """Stream a PUT without a total timeout, and return the status and headers of the response."""
         limits = aiohttp.ClientTimeout(
             total=None, sock_connect=self._timeout_seconds, sock_read=UPLOAD_COMMIT_TIMEOUT_SECONDS
         )
@@ -164,7 +172,7 @@ class ReplicaStoreClient:
 
     @asynccontextmanager
     async def _request_context(self, method: str, path: str) -> AsyncIterator[tuple[Address, dict[str, str]]]:
-        """Where the store is and what every request says. Puts into words why there is no answer."""
+        """Yield the store's address and the common headers, and translate network errors into HttpError."""
         address = self._address
         if address is None:
             raise not_found("this region has no replica store", "a region that has a replica store")
@@ -192,7 +200,11 @@ class ReplicaStoreClient:
         )
 
     def _authorization(self) -> dict[str, str]:
-        """Without a token the store decides: by hand it needs none from its own machine."""
+        """Return the `Authorization` header, if there is a token.
+
+        Without one, the replica store decides. When it is run manually, it accepts local requests without a
+        token.
+        """
         try:
             token = self._token_file.read_text("ascii").strip()
         except (OSError, ValueError):
@@ -201,7 +213,7 @@ class ReplicaStoreClient:
 
 
 class DownloadResponse(web.StreamResponse):
-    """The store's answer. Its body stays in its socket, and the kernel moves it."""
+    """A proxied download. The kernel moves the body from the replica store's socket to the client's."""
 
     def __init__(self, upstream: aiohttp.ClientResponse) -> None:
         headers = {
@@ -216,7 +228,7 @@ class DownloadResponse(web.StreamResponse):
             if client is not None and not self._must_be_empty_body:
                 await self._relay_body(client)
         except (aiohttp.ClientError, OSError, TimeoutError):
-            # The client sees by this that something is missing, and can go on from there.
+            # Aborting shows the client that the body is incomplete, so that it can resume.
             if client is not None:
                 client.abort()
         finally:
@@ -224,7 +236,7 @@ class DownloadResponse(web.StreamResponse):
         await super().write_eof()
 
     async def _relay_body(self, client: asyncio.Transport) -> None:
-        # Gone where all has come already.
+        # The connection is None if the whole body has already arrived.
         store = self._upstream.connection
         buffered = self._upstream.content.read_nowait()
         if store is not None and store.transport is not None:
@@ -247,7 +259,9 @@ class DownloadResponse(web.StreamResponse):
 async def _without_retry(
     request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """aiohttp repeats a DELETE whose connection breaks, unless the error is none of those that it knows."""
+    """Stop aiohttp from repeating a DELETE on a broken connection, by raising an error that it does not
+    retry.
+    """
     try:
         return await send(request)
     except aiohttp.ClientConnectorError:
@@ -257,12 +271,12 @@ async def _without_retry(
 
 
 def child_path(path: str, name: str) -> str:
-    """The path of what has this name below `path`. The name stays one part of it, whatever it holds."""
+    """Append `name` to `path` as a single segment, whatever characters it contains."""
     return f"{path}/{quote(name, safe='').replace('.', '%2E')}"
 
 
 def _url(address: Address, path: str, query: Mapping[str, str] | None = None) -> URL:
-    # Already encoded: else parts such as `..` would be resolved, and a name could become another path.
+    # Mark the URL as encoded. Otherwise `..` would be resolved, and a name could reach another path.
     url = URL(f"http://{address}{path}", encoded=True).extend_query(query or {})
     if len(url.raw_path_qs) > MAX_LINE_BYTES:
         raise bad_request(

@@ -1,4 +1,7 @@
-"""The whole server: its processes, and in each the port for clients and that for Prometheus."""
+"""The entry point of the API server: start the worker processes and wire up each of them.
+
+Every worker serves both the API port and the Prometheus metrics port.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ from dwcp_runtime.process import logs, metrics, traces
 from dwcp_runtime.process.clocks import Clocks
 
 UPKEEP_INTERVAL_SECONDS: Final = 1.0
-"""Between two looks at the tokens and at refused requests, and two signs of life."""
+"""The interval between heartbeats, token reloads and flushes of the refusal log."""
 
 _log = logs.logger("api")
 
@@ -52,22 +55,23 @@ class ServerOptions:
     places: ComponentAddresses = field(default_factory=ComponentAddresses)
     store_token: Path = Path(commands.AGENT_TOKEN_MOUNT, names.DWCP_TOKEN_KEY)
     tls: Path = Path(commands.TLS_MOUNT)
-    """The folder with the certificate by which consensus knows the API. Without the folder it is asked over
-    plain HTTP."""
+    """The directory with the API's client certificate for the consensus cluster. If it does not exist, the
+    cluster is contacted over plain HTTP.
+    """
     tokens: Path | None = None
     sign_on: SignOn | None = None
     processes: int = 1
     leave_seconds: int = shutdown_timing.API_LAME_DUCK_SECONDS
-    """How long the server goes on accepting after SIGTERM."""
+    """How long the server keeps accepting connections after SIGTERM."""
     drain_seconds: int = shutdown_timing.API_DRAIN_SECONDS
 
 
 def run(
     options: ServerOptions, *, api_sockets: list[socket.socket], metrics_socket: socket.socket
 ) -> ExitReason:
-    """Serve until a signal. There is one socket in `http` for each process; all of them share `scraped`."""
+    """Serve until a signal arrives. Each worker has one of `api_sockets`, and all share `metrics_socket`."""
     shared_metrics = SharedMetrics(options.processes)
-    # Containers often begin with 1024. The rest is for what is asked of the region's parts.
+    # Containers often start with a limit of 1024. The extra 1000 are for requests to the region's components.
     raise_file_limit(MAX_CONNECTIONS + 1000)
 
     def run_worker(number: int) -> int:
@@ -88,7 +92,8 @@ def run(
         return 0
 
     logs.event(_log, "serving", port=api_sockets[0].getsockname()[1], processes=options.processes)
-    # What is loaded by now is shared by all processes as long as the collector doesn't write into it.
+    # The workers share the memory pages loaded so far, as long as the garbage collector does not write to
+    # them.
     gc.freeze()
     return ProcessSupervisor(
         run_worker,
@@ -106,7 +111,7 @@ async def serve(
     shared_metrics: SharedMetrics,
     number: int,
 ) -> None:
-    """One process: serve until a signal, and then to the end of the drain."""
+    """Run one worker process until a signal arrives and its requests have drained."""
     traces.start(names.API)
     process_metrics = shared_metrics.for_process(number)
     tokens = TokenDirectory(options.tokens)
@@ -145,7 +150,7 @@ async def serve(
     shutdown.install_signal_handlers()
     metrics_server = await _start_metrics_server(metrics.registry(shared_metrics, tokens), metrics_socket)
     coroutines = [_upkeep(process_metrics, tokens, refusals, shutdown)]
-    # One process of each pod waits for its turn. A region without a store has no orders.
+    # One process per pod competes to run the replication jobs. A region without a replica store has none.
     if number == 0 and options.places.store is not None:
         coroutines.append(worker.run())
     tasks = [asyncio.create_task(coroutine) for coroutine in coroutines]
@@ -165,13 +170,13 @@ async def serve(
 
 
 class ShutdownEvent(asyncio.Event):
-    """Set when the process is to end."""
+    """Set when the process should shut down."""
 
     immediate = False
-    """Somebody at a terminal waits, and no balancer."""
+    """True after SIGINT: a user at a terminal is waiting, and no load balancer needs time to react."""
 
     def install_signal_handlers(self) -> None:
-        """The first signal begins the end. What a second one means is decided by the parent process."""
+        """Start the shutdown on the first signal. The parent process handles a second one."""
         for signum in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(signum, self._on_signal, signum)
 
@@ -183,7 +188,7 @@ class ShutdownEvent(asyncio.Event):
 async def serve_until_shutdown(
     shutdown: ShutdownEvent, middleware: Middleware, api_socket: socket.socket, options: ServerOptions
 ) -> None:
-    """Go on accepting for a while then, and end when all is answered that was accepted."""
+    """Serve until `shutdown` is set, keep accepting for `leave_seconds`, and then drain the open requests."""
     server = Server(middleware.handle)
     listener = await asyncio.get_running_loop().create_server(server, sock=api_socket, backlog=BACKLOG)
     try:
@@ -219,6 +224,6 @@ async def _upkeep(
         await asyncio.to_thread(tokens.refresh)
         refusals.flush(time.monotonic())
         if os.getppid() != parent:
-            # The parent process was killed. Nobody else would ever end this one.
+            # The parent was killed, so nothing else would ever stop this process.
             shutdown.set()
         await asyncio.sleep(UPKEEP_INTERVAL_SECONDS)

@@ -1,4 +1,6 @@
-"""A region and a browser for all tests of a module: both take seconds to start."""
+"""Fixtures for the web UI tests. The region and the browser take seconds to start, so each module shares
+them.
+"""
 
 import pytest
 from playwright.sync_api import expect
@@ -23,7 +25,7 @@ def chromium():
 
 @pytest.fixture
 def tab(chromium):
-    """An empty tab. At the end nothing may have failed or been refused in it."""
+    """An empty tab. The test fails if it caused a JavaScript error or a Content Security Policy violation."""
     context = chromium.new_context(permissions=["clipboard-read"])
     context.set_default_timeout(60_000)
     tab, errors = context.new_page(), []

@@ -1,4 +1,4 @@
-"""A region of real processes with copies of machines, and a browser that looks at its page."""
+"""The harness of the web UI tests: a region of real processes with recovery points, and a browser."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ QEMU = ["qemu-system-x86_64", "-m", "64", "-drive", "file=/old/a.qcow2,if=none,i
 
 
 class Site:
-    """The region `lab-1`, whose store has the copies of `points`."""
+    """The region `lab-1`. `points` writes recovery points into its replica store."""
 
     def __init__(self, region: real.Region, lab: Lab) -> None:
         self.region = region
@@ -35,14 +35,14 @@ class Site:
         self.url = f"http://127.0.0.1:{region.api}/"
 
     def token(self, name: str = "ann", role: Role = Role.ADMIN) -> str:
-        """One that the API takes within a second or two."""
+        """Create a token and wait until the API accepts it, which takes a second or two."""
         issued = issue_token(name, role)
         (self.region.root / "tokens" / name).write_text(issued.line)
         real.until(lambda: self._accepts(issued.token), f"the API accepts the token of {name}")
         return issued.token
 
     def start_sso_server(self, sign_on: dict[str, Any]) -> str:
-        """The URL of a further server, which lets people in by `api.signOn`."""
+        """Start a second API server with these `api.signOn` settings, and return its URL."""
         port = worker.port()
         os.environ[commands.SIGN_ON_VARIABLE] = json.dumps(sign_on)
         try:
@@ -57,7 +57,7 @@ class Site:
         return real.request_json(f"{self.url}v1/region", Authorization=f"Bearer {token}")
 
     def add_recovery_point(self, vm: str, minutes: float = 1, every: int = 3600, **fields: Any) -> Path:
-        """A copy has arrived that is so old."""
+        """Store a complete recovery point that is `minutes` old."""
         instant = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=minutes)
         values = {
             "disks": {"vda": b"data"},
@@ -79,7 +79,7 @@ def running_site(directory: Path, tools: Path, members: int = 1) -> Iterator[Sit
 
 @contextmanager
 def browser() -> Iterator[Browser]:
-    """Debian's Chromium. It asks nobody but the pages that it is sent to."""
+    """Launch Debian's Chromium with its background network traffic disabled."""
     flags = ["--disable-background-networking", "--disable-component-update", "--disable-sync"]
     executable = shutil.which(CHROMIUM)
     assert executable, f"{CHROMIUM} not found; apt-get install {CHROMIUM}"
@@ -98,7 +98,7 @@ def sign_in(page: Page, url: str, token: str) -> None:
 
 
 def copy_failover_script(tab: Page) -> str:
-    """What somebody has to paste who starts the machine that the page shows."""
+    """Generate the failover script for the VM that is open, and return it from the clipboard."""
     tab.get_by_label("is off on its source host").check()
     tab.get_by_role("button", name="Generate script").click()
     tab.get_by_role("button", name="Copy script").click()

@@ -1,4 +1,4 @@
-"""`make pictures`: what the page looks like in front of a real region, for the README."""
+"""Take the README's screenshots of the web UI against a real region. Run it with `make pictures`."""
 
 from __future__ import annotations
 

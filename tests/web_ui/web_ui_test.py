@@ -1,4 +1,4 @@
-"""What people see at `/`, by a real browser in front of a real region."""
+"""Test the web UI in a real browser against a region of real processes."""
 
 import re
 import subprocess
@@ -78,7 +78,7 @@ def test_vm_without_a_recovery_point_shows_the_reason_and_no_failover_form(site,
 
 @pytest.mark.slow
 def test_copied_failover_script_starts_the_vm(site, tab, tmp_path):
-    """What stands in for QEMU here is a real one in `tests/vm`."""
+    """QEMU is a fake here. The scenarios in `tests/vm` use a real one."""
     site.add_recovery_point("db-1")
     sign_in(tab, site.url, site.token())
     row(tab, "db-1").get_by_role("link").click()
@@ -143,9 +143,9 @@ def test_token_is_per_tab_and_its_expiry_signs_out_and_clears_the_data(site, tab
 
 
 def test_sso_user_needs_no_token(site, tab):
-    """The headers are those that the proxy adds."""
+    """The test sends the headers that the proxy would add."""
     site.add_recovery_point("by-sign-on")
-    # A server reads its tokens when it starts, and then once in a while.
+    # Create the token first: a server reads its tokens at startup, and after that only periodically.
     proxy = {"Authorization": f"Bearer {site.token('sso')}", "X-Forwarded-User": "ann"}
     url = site.start_sso_server({"proxy": "sso", "readers": ["staff"], "admins": ["on-call"]})
     tab.goto(url)

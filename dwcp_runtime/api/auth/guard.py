@@ -1,9 +1,11 @@
-"""Lets in whoever has a token, by the rights of `http_paths.API_ROUTES`. It stands before the routes, so that
-none can be forgotten: what has no row there isn't served.
+"""Authenticate each request by its token and authorize it against `http_paths.API_ROUTES`.
 
-People may come by way of a company's own sign-on: what its proxy says of them becomes a role. The proxy
-proves itself by a token of its own. Whoever comes without that may write the same headers, and they count for
-nothing. https://oauth2-proxy.github.io/oauth2-proxy/configuration/alpha-config has such a proxy.
+The check runs before routing, so no route can be left unprotected. A path without an entry in that table is
+not served.
+
+Users can also come through a single sign-on (SSO) proxy, whose identity headers are mapped to a role. The
+proxy authenticates with its own token, and the same headers from any other client are ignored. For an example
+of such a proxy, see https://oauth2-proxy.github.io/oauth2-proxy/configuration/alpha-config.
 """
 
 from __future__ import annotations
@@ -30,32 +32,36 @@ from dwcp_runtime.api.auth.tokens import Caller, Role, TokenRecord
 from dwcp_runtime.process.http_error import HttpError
 
 UNTIL_HEADER: Final = "Novacron-Token-Until"
-"""The header of each answer to a token that ends: its last day, in UTC."""
+"""The response header with the last valid day (UTC) of the request's token, if the token expires."""
 
 ROLE_HEADER: Final = "Novacron-Role"
-"""The header of each answer to a token: its role."""
+"""The response header with the role of the request's token."""
 
 CALLER: Final = web.RequestKey("caller", Caller)
-"""Of a request: who asks."""
+"""The request key for the authenticated caller."""
 
 ISSUE_SCOPED_TOKEN: Final[web.RequestKey[Callable[[str, str], RecoveryPointToken]]] = web.RequestKey(
     "copy_right"
 )
-"""Of a request: gives the right to a machine's copy, which ends with the token that was shown."""
+"""The request key for a function that issues a scoped token for a VM and a recovery point. The scoped token
+is valid only as long as the request's token is.
+"""
 
 USER_HEADERS: Final = ("X-Forwarded-Email", "X-Forwarded-User")
 GROUPS_HEADER: Final = "X-Forwarded-Groups"
-"""What the proxy says of people."""
+"""The headers in which the SSO proxy identifies a user."""
 
 _permissions: Final = lru_cache(maxsize=64)(http_paths.required_roles)
-"""Most requests are for few paths."""
+"""Cached, because most requests go to a few paths."""
 
 _SAFE_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
 _MAX_LOGGED_CHARACTERS: Final = 200
-"""Of what a client writes, in the log."""
+"""The length limit for client-supplied text in the log."""
 
 
 class AccessDeniedError(HttpError):
+    """The request is refused: with 403 if the role is insufficient, and otherwise with 401."""
+
     def __init__(self, reason: RefusalReason, error: str, allowed: str) -> None:
         if reason is RefusalReason.ROLE:
             super().__init__(HTTPStatus.FORBIDDEN, error, allowed)
@@ -65,9 +71,15 @@ class AccessDeniedError(HttpError):
 
 
 class Guard:
-    """`refused` is told of each request that isn't let in. `store_token` signs the rights to copies. `now`
-    tells the time: another server may have given a right. `sign_on` says whose token is that of a proxy for
-    people."""
+    """Authenticates and authorizes requests.
+
+    Args:
+        token_records: Returns the current token records by name.
+        on_refused: Called for each refused request.
+        now: Returns the region's time. A scoped token may have been issued by another server.
+        store_token: The file with the replica store's token, which signs scoped tokens.
+        sign_on: Names the SSO proxy's token and maps groups to roles.
+    """
 
     def __init__(
         self,
@@ -85,7 +97,11 @@ class Guard:
         self._on_refused = on_refused
 
     def authorize(self, request: web.BaseRequest) -> Caller | None:
-        """Who asks; None for what is open to everybody. Raises NotAdmittedError."""
+        """Return the caller, or None if the path is public.
+
+        Raises:
+            AccessDeniedError: The token is missing or invalid, or its role is insufficient.
+        """
         permissions = _permissions(request.path)
         if "nobody" in permissions:
             return None
@@ -116,7 +132,7 @@ class Guard:
         return caller
 
     def _authenticate(self, authorization: str, method: str, path: str) -> Caller:
-        """Who asks. Raises NotAdmittedError for somebody without a valid token."""
+        """Return the owner of the token, or raise AccessDeniedError if there is no valid token."""
         caller = tokens.authenticate(authorization, self._token_records())
         if caller is None and scoped_token.is_scoped_token(authorization):
             return self._authenticate_scoped(authorization, method, path)
@@ -143,7 +159,11 @@ class Guard:
         return caller
 
     def _resolve_sso_user(self, token_caller: Caller, request: web.BaseRequest) -> Caller:
-        """Who asks by way of the proxy, if this is its token. Raises NotAdmittedError."""
+        """Return the SSO user if the token is the proxy's, and otherwise `token_caller` itself.
+
+        Raises:
+            AccessDeniedError: The user has no access, or the request is a cross-site change.
+        """
         if (
             self._sign_on is None
             or token_caller.name != self._sign_on.proxy
@@ -151,8 +171,8 @@ class Guard:
         ):
             return token_caller
         user = _sso_caller(token_caller, request, self._sign_on)
-        # The browser's session at the proxy goes along, which a token never does: another site could have had
-        # the browser ask this.
+        # Prevent CSRF. Unlike a token, the browser's session at the proxy is sent automatically, so another
+        # site could have triggered this request.
         if request.method not in _SAFE_METHODS and request.headers.get("Sec-Fetch-Site") != "same-origin":
             message = "cross-site requests cannot make changes"
             raise AccessDeniedError(
@@ -163,7 +183,9 @@ class Guard:
         return user
 
     def _authenticate_scoped(self, authorization: str, method: str, path: str) -> Caller:
-        """Who gave the right to do this. Raises NotAdmittedError."""
+        """Return the issuer of a scoped token, or raise AccessDeniedError if it does not cover this
+        request.
+        """
         key, now = scoped_token.load_signing_key(self._store_token), self._now()
         allowed = f"a new failover script from GET {http_paths.API_VMS}/NAME/start"
         try:
@@ -182,7 +204,7 @@ class Guard:
 
 
 def _sso_caller(proxy: Caller, request: web.BaseRequest, sign_on: SignOn) -> Caller:
-    """Who asks by way of the proxy. Raises NotAdmittedError."""
+    """Return the user in the proxy's headers, or raise AccessDeniedError if there is none with access."""
     headers, allowed = request.headers, "a group that is listed under `api.signOn` in the fleet file"
     name = next(
         (
@@ -205,7 +227,10 @@ def _sso_caller(proxy: Caller, request: web.BaseRequest, sign_on: SignOn) -> Cal
 
 
 def _check_role(caller: Caller, method: str, *, admin_only: bool) -> None:
-    """inside: whether GET shows what is in a machine. Raises NotAdmittedError."""
+    """Raise AccessDeniedError if the request needs the admin role and the caller lacks it.
+
+    `admin_only` is True for paths where even a GET exposes the data of a VM.
+    """
     if (method not in _SAFE_METHODS or admin_only) and caller.record.role is not Role.ADMIN:
         action = "access VM data" if method in _SAFE_METHODS else "make changes"
         raise AccessDeniedError(

@@ -9,7 +9,7 @@ ON_CALL = {**USER, "X-Forwarded-Groups": "staff,on-call"}
 
 @pytest.fixture
 def proxy():
-    """Its token."""
+    """The token of the single sign-on proxy."""
     return issue_token("sign-on", Role.ADMIN)
 
 
@@ -53,7 +53,7 @@ async def test_sso_session_cannot_make_cross_site_changes(api, proxy):
     for site in ({}, {"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}):
         status, _, body = await request_via_proxy(api, proxy, "DELETE", **ON_CALL, **site)
         assert (status, "cross-site" in body["error"]) == (403, True)
-    # Nothing can be deleted there, but it was let in.
+    # 405 means that the request was authorized: this path has no DELETE.
     assert (await request_via_proxy(api, proxy, "DELETE", **ON_CALL, **{"Sec-Fetch-Site": "same-origin"}))[
         0
     ] == 405

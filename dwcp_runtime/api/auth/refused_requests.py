@@ -1,7 +1,8 @@
-"""Who was not let in: counted each time, and in the log as often as is of use.
+"""Log refused requests at a limited rate. The metrics count every one of them.
 
-A client may ask a thousand times a second, and each line takes room on the node's disk. So there is one line
-for each reason and caller at once, and one with a count after each REST_SECONDS in which more of them came.
+A client can send a thousand requests a second, and each log line takes disk space on the node. The first
+refusal for each reason and caller is therefore logged immediately. Further ones are summarized in one line
+with a count every `LOG_INTERVAL_SECONDS`.
 """
 
 from __future__ import annotations
@@ -15,10 +16,12 @@ from typing import Final
 from dwcp_runtime.process import logs
 
 LOG_INTERVAL_SECONDS: Final = 600.0
-"""Between two lines about the same."""
+"""The minimum time between two lines about the same reason and caller."""
 
 MAX_CALLERS: Final = 100
-"""That are told apart. Those beyond share a line for each reason: clients can make up addresses."""
+"""The limit on callers that are tracked separately, because clients can forge addresses. Further callers
+share one line per reason.
+"""
 
 OTHERS: Final = "others"
 
@@ -26,6 +29,8 @@ _log: Final = logs.logger("api")
 
 
 class RefusalReason(StrEnum):
+    """The reason why a request was refused. The values appear in the log and in a metric label."""
+
     NO_TOKEN = "no-token"
     UNKNOWN = "unknown-token"
     EXPIRED = "ended-token"
@@ -34,15 +39,15 @@ class RefusalReason(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class RefusedRequest:
-    """A request that was not let in, with what finds its sender."""
+    """A refused request, with the details that identify its sender. The field names appear in the log."""
 
     reason: RefusalReason
     source: str
-    """The address that the connection came from: a gateway's, if there is one."""
+    """The peer address of the connection. Behind a gateway, this is the gateway's address."""
     forwarded_for: str = ""
-    """For whom it says that it asks. Anybody can write that."""
+    """The `X-Forwarded-For` header, which any client can forge."""
     name: str = ""
-    """The name in the token. With the reasons `unknown-token` and `no-token` it may be made up."""
+    """The name in the token. It is unverified if the reason is `unknown-token` or `no-token`."""
     agent: str = ""
     method: str = ""
     path: str = ""
@@ -50,7 +55,7 @@ class RefusedRequest:
 
 @dataclass(kw_only=True)
 class _Window:
-    """The last line about a caller, and who came since."""
+    """The refusals of one caller since its last log line."""
 
     until: float
     newest: RefusedRequest
@@ -58,20 +63,20 @@ class _Window:
 
 
 def log_refusal(refused: RefusedRequest, count: int) -> None:
-    """A line of the log: how many came since the last one, and the newest of them."""
+    """Log the latest refused request and the number of refusals since the previous line."""
     fields = {key: value for key, value in asdict(refused).items() if value}
     logs.event(_log, "request-refused", level=logging.WARNING, count=count, **fields)
 
 
 class RefusalLog:
-    """Those of one process. Times are of any clock that only goes forward."""
+    """The rate-limited refusal log of one process. Times can come from any monotonic clock."""
 
     def __init__(self, write: Callable[[RefusedRequest, int], None] = log_refusal) -> None:
         self._write = write
         self._windows: dict[tuple[RefusalReason, str, str, str], _Window] = {}
 
     def add(self, refused: RefusedRequest, now: float) -> None:
-        """The first of its kind has its line at once."""
+        """Record a refusal. The first one for its reason and caller is logged immediately."""
         key = _key(refused)
         if key not in self._windows and len(self._windows) >= MAX_CALLERS:
             refused = replace(refused, source=OTHERS, forwarded_for="", name="")
@@ -85,8 +90,9 @@ class RefusalLog:
             window.count += 1
 
     def flush(self, now: float) -> None:
-        """Write the lines about those who came again, once their time has come. At the end of the process
-        that is at once: `now` is infinite."""
+        """Log a summary for each window that has ended. At process exit, pass infinity to flush all of
+        them.
+        """
         for key, window in list(self._windows.items()):
             if now < window.until:
                 continue

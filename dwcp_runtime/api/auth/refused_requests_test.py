@@ -38,7 +38,7 @@ def test_first_refusal_is_logged_immediately_and_repeats_are_summarized(refusal_
     refusal_log.flush(2 * LOG_INTERVAL_SECONDS)
     refusal_log.add(REFUSAL, 2 * LOG_INTERVAL_SECONDS)
     refusal_log.add(newest, 2 * LOG_INTERVAL_SECONDS)
-    # At the end of a process nothing that was counted is lost.
+    # The flush at process exit logs all pending counts.
     refusal_log.flush(math.inf)
     assert lines[2:] == [(REFUSAL, 1), (newest, 1)]
 

@@ -1,8 +1,10 @@
-"""The right to one copy of one machine, for a script that starts it. Pure.
+"""Issue and verify scoped tokens, which give a failover script access to one recovery point of one VM.
 
-It is written as a token, `novacron.NAME.copy-END-POINT-SIGNATURE`, and holds for the machine of the path that
-is asked for. Nothing is stored: the signature is made of the store's token, which every server of the region
-has, and of the line of the token that asked for it. So a right ends with either of them, and at END.
+A scoped token has the form `novacron.NAME.copy-EXPIRY-POINT-SIGNATURE`. The VM is not in the token: the
+signature is checked against the VM in the request path. Nothing is stored. The signing key is the replica
+store's token, which every API server of the region has, and the signature covers the hash of the issuing API
+token. A scoped token therefore becomes invalid at EXPIRY, or as soon as either of those tokens does.
+
 A token that a single sign-on user requested has the user's name, in base64url, before the signature.
 """
 
@@ -26,10 +28,12 @@ from dwcp_runtime.api.auth.tokens import Caller, Role, TokenRecord, claimed_name
 from dwcp_runtime.process.http_error import HttpError
 
 LIFETIME_SECONDS: Final = 24 * 3600
-"""Large disks take hours, and somebody reads the script before."""
+"""Large disks take hours to download, and an administrator reviews the script first."""
 
 _FALLBACK_KEY: Final = secrets.token_bytes(32)
-"""For a server whose store wants no token. Its processes are forked from one that has this, and share it."""
+"""The key if the replica store needs no token. The worker processes share it, because they are forked after
+it is created.
+"""
 
 _TOKEN_PATTERN: Final = re.compile(
     rf"{names.PRODUCT}\.[^.]+\.copy-(\d{{1,12}})-(\d{{8}}T\d{{6}})(\d{{3}}Z)"
@@ -41,17 +45,19 @@ _FAILOVER_PATH: Final = re.compile(rf"{http_paths.API_VMS}/([^/]+)/takeover", re
 
 
 class TokenExpiredError(Exception):
-    """The right was one until a moment that is past."""
+    """The scoped token is authentic but has expired."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RecoveryPointToken:
+    """A newly issued scoped token and its expiry time."""
+
     token: str
     until: datetime
 
 
 def load_signing_key(store_token: Path | None) -> bytes:
-    """What rights are signed by. The store's token may change."""
+    """Return the key that signs scoped tokens. It is read each time, because the store's token can change."""
     try:
         return (b"" if store_token is None else store_token.read_bytes().strip()) or _FALLBACK_KEY
     except OSError:
@@ -61,18 +67,22 @@ def load_signing_key(store_token: Path | None) -> bytes:
 def issue(
     signing_key: bytes, caller: Caller, vm: str, point: str, now: datetime, *, user: str | None = None
 ) -> RecoveryPointToken:
-    """For `vm` as the paths call it. `user` is the person for whom `caller`, a sign-on proxy, requests it."""
+    """Issue a scoped token for one recovery point.
+
+    `vm` is the VM's name in API paths. If `caller` is a single sign-on proxy, `user` is the person on whose
+    behalf it makes the request.
+    """
     encoded_user = base64.urlsafe_b64encode(user.encode()).decode().rstrip("=") if user else None
     expires = int(now.timestamp()) + LIFETIME_SECONDS
     signature = _signature(signing_key, caller.name, caller.record, vm, point, expires, encoded_user)
-    # A token has two dots.
+    # A token has exactly two dots, so drop the one in the recovery point's name.
     fields = filter(None, ("copy", str(expires), point.replace(".", ""), encoded_user, signature))
     token = f"{names.PRODUCT}.{caller.name}.{'-'.join(fields)}"
     return RecoveryPointToken(token=token, until=datetime.fromtimestamp(expires, UTC))
 
 
 def is_scoped_token(authorization: str) -> bool:
-    """Whether the header gives something that is written as a right, whoever made it."""
+    """Return True if the `Authorization` header has the form of a scoped token. This does not verify it."""
     return _TOKEN_PATTERN.fullmatch(extract_token(authorization)) is not None
 
 
@@ -84,7 +94,11 @@ def verify(
     path: str,
     now: datetime,
 ) -> Caller | None:
-    """Who gave the right to do this, None where there is none. EndedError."""
+    """Return the caller that issued the scoped token, or None if the token is not valid for this request.
+
+    Raises:
+        TokenExpiredError: The token would be valid but has expired.
+    """
     match, name = _TOKEN_PATTERN.fullmatch(extract_token(authorization)), claimed_name(authorization)
     record = records.get(name)
     path_match = (_POINT_FILE_PATH if method in ("GET", "HEAD") else _FAILOVER_PATH).fullmatch(path)
@@ -111,7 +125,7 @@ def verify(
 
 
 def check_point(caller: Caller, point: str | None) -> None:
-    """Raise HttpError if the right is to another copy than the one that was started."""
+    """Raise HttpError if the caller's scoped token is for a recovery point other than `point`."""
     if caller.point not in (None, point):
         raise HttpError(
             HTTPStatus.FORBIDDEN,

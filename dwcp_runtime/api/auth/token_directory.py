@@ -1,5 +1,7 @@
-"""The tokens that a mounted Secret holds: a file for each, named like the token, read again when one
-changes."""
+"""Load API token records from a mounted Secret, and reload them when a file changes.
+
+The directory has one file per token, named after the token.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +28,10 @@ _log = logs.logger("api")
 
 
 class TokenDirectory(Collector):
-    """The folder. None, or one that isn't there, holds no token: then nobody is let in. Prometheus is told
-    when tokens end."""
+    """The token records in a directory, and a Prometheus collector for their expiry times.
+
+    If the directory is None or does not exist, there are no tokens, and no client can authenticate.
+    """
 
     def __init__(
         self, directory: Path | None, today: Callable[[], date] = lambda: datetime.now(UTC).date()
@@ -36,13 +40,15 @@ class TokenDirectory(Collector):
         self._today = today
         self._stamp: Stamp | None = None
         self._last_warned: date | None = None
-        """The last day on which the log told of ends."""
+        """The last day on which expiry warnings were logged."""
         self.records: Mapping[str, TokenRecord] = {}
         self.refresh()
 
     def refresh(self) -> None:
-        """Read the tokens again if a file has changed. What is no token is left out and logged. Once a day
-        the log tells of those that end soon, and of those that have ended."""
+        """Reload the records if a file has changed, skipping and logging invalid files.
+
+        Once a day, also log a warning for each token that has expired or will expire soon.
+        """
         self._reload()
         today = self._today()
         if today != self._last_warned:
@@ -89,7 +95,7 @@ class TokenDirectory(Collector):
         if self._directory is None:
             return []
         try:
-            # Kubernetes' own links in a mounted Secret begin with a dot.
+            # Skip the internal symlinks of a Kubernetes Secret volume, whose names start with a dot.
             return sorted(file for file in self._directory.iterdir() if not file.name.startswith("."))
         except OSError:
             return []

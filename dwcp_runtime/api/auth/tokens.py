@@ -1,8 +1,9 @@
-"""Tokens of the API: how one is made, what is kept of it, and whether a request has one. Pure.
+"""Create, parse and verify API tokens. No I/O.
 
-A token is `novacron.NAME.SECRET`. What is kept is a line `ROLE sha256:DIGEST` under its name, with
-`until YYYY-MM-DD` behind it if the token ends: a program that doesn't know this lets nobody in by such a
-line. The secret has 256 random bits, so that nobody finds it by trying, and a plain hash is enough.
+A token has the form `novacron.NAME.SECRET`. The server stores only the line `ROLE sha256:DIGEST` under the
+token's name, followed by `until YYYY-MM-DD` if the token expires. An older version that does not know this
+suffix rejects the whole line. The secret has 256 random bits and cannot be guessed, so a plain hash is
+sufficient.
 """
 
 from __future__ import annotations
@@ -37,10 +38,12 @@ class Role(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class TokenRecord:
+    """The stored form of a token: its role, hash and expiry."""
+
     role: Role
     digest: bytes
     until: date | None = None
-    """The last day on which it lets in, in UTC; None if it never ends."""
+    """The last valid day in UTC, or None if the token never expires."""
 
     def is_expired(self, today: date) -> bool:
         return self.until is not None and today > self.until
@@ -48,24 +51,26 @@ class TokenRecord:
 
 @dataclass(frozen=True, kw_only=True)
 class Caller:
+    """The authenticated sender of a request."""
+
     name: str
     record: TokenRecord
     point: str | None = None
-    """The only copy that it may get; None: it may do what its role allows."""
+    """The only recovery point that a scoped token may access. None if only the role limits the caller."""
     issued: datetime | None = None
     """When the scoped token for that recovery point was issued."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class IssuedToken:
-    """A new token, and the line that makes it valid."""
+    """A new token, and the line to store for it on the server."""
 
     token: str
     line: str
 
 
 def issue_token(name: str, role: Role, until: date | None = None) -> IssuedToken:
-    """A new token for `name`. Raises UserError for a name that can't be a key."""
+    """Create a token, or raise UserError if `name` is not a valid token name."""
     check_name(name)
     token = f"{_PREFIX}.{name}.{secrets.token_urlsafe(_SECRET_BYTES)}"
     suffix = "" if until is None else f" until {until.isoformat()}"
@@ -73,12 +78,12 @@ def issue_token(name: str, role: Role, until: date | None = None) -> IssuedToken
 
 
 def expiry_time(until: date) -> datetime:
-    """When a token ends whose last day this is."""
+    """Return the moment at which a token with this last valid day expires."""
     return datetime.combine(until, time(), UTC) + timedelta(days=1)
 
 
 def check_name(name: str) -> None:
-    """Raise UserError unless a token may have this name."""
+    """Raise UserError if `name` is not a valid token name."""
     if not _is_valid_name(name):
         raise UserError(
             f"{name[:80]!r} is not a valid token name; allowed: up to 63 lowercase letters, digits and "
@@ -87,7 +92,11 @@ def check_name(name: str) -> None:
 
 
 def parse_record(line: str) -> TokenRecord:
-    """The line of one token. Raises UserError, whose text never holds the line."""
+    """Parse the stored line of a token.
+
+    Raises:
+        UserError: The line is invalid. The message never includes the line.
+    """
     match = _LINE.fullmatch(line.strip())
     if match is None:
         raise UserError(
@@ -105,18 +114,21 @@ def parse_record(line: str) -> TokenRecord:
 
 
 def authenticate(authorization: str | None, records: Mapping[str, TokenRecord]) -> Caller | None:
-    """Whose token the header `Authorization` holds, ended or not; None for none that is known."""
+    """Return the owner of the token in an `Authorization` header, or None. Expiry is not checked."""
     token = extract_token(authorization)
     name = _token_name(token)
     record = records.get(name)
-    # An unknown name takes as long as a wrong secret, and a comparison doesn't end at the first difference.
+    # Compare in constant time, and make an unknown name take as long as a wrong secret.
     matches = hmac.compare_digest(_digest(token), record.digest if record else _DUMMY_DIGEST)
     return Caller(name=name, record=record) if record is not None and matches else None
 
 
 def extract_token(authorization: str | None) -> str:
-    """What the header gives as token; empty if it gives none. QEMU and importers of disks can only give a
-    password: then the token is that, and the user may be called anything."""
+    """Return the token in an `Authorization` header, or an empty string.
+
+    QEMU and disk importers support only Basic authentication. They send the token as the password, and the
+    user name is ignored.
+    """
     scheme, _, credentials = (authorization or "").partition(" ")
     match scheme.lower():
         case "bearer":
@@ -130,8 +142,10 @@ def extract_token(authorization: str | None) -> str:
 
 
 def claimed_name(authorization: str | None) -> str:
-    """The name in the header's token, which may be anybody's; empty if it has none. It holds no secret: what
-    is no token of ours has no name."""
+    """Return the unverified name in the header's token, which is safe to log.
+
+    A value that is not a NovaCron token has an empty name, so foreign secrets cannot leak.
+    """
     return _token_name(extract_token(authorization))
 
 
@@ -141,7 +155,7 @@ def _token_name(token: str) -> str:
 
 
 def redact_tokens(text: str) -> str:
-    """A text of somebody else's, such as a path, without the secrets of tokens in it."""
+    """Mask the secrets of any tokens in client-supplied text, such as a path."""
     return _TOKEN.sub(r"\1***", text)
 
 

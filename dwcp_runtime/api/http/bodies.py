@@ -1,4 +1,4 @@
-"""Bodies: what clients send, read within bounds, and answers as JSON for programs or as a page for people."""
+"""Read request bodies with size and time limits, and encode responses as JSON or plain text."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ TEXT: Final = "text/plain"
 
 MAX_BODY_BYTES: Final = 64 << 10
 BODY_TIMEOUT_SECONDS: Final = 10.0
-"""How long a body may take to arrive."""
+"""The timeout for receiving a whole JSON body."""
 
 CHUNK_TIMEOUT_SECONDS: Final = 50.0
-"""How long a client may send nothing of a body that takes as long as it takes."""
+"""The idle timeout of a streamed body, whose total duration is unlimited."""
 
 Time: TypeAlias = Annotated[datetime, Meta(tz=True)]
-"""With its zone, as OpenAPI's `date-time` has one."""
+"""A timezone-aware time, as OpenAPI's `date-time` format requires."""
 
 _MAX_EPOCH_SECONDS: Final = 2e10
-"""A time beyond, in the year 2603, is one in thousandths of a second, as browsers count."""
+"""A larger timestamp (after the year 2603) is taken to be in milliseconds, as browsers send them."""
 
 _FIELD_ERROR: Final = re.compile(r"Object (missing required|contains unknown) field `(.*?)`")
 _READ_ERRORS: Final = (TimeoutError, ConnectionError, web.RequestPayloadError)
@@ -40,7 +40,11 @@ _Body = TypeVar("_Body", bound=Struct)
 
 
 def from_json(document: bytes, model: type[_T]) -> _T:
-    """Times may be seconds, and numbers text. Raises ValueError: what is wrong first, and where."""
+    """Decode JSON leniently: a time may be given in seconds, and a number as a string.
+
+    Raises:
+        ValueError: The document is invalid. The message names the first error and its location.
+    """
     try:
         return msgspec.json.decode(document, type=model, strict=False)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -51,7 +55,7 @@ to_json: Final = msgspec.json.encode
 
 
 def format_decode_error(error: Exception) -> str:
-    """The field in front, as in all refusals."""
+    """Rewrite a msgspec error to start with the field's path, as all error responses do."""
     message, _, path = str(error).partition(" - at `$")
     path = path.strip("`.")
     if match := _FIELD_ERROR.match(message):
@@ -69,22 +73,25 @@ def json_response(
 
 
 class Representations:
-    """One answer as JSON and as a page, made once for all who ask at about the same time."""
+    """A response body as both JSON and plain text, encoded once so that concurrent requests can share it."""
 
     def __init__(self, value: object, text: str) -> None:
         self.json = to_json(value) + b"\n"
-        # Nothing in the text steers a terminal.
+        # Escape terminal control characters.
         self.text = terminal.escape_text(text).encode()
 
     def negotiate(self, request: web.BaseRequest) -> web.Response:
+        """Return the representation that the request's `Accept` header prefers."""
         text = wants_text(request.headers.get("Accept"))
         headers = {"Content-Type": f"{TEXT}; charset=utf-8" if text else JSON, "Vary": "Accept"}
         return web.Response(body=self.text if text else self.json, headers=headers)
 
 
 def wants_text(accept: str | None) -> bool:
-    """Whether the header `Accept` names plain text, and JSON not before it (RFC 9110, 12.5.1). Ranges such as
-    `*/*` say that anything will do, which is JSON."""
+    """Return True if the `Accept` header ranks plain text above JSON (RFC 9110, 12.5.1).
+
+    Ranges such as `*/*` express no preference, so they get JSON.
+    """
     if accept is None:
         return False
     weights = {TEXT: 0.0, JSON: 0.0}
@@ -104,8 +111,13 @@ def _quality(parameters: list[str]) -> float:
 
 
 async def read_json(request: web.BaseRequest, model: type[_Body]) -> _Body:
-    """What the body says; an empty one says nothing. Raises HttpError. `Content-Type` may say anything: few
-    people set it."""
+    """Read a JSON request body into `model`. An empty body counts as an empty object.
+
+    `Content-Type` is ignored, because few clients set it.
+
+    Raises:
+        HttpError: The body is too large, too slow or invalid.
+    """
     if (request.content_length or 0) > MAX_BODY_BYTES:
         raise _too_large()
     await _send_continue(request)
@@ -141,7 +153,7 @@ def _too_large() -> HttpError:
 
 
 def _normalize_time(value: Any) -> Any:
-    """As msgspec reads it: a text needs seconds for that, and a number must not count thousandths."""
+    """Convert the times that msgspec cannot read: strings without seconds, and timestamps in milliseconds."""
     with suppress(ValueError, OverflowError):
         if isinstance(value, str):
             return datetime.fromisoformat(value)
@@ -151,7 +163,11 @@ def _normalize_time(value: Any) -> Any:
 
 
 async def read_chunks(request: web.BaseRequest) -> AsyncIterator[bytes]:
-    """A body of any length. Raises OSError where the client goes or sends nothing more."""
+    """Stream a request body of any length.
+
+    Raises:
+        OSError: The client disconnected or stopped sending.
+    """
     await _send_continue(request)
     try:
         while True:
@@ -165,6 +181,6 @@ async def read_chunks(request: web.BaseRequest) -> AsyncIterator[bytes]:
 
 
 async def _send_continue(request: web.BaseRequest) -> None:
-    """Tell a client that waits for it that its body is wanted (RFC 9110, 10.1.1)."""
+    """Send `100 Continue` if the client waits for it before it sends the body (RFC 9110, 10.1.1)."""
     if request.headers.get("Expect", "").lower() == "100-continue" and request.transport is not None:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")

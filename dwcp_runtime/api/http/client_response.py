@@ -1,4 +1,4 @@
-"""What other programs of the region answer: read within a bound, and put into words where it can't be."""
+"""Read the HTTP responses of other services with a size limit, and describe network errors."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from typing import Final
 import aiohttp
 
 MAX_RESPONSE_BYTES: Final = 4 << 20
-"""The longest answer that is read. An agent's 320 own transfers take about 400 kB, 1000 names of files at
-most 3 MB."""
+"""The default size limit. An agent's 320 outgoing transfers take about 400 kB, and 1000 file names at most 3
+MB.
+"""
 
 MAX_LISTING_BYTES: Final = 64 << 20
 """The longest response of the replica store that is read. A VM with as many recovery points as the store
@@ -17,11 +18,11 @@ retains takes about 40 MB."""
 
 
 class ResponseTooLargeError(aiohttp.ClientError):
-    """An answer of more than MOST_BYTES."""
+    """A response body exceeds the size limit."""
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int = MAX_RESPONSE_BYTES) -> bytes:
-    """The whole body. Raises TooLongError."""
+    """Return the whole body, or raise ResponseTooLargeError if it exceeds `max_bytes`."""
     content = bytearray(await response.content.read(max_bytes + 1))
     while len(content) <= max_bytes and (chunk := await response.content.read(max_bytes)):
         content += chunk
@@ -31,7 +32,9 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int = MAX_RESPO
 
 
 def describe_network_error(error: Exception) -> str:
+    """Return a short lowercase description, such as "connection refused"."""
     code = getattr(error, "errno", None)
-    # The event loop's own words name a call of its own. Those of a name service have no number above 0.
+    # The event loop's message names an internal call, so prefer the errno text. DNS errors have no positive
+    # errno.
     message = os.strerror(code) if code and code > 0 else getattr(error, "strerror", None)
     return (message or str(error) or type(error).__name__).lower()

@@ -1,5 +1,5 @@
-"""aiohttp's connection with the bounds that it leaves to a proxy in front: how long a request may take to say
-what it wants, how long its head may be, and how many connections there may be.
+"""Add the limits that aiohttp leaves to a reverse proxy: on the time and size of a request head, and on the
+number of connections.
 
 aiohttp has no public hook between the first byte of a request and its handler. `Connection` therefore reads
 `_request_count`, `_request_in_progress` and `_task_handler`, and `pyproject.toml` allows only the minor
@@ -24,24 +24,28 @@ from dwcp_runtime.api.http import bodies, problem
 from dwcp_runtime.process.http_error import HttpError, bad_request
 
 KEEPALIVE_TIMEOUT_SECONDS: Final = 620
-"""How long an idle connection is kept: longer than balancers keep theirs (Google's 600 s, the mesh's 300 s),
-so that none of them sends a request into a connection that is being closed."""
+"""The idle timeout. It exceeds that of load balancers (600 s at Google, 300 s in the service mesh), so that
+none of them sends a request on a connection that is being closed.
+"""
 
 HEAD_TIMEOUT_SECONDS: Final = 10.0
-"""How long the head of a request may take to arrive, from the connection or the request's first byte on."""
+"""The timeout for receiving a request head, counted from the connection or from the request's first byte."""
 
 MAX_HEAD_BYTES: Final = 32 << 10
-"""Of a request's first line and its headers."""
+"""The size limit for the request line and the headers together."""
 
 CANCEL_TIMEOUT_SECONDS: Final = 0.1
-"""How long a request may take to end that is cut."""
+"""How long a cancelled request may take to finish."""
 
 LINGER_SECONDS: Final = 2.0
-"""How long the rest of a body may come that is answered already. Closed at once, the client could lose the
-answer (RFC 9112, 9.6)."""
+"""How long to keep reading a body after its response was sent. If the connection were closed immediately, the
+client could lose the response (RFC 9112, 9.6).
+"""
 
 MAX_CONNECTIONS: Final = 10_000
-"""Of one process: what one sidecar may open. For one beyond, the oldest goes whose client showed no token."""
+"""The limit per process, which is as many as one sidecar may open. Beyond it, a new connection evicts the
+oldest unauthenticated one.
+"""
 
 _HEAD_TOO_LARGE: Final = HttpError(
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
@@ -52,11 +56,13 @@ _INVALID_HTTP: Final = bad_request("this is not a valid HTTP request", "HTTP/1.1
 
 
 class Connection(web.RequestHandler):
+    """One client connection, with a timeout and a size limit for each request head."""
+
     def __init__(self, server: Server, **options: Any) -> None:
         super().__init__(server, **options)
         self._unauthenticated = server.unauthenticated
         self._body: StreamReader | None = None
-        """Of the newest request that was begun."""
+        """The body of the most recently started request."""
         self._started_requests = 0
         self._head_bytes = 0
         self._head_too_large = False
@@ -72,11 +78,11 @@ class Connection(web.RequestHandler):
         super().connection_lost(exc)
 
     def mark_authenticated(self) -> None:
-        """Its client has shown a token that is known here."""
+        """Exempt the connection from eviction, because its client has presented a valid token."""
         self._unauthenticated.pop(self, None)
 
     def start_request(self, body: StreamReader) -> None:
-        """A request is here, and its body comes."""
+        """Record that a request head is complete and that its body follows."""
         self._started_requests += 1
         self._body, self._head_bytes = body, 0
         self._cancel_head_timer()
@@ -84,7 +90,7 @@ class Connection(web.RequestHandler):
     def data_received(self, data: bytes) -> None:
         is_body = self._body is not None and not self._body.is_eof()
         super().data_received(data)
-        # Most requests come in one piece, and need no deadline.
+        # Most requests arrive in one piece and need no timer.
         if is_body or self._request_count > self._started_requests or not data:
             return
         if self._deadline is None and not self._request_in_progress:
@@ -92,18 +98,20 @@ class Connection(web.RequestHandler):
         self._head_bytes += len(data)
         if self._head_bytes > MAX_HEAD_BYTES:
             self._head_too_large = True
-            # No head may have this byte: the parser ends the request.
+            # A NUL byte is invalid in a head, so it makes the parser reject the request.
             super().data_received(b"\0")
 
     def close(self) -> None:
-        """From here on aiohttp reads nothing more: a body that comes is awaited before."""
+        """Close the connection once the current body has arrived. aiohttp reads nothing after `close`."""
         if self._request_in_progress and self._body is not None:
             self._body.on_eof(super().close)
         else:
             super().close()
 
     async def shutdown(self, timeout: float | None = None) -> None:
-        """Let the request end that was begun. aiohttp alone would take the time twice."""
+        """Wait for the current request to finish. aiohttp's own `shutdown` would wait for twice the
+        timeout.
+        """
         if self._task_handler is not None:
             await asyncio.wait([self._task_handler], timeout=timeout)
         await super().shutdown(CANCEL_TIMEOUT_SECONDS)
@@ -115,7 +123,7 @@ class Connection(web.RequestHandler):
         exc: BaseException | None = None,
         message: str | None = None,
     ) -> web.StreamResponse:
-        """Called for what is no HTTP."""
+        """Respond with a JSON error to input that aiohttp cannot parse as HTTP."""
         too_large = isinstance(exc, LineTooLong) or self._head_too_large
         return _final_response(_HEAD_TOO_LARGE if too_large else _INVALID_HTTP)
 
@@ -129,14 +137,14 @@ class Connection(web.RequestHandler):
 
 
 class Server(web.Server):
-    """Its connections. `answer` gets each request."""
+    """The protocol factory that creates connections and passes each request to `handle`."""
 
     def __init__(self, handle: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]) -> None:
         super().__init__(self._check_head, request_factory=self._create_request)
         self._handle = handle
         self._event_loop = asyncio.get_running_loop()
         self.unauthenticated: dict[Connection, None] = {}
-        """Those whose clients have shown no token yet, the oldest first."""
+        """The connections whose clients have not presented a valid token yet, oldest first."""
 
     def __call__(self) -> Connection:
         connection = Connection(
@@ -148,7 +156,7 @@ class Server(web.Server):
             max_line_size=MAX_HEAD_BYTES,
             max_field_size=MAX_HEAD_BYTES,
             max_headers=MAX_HEAD_BYTES,
-            # What is encoded is stored as it is.
+            # Store encoded uploads as they are.
             auto_decompress=False,
         )
         if len(self.connections) >= MAX_CONNECTIONS and self.unauthenticated:

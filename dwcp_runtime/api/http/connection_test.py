@@ -16,7 +16,7 @@ async def echo(request):
     if request.path == "/closed":
         return web.Response(status=401)
     if "Authorization" in request.headers:
-        # As for a token that is known.
+        # Act as the middleware does for a valid token.
         request.protocol.mark_authenticated()
     return web.Response(body=await request.read())
 
@@ -24,7 +24,7 @@ async def echo(request):
 @pytest.fixture
 @asynccontextmanager
 async def port():
-    """The port of a server that says what it hears."""
+    """The port of an echo server."""
     server = Server(echo)
     listening = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
     yield listening.sockets[0].getsockname()[1]
@@ -33,7 +33,7 @@ async def port():
 
 
 async def exchange(port, *parts):
-    """Everything that the server answers until it closes the connection."""
+    """Send `parts`, and return all that the server sends until it closes the connection."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     for part in parts:
         writer.write(part)
@@ -153,7 +153,7 @@ async def test_connection_limit_evicts_the_oldest_unauthenticated_connection(mon
 
 
 async def start_shutdown_during_request(handle, data):
-    """A server that has begun to `answer` what was sent, and is to end then."""
+    """Send `data` to a new server, and begin its shutdown as soon as `handle` has been called."""
     handler_called, server = asyncio.Event(), Server(lambda request: handler_called.set() or handle(request))
     listening = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
     reader, writer = await asyncio.open_connection(*listening.sockets[0].getsockname())

@@ -1,5 +1,8 @@
-"""Refusals: JSON that says what was wrong and what is allowed. Also those of the region's store, in the words
-of the API: its clients know neither the agent's paths nor its names of fields, and can't change its token."""
+"""Error responses: JSON that says what was wrong and what is allowed.
+
+Errors of the replica store are translated into the terms of the API. Clients know neither the agent's paths
+nor its field names, and they cannot change its token.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ class Problem(Struct, frozen=True, kw_only=True):
 
 
 class StoreUnavailableError(HttpError):
-    """A request is not done since the region's store is away: no fault of this server."""
+    """The replica store or the consensus cluster is unavailable. This server is not at fault."""
 
 
 def error_response(error: HttpError) -> web.Response:
@@ -49,7 +52,7 @@ _FORWARDED_STATUSES: Final = frozenset(
 _UNAVAILABLE_STATUSES: Final = frozenset(
     {HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT}
 )
-"""What a store says that ends, and a mesh in the place of one that is not there."""
+"""Sent by a replica store that is shutting down, or by the service mesh for one that is unreachable."""
 
 _AUTH_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
 
@@ -57,7 +60,10 @@ _AUTH_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN
 def from_store_response(
     status: int, content: bytes, *, retry_after: str | None, token_path: str
 ) -> HttpError:
-    """What to answer after the store's answer of this status. `token` says where its token is to be."""
+    """Translate an error response of the replica store into the error for the API client.
+
+    `token_path` is where this server expects the replica store's token.
+    """
     try:
         problem = msgspec.json.decode(content, type=Problem)
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -82,7 +88,7 @@ def from_store_response(
 
 def _translate(status: int, problem: Problem) -> tuple[str, str]:
     field, colon, rest = problem.error.partition(":")
-    # What isn't found by its name is an image; what an order says against one is the name it would get.
+    # In a 404, `name` is the image that was looked up. In other errors, it is a job's destination name.
     field = "image" if field == "path" or (field, status) == ("name", HTTPStatus.NOT_FOUND) else field
     if field in ("image", "baseline"):
         return f"{field}{colon}{rest}", f"an image listed by GET {http_paths.API_IMAGES}"

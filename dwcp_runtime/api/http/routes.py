@@ -1,5 +1,8 @@
-"""The routes of the API as a table. By it requests find their handlers, and OpenAPI's description is made of
-it: of the types that handlers take and answer with, and of their texts."""
+"""The route table of the API.
+
+It dispatches requests to their handlers. The OpenAPI document is generated from it, using the request and
+response models and their docstrings.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ BINARY: Final = "application/octet-stream"
 _BOOLEAN_ALIASES: Final = dict.fromkeys(("yes", "y", "on", "t"), "true") | dict.fromkeys(
     ("no", "n", "off", "f"), "false"
 )
-"""What clients write for the two as well."""
+"""Other spellings of true and false that clients use."""
 
 MAX_ID_BYTES: Final = 256
 """An ID in a path becomes part of an etcd key, whose length is limited."""
@@ -34,7 +37,7 @@ _PATH_PARAMETER: Final = re.compile(r"\\{(\w+)(:any)?\\}")
 
 @dataclass(frozen=True, kw_only=True)
 class ResponseSpec:
-    """What a route answers: `of` as JSON, and other `kinds` of content."""
+    """One documented response of a route: `model` as JSON, and any other `media_types`."""
 
     model: type[Struct] | None = None
     media_types: tuple[str, ...] = ()
@@ -46,18 +49,21 @@ NO_CONTENT: Final = {HTTPStatus.NO_CONTENT: ResponseSpec()}
 
 @dataclass(frozen=True, kw_only=True)
 class Route:
-    """`answers` are by status. What the `query`, the `headers` and the `body` say is checked by these types,
-    and the handler gets it under these names."""
+    """A handler with its method, its path and its responses by status.
+
+    `query`, `headers` and `body` are the models that validate those parts of a request. The handler receives
+    the decoded values as keyword arguments with the same names.
+    """
 
     method: str
     path: str
-    """As in `http_paths.API_ROUTES`."""
+    """The path template, as in `http_paths.API_ROUTES`."""
     handler: Handler
     responses: Mapping[HTTPStatus, ResponseSpec]
     query: type[Struct] | None = None
     headers: type[Struct] | None = None
     body: type[Struct] | str | None = None
-    """A text is the kind of a body that the handler reads by itself."""
+    """A string is the media type of a body that the handler reads itself."""
 
     @cached_property
     def pattern(self) -> re.Pattern[str]:
@@ -69,7 +75,11 @@ class Route:
     async def handle(
         self, request: web.BaseRequest, path_parameters: Mapping[str, str]
     ) -> web.StreamResponse:
-        """Raises HttpError. `parts`: those of the path."""
+        """Validate the request and call the handler.
+
+        Raises:
+            HttpError: The request is invalid, or the handler refused it.
+        """
         if len(path_parameters.get("id", "").encode(errors="replace")) > MAX_ID_BYTES:
             raise not_found("this ID is too long to exist", "an ID that this API returned")
         arguments: dict[str, Any] = {}
@@ -99,6 +109,8 @@ def _parse_fields(values: Mapping[str, str], model: type[Struct]) -> Struct:
 
 
 class Routes:
+    """The routes, in the order in which they are matched."""
+
     def __init__(self) -> None:
         self._routes: list[Route] = []
 
@@ -114,8 +126,13 @@ class Routes:
         head: bool = False,
         **request_models: Any,
     ) -> Callable[[_Handler], _Handler]:
-        """A decorator of the handler. One answer is that of 200. `head`: whether the handler knows HEAD, too.
-        `takes` is what else `Route` has."""
+        """Return a decorator that registers a handler.
+
+        Args:
+            responses: The responses by status. A single one stands for status 200.
+            head: True if the handler also serves HEAD.
+            **request_models: The `query`, `headers` and `body` of the `Route`.
+        """
         assert http_paths.required_roles(re.sub(r"{.*?}", "x", path)), (
             f"{path} needs an entry in http_paths.API_ROUTES; otherwise no client can reach it"
         )
@@ -133,7 +150,7 @@ class Routes:
         return register
 
     def find(self, method: str, path: str) -> tuple[Route, dict[str, str]]:
-        """The first one, and the parts of the path by name. Raises HttpError."""
+        """Return the first matching route and its path parameters, or raise HttpError with 404 or 405."""
         allowed = []
         for route in self._routes:
             if match := route.pattern.fullmatch(path):

@@ -1,7 +1,7 @@
-"""Images and their copies: what `/v1/images` and `/v1/replications` take and answer, read from what the store
-tells. OpenAPI's schema is made of these classes and their texts.
+"""The request and response models of `/v1/images` and `/v1/replications`.
 
-Times are seconds, sizes bytes and rates bytes per second.
+The responses are decoded from those of the replica store. The class names and docstrings are published in the
+OpenAPI document. Durations are in seconds, sizes in bytes and rates in bytes per second.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Image(Struct, frozen=True, kw_only=True):
 
 
 class StoredFiles(Struct, frozen=True, kw_only=True):
-    """What the store answers."""
+    """The replica store's list of files."""
 
     files: tuple[Image, ...]
 
@@ -129,13 +129,16 @@ class Replications(Struct, frozen=True, kw_only=True):
 
 
 class StoredTransfers(Struct, frozen=True, kw_only=True):
-    """What the store answers: its own first."""
+    """The replica store's list of transfers, outgoing ones first."""
 
     transfers: tuple[Replication, ...]
 
 
 def transfer_request(request: Order, replaces: str | None = None) -> dict[str, str]:
-    """The order as an agent takes it. `replaces`: what the copy may take the place of, if the client says."""
+    """Return the body that makes the replica store start a transfer.
+
+    `replaces` is the client's precondition on the destination image, if it set one.
+    """
     required = {"path": request.image, "name": request.name or request.image, "peer": request.region}
     optional = {"baseline": request.baseline, "replaces": replaces}
     return {**required, **{key: value for key, value in optional.items() if value is not None}}

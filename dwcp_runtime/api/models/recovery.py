@@ -1,4 +1,8 @@
-"""The answers of `/v1/recovery`, read from what the store tells. Times are seconds."""
+"""The request and response models of `/v1/recovery`: the boot order and the results of test failovers.
+
+The responses are decoded from those of the replica store. The class names and docstrings are published in the
+OpenAPI document. Durations are in seconds.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The answer of `GET /v1/region`. OpenAPI's schema is made of these classes and their texts.
+"""The response models of `GET /v1/region`.
 
-Times are seconds, sizes bytes and rates bytes per second, as the agents tell them. None stands for what
-nobody knows.
+The class names and docstrings are published in the OpenAPI document. Durations are in seconds, sizes in bytes
+and rates in bytes per second, as the agents report them. None means unknown.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Answers as pages for people. What comes from elsewhere can neither forge a line nor steer a terminal."""
+"""Render API responses as plain text for clients that accept `text/plain`.
+
+Untrusted text is escaped, so it can neither forge a line nor send control sequences to a terminal.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +104,7 @@ def _transfers(transfers: Transfers) -> Iterator[str]:
 
 
 def format_images(page: Images, filters: Mapping[str, str]) -> str:
-    """`also`: what else was asked for than where to go on."""
+    """Render a page of images. `filters` are the query parameters to repeat in the link to the next page."""
     rows = [
         (
             image.name,
@@ -269,7 +272,7 @@ def _point_notes(point: Point) -> str:
 
 
 def remarks(vm: Vm) -> Iterator[str]:
-    """What a person has to know of it."""
+    """Yield the notes that an operator needs to know about a VM."""
     if vm.called not in (None, vm.name):
         yield f"named {vm.called} on its host" + (f", with the UUID {vm.uuid}" if vm.uuid else "")
     failover = vm.takeover
@@ -292,7 +295,7 @@ def remarks(vm: Vm) -> Iterator[str]:
 
 
 def _table(headings: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Iterator[str]:
-    """Columns below each other, or nothing without a row."""
+    """Yield the lines of a table with aligned columns, or nothing if there are no rows."""
     cells = [[escape_line(cell or _UNKNOWN) for cell in row] for row in rows]
     if not cells:
         return
@@ -306,7 +309,7 @@ def _number(value: int | None) -> str | None:
 
 
 def format_progress(durable: int, total: int) -> str:
-    """How much of a file has arrived."""
+    """Format the percentage of a file that has arrived, rounded down."""
     return f"{100 * durable // total}% of {_size(total)}" if total else _UNKNOWN
 
 
@@ -315,7 +318,7 @@ def _direction(direction: str, peer: str) -> str:
 
 
 def _size(count: float) -> str:
-    """Bytes in the unit that leaves few digits."""
+    """Format a byte count in the unit that needs the fewest digits."""
     for unit in _SIZE_UNITS:
         if count < 1000 or unit == _SIZE_UNITS[-1]:
             break
@@ -324,7 +327,9 @@ def _size(count: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """A time in the unit that leaves few digits, rounded down: what is 119 minutes old is no 2 hours old."""
+    """Format a duration in a unit that needs few digits, rounded down: 119 minutes are not shown as 2
+    hours.
+    """
     length, unit = max(
         (each for each in _DURATION_UNITS if 2 * each[0] <= seconds), default=_DURATION_UNITS[0]
     )

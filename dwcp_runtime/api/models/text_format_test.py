@@ -99,7 +99,7 @@ Replications: 2
 
 
 def agent_transfer(**values):
-    """A transfer as an agent tells of it, with more than is asked for."""
+    """Return a transfer as an agent reports it, including fields that the API ignores."""
     return {"name": "disk.img", "size": 0, "durable": 0, "rate": 0.0, "wire": 7, "blocks": {}, **values}
 
 

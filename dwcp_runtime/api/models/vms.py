@@ -1,5 +1,8 @@
-"""The answers of `/v1/vms`, read from what the store tells. OpenAPI's schema is made of these classes and
-their texts. Times are seconds and sizes bytes."""
+"""The request and response models of `/v1/vms`.
+
+The responses are decoded from those of the replica store. The class names and docstrings are published in the
+OpenAPI document. Durations are in seconds and sizes in bytes.
+"""
 
 from __future__ import annotations
 
@@ -157,6 +160,8 @@ class VmWithPoints(Vm, frozen=True, kw_only=True):
 
 
 class StoredVms(Struct, frozen=True, kw_only=True):
+    """The replica store's list of VMs."""
+
     machines: tuple[Vm, ...]
     capacity: Capacity | None = None
     drill: Drill | None = None

@@ -1,7 +1,7 @@
-"""What the parts of a region say of themselves, and the one answer that follows from it. Pure.
+"""Aggregate the statuses of a region's components into the response to `GET /v1/region`. No I/O.
 
-Of an agent's answers only what the API tells on is read; whatever else is in them, now or in later versions,
-is left out.
+Only the fields that the API exposes are read from an agent's response. All others, including those of later
+versions, are ignored.
 """
 
 from __future__ import annotations
@@ -29,13 +29,15 @@ from dwcp_runtime.api.models.region_status import (
 from dwcp_runtime.consensus_client.status import ClusterStatus
 
 MAX_LISTED_TRANSFERS: Final = 1000
-"""How many transfers are listed; all are counted."""
+"""The limit on listed transfers. The count includes all of them."""
 
 _ACTIVE_STATES: Final = frozenset({"connecting", "running"})
 
 
 @dataclass(frozen=True, kw_only=True)
 class QueryFailure:
+    """The reason why a component's status could not be obtained."""
+
     reason: str
 
 
@@ -46,13 +48,17 @@ class AgentStatus(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, kw_only=True)
 class ComponentStatuses:
+    """The result of querying each component of a region."""
+
     consensus: ClusterStatus | QueryFailure
     agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | None = field(default_factory=dict)
-    """By address. NoAnswer: nobody knows the addresses. None: the region is to have no agents."""
+    """The results by agent address. QueryFailure if the addresses could not be resolved, and None if the
+    region is configured without agents.
+    """
 
 
 def summarize(statuses: ComponentStatuses, *, region: str, environment: str, seen_at: datetime) -> RegionNow:
-    """The answer of `GET /v1/region`."""
+    """Return the region status, with a runbook link for each problem."""
     agent_results = statuses.agents if isinstance(statuses.agents, Mapping) else {}
     by_agent = {address: each for address, each in agent_results.items() if isinstance(each, AgentStatus)}
     agents = _agents(statuses.agents)
@@ -79,7 +85,7 @@ def summarize(statuses: ComponentStatuses, *, region: str, environment: str, see
 
 
 def runbook_url(runbook_name: str) -> str:
-    """Where the page is that an alert of this name has."""
+    """Return the URL of the runbook for the alert with this name."""
     return f"{names.RUNBOOKS}/{names.PRODUCT}-{runbook_name}.md"
 
 
@@ -116,7 +122,7 @@ def _agent_problems(agents: Agents | None) -> Iterator[str]:
 
 
 def _connection_problems(transfers: Iterable[AgentTransfer]) -> Iterator[str]:
-    """One for each other end: all files on their way there wait for the same."""
+    """Yield one problem per peer, because all transfers to a peer wait for the same cause."""
     waiting: dict[str, list[str]] = {}
     for transfer in transfers:
         if transfer.state == "connecting" and transfer.error is not None:
@@ -155,7 +161,7 @@ def _agents(agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | No
 
 
 def _links(links: Iterable[Link]) -> tuple[Link, ...]:
-    """What all agents together know of each region."""
+    """Merge the link statistics of all agents into one entry per remote region."""
     by_region: dict[str, list[Link]] = {}
     for link in links:
         by_region.setdefault(link.region, []).append(link)

@@ -1,4 +1,4 @@
-"""The answer of `GET /v1/region`, made once for everybody who asks at about the same time."""
+"""Build the response to `GET /v1/region` and cache it briefly, so that concurrent requests share it."""
 
 from __future__ import annotations
 
@@ -18,12 +18,19 @@ from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError
 
 CACHE_TTL_SECONDS: Final = 2.0
-"""How long one answer serves. Every process of every pod asks the parts for itself, and only while it is
-asked."""
+"""How long a response is reused. Each process of each pod queries the components itself, and only on
+demand.
+"""
 
 
 class RegionStatusCache:
-    """`ask` asks the parts, and `orders` consensus. `clocks` are those that were heard of."""
+    """Caches the region status and runs at most one refresh at a time.
+
+    Args:
+        collect: Queries the region's components.
+        list_jobs: Reads the replication jobs from the consensus cluster.
+        clocks: Reports clock skew between this server and the services that it has contacted.
+    """
 
     def __init__(
         self,
@@ -44,12 +51,12 @@ class RegionStatusCache:
         self._refresh_task: asyncio.Task[Representations] | None = None
 
     async def get(self) -> Representations:
-        """The last one, or the next; whoever comes while that is made waits for it."""
+        """Return the cached response if it is fresh. Otherwise, start or join a refresh."""
         if self._cached is not None and time.monotonic() < self._expires_at:
             return self._cached
         if self._refresh_task is None:
             self._refresh_task = asyncio.create_task(self._refresh())
-        # Whoever no longer waits must not end it for the others.
+        # A cancelled request must not cancel the refresh for the others.
         return await asyncio.shield(self._refresh_task)
 
     async def _refresh(self) -> Representations:
@@ -65,7 +72,8 @@ class RegionStatusCache:
         jobs_task = asyncio.create_task(self._jobs_or_empty())
         try:
             statuses = await self._collect()
-            # Whoever asks about a region in trouble doesn't wait for orders that nobody can tell.
+            # If the consensus cluster is down, the jobs cannot be read, so do not delay the response for
+            # them.
             jobs = () if isinstance(statuses.consensus, QueryFailure) else await jobs_task
         finally:
             jobs_task.cancel()
@@ -83,5 +91,5 @@ class RegionStatusCache:
             async with asyncio.timeout(COMPONENT_TIMEOUT_SECONDS):
                 return await self._list_jobs()
         except (HttpError, TimeoutError):
-            # Consensus is away, which is a problem of its own.
+            # The consensus cluster is unavailable, which is reported as a separate problem.
             return ()

@@ -11,7 +11,9 @@ CONSENSUS_DOWN = ComponentStatuses(consensus=QueryFailure(reason="connection ref
 
 
 class FakeRegion:
-    """Counts how often the parts are asked. Each time waits until it is let go, and may fail."""
+    """Counts status collections. Each one blocks until `release` is set, and then fails if `fails` is
+    true.
+    """
 
     def __init__(self):
         self.count = 0
@@ -33,7 +35,7 @@ class FakeRegion:
         return CONSENSUS_DOWN
 
     async def list_jobs(self):
-        # Without consensus nobody can tell them, and nobody waits for that.
+        # Without consensus this never returns, and the cache must not wait for it.
         await asyncio.Event().wait()
 
 

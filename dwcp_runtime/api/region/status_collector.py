@@ -1,4 +1,4 @@
-"""Asks the parts of a region how they are, all at the same time, each within a time limit."""
+"""Query the status of a region's consensus cluster and agents concurrently, each with a timeout."""
 
 from __future__ import annotations
 
@@ -27,20 +27,24 @@ from dwcp_runtime.process import traces
 from dwcp_runtime.process.options import Address
 
 COMPONENT_TIMEOUT_SECONDS: Final = 2.0
-"""How long one part may take to answer. The mesh gives a request 10 s in all, and consensus is asked twice
-where no member is ready."""
+"""The timeout for one component. The service mesh allows a request 10 s in total, and the consensus cluster
+is queried twice if no member is ready.
+"""
 
 UNRESPONSIVE_TIMEOUT_SECONDS: Final = 0.4
-"""The same for a part that said nothing lately: one node that is gone would else slow down every
-look."""
+"""The timeout for a component that timed out recently. Otherwise one dead node would slow down every status
+request.
+"""
 
 FULL_TIMEOUT_INTERVAL_SECONDS: Final = 300.0
-"""After so long it is given the whole time again. One that is only slow would else never be heard again. More
-often, one that is gone would make more than 5 % of the answers slow, and an alert fire."""
+"""How long until an unresponsive component gets the full timeout again, so that one that is merely slow can
+recover. With a shorter interval, a dead component would slow more than 5% of the responses and fire an alert.
+"""
 
 MAX_CONCURRENT_AGENTS: Final = 1000
-"""Agents that are asked at the same time. In the largest cluster a zone has twice as many, and may go
-away."""
+"""The limit on agents that are queried at once. In the largest cluster, a zone has twice as many, and a whole
+zone can fail.
+"""
 
 _T = TypeVar("_T")
 
@@ -60,20 +64,21 @@ _AGENTS: Final = Address(host=names.DWCP, port=ports.DWCP_ADMIN.number)
 
 @dataclass(frozen=True, kw_only=True)
 class ComponentAddresses:
-    """Where the parts of the region are. The API runs in their namespace, so the names of their Services
-    do."""
+    """The addresses of the region's components. The API runs in their namespace, so Service names suffice."""
 
     consensus: Address = _CONSENSUS
-    """The members that are ready."""
+    """The Service for the ready members."""
     members: Address | None = _MEMBERS
-    """Every member by itself. Without a quorum none is ready, and each one can tell why."""
+    """The headless Service for all members. Without a quorum none is ready, but each can report the
+    reason.
+    """
     agents: tuple[Address, ...] = (_AGENTS,)
-    """Every agent by itself. None of them: the region is to have no agents."""
+    """Names that resolve to the individual agents. Empty if the region is configured without agents."""
     store: Address | None = None
 
 
 class StatusCollector:
-    """Asks. Close it."""
+    """Collects the status of a region's components over HTTP. Call `close` when you are done."""
 
     def __init__(
         self, components: ComponentAddresses, *, timeout_seconds: float = COMPONENT_TIMEOUT_SECONDS
@@ -81,9 +86,9 @@ class StatusCollector:
         self._components = components
         self._timeout_seconds = timeout_seconds
         self._unresponsive_until: dict[Address, float] = {}
-        """Until when each is given less time, by the monotonic clock."""
+        """The monotonic time until which each address gets the short timeout."""
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_AGENTS)
-        # Agents serve 256 connections at a time, and their probes need some: none of them is kept.
+        # Do not keep connections open: an agent serves 256 at a time, and its probes need some of them.
         self._session = aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(force_close=True, limit=0),
             headers={"User-Agent": commands.RUNTIME},
@@ -94,7 +99,7 @@ class StatusCollector:
         await self._session.close()
 
     async def collect(self) -> ComponentStatuses:
-        """What the parts say now. It takes at most three times as long as one part may."""
+        """Return the current status of all components, within three times the component timeout."""
         consensus, agents = await asyncio.gather(self._query_consensus(), self._query_agents())
         return ComponentStatuses(consensus=consensus, agents=agents)
 
@@ -111,7 +116,7 @@ class StatusCollector:
             *(self._get(address, members, http_paths.CONSENSUS_STATUS, read_status) for address in addresses)
         )
         statuses = [response for response in responses if isinstance(response, ClusterStatus)]
-        # A member that takes part knows more than one that waits, and the latest term is the group's.
+        # Prefer a member that participates in the cluster to one that is waiting, and then the latest term.
         return max(
             statuses, key=lambda address: (address.quorum is not None, address.term or 0), default=response
         )
@@ -166,7 +171,7 @@ class StatusCollector:
     async def _get(
         self, address: Address, service: Address, path: str, parse: Callable[[bytes], _T]
     ) -> _T | QueryFailure:
-        # A mesh knows a Service by the name in `Host`, also where one of its pods is meant.
+        # A service mesh identifies a Service by the `Host` header, even in a request to one of its pods.
         headers = {"Host": str(service)}
         start = time.monotonic()
         unresponsive = start < self._unresponsive_until.get(address, 0.0)
@@ -204,7 +209,7 @@ class StatusCollector:
 
 
 def _sorted_addresses(hosts: Iterable[Any]) -> list[str]:
-    """The addresses of one family: `localhost` and machines with both have one of each, and are one place."""
+    """Return the sorted addresses of one IP family, so that `localhost` or a dual-stack host counts once."""
     addresses = {ipaddress.ip_address(str(host)) for host in hosts}
     family = min(each.version for each in addresses)
     return [str(each) for each in sorted(addresses, key=int) if each.version == family]

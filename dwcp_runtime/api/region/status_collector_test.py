@@ -16,7 +16,7 @@ from tests.fakes.region_services import catch_all_app, member, node_agent, serve
 from tests.worker import port
 
 SHORT_TIMEOUT_SECONDS = 0.5
-"""For what never answers. What does answer may need longer on a busy machine."""
+"""Only for components that never respond. One that does respond may need longer on a busy host."""
 
 
 def address(port_number, host="127.0.0.1"):
@@ -34,7 +34,7 @@ async def collect(components, timeout_seconds=20.0):
 @pytest.fixture
 @asynccontextmanager
 async def stack():
-    """Whatever a test enters here is there until its end."""
+    """An exit stack that keeps servers running until the test ends."""
     async with AsyncExitStack() as stack:
         yield stack
 
@@ -51,7 +51,7 @@ async def test_collects_the_status_of_consensus_and_an_agent(tmp_path, stack):
 
 
 def fake_dns(monkeypatch, name, *addresses):
-    """From now on `name` has these addresses, or there is none of that name; others have their own."""
+    """Make `name` resolve to `addresses`, or fail if there are none. Other names resolve as usual."""
     loop = asyncio.get_running_loop()
     real_getaddrinfo = loop.getaddrinfo
 

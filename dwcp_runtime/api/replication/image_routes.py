@@ -1,4 +1,4 @@
-"""`/v1/images`: what the region's store has."""
+"""The `/v1/images` routes: list, inspect, upload, download and delete disk images in the replica store."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import HttpError
 
 MAX_PAGE_SIZE: Final = 500
-"""Images of one answer. The store tells of more at a time, which shows whether any follow."""
+"""Images per page. The replica store returns more than this, which shows whether another page follows."""
 
 _IMAGE_PATH: Final = http_paths.API_IMAGES + "/{name:any}"
 _CONTENT_PATH: Final = _IMAGE_PATH + "/content"
@@ -30,7 +30,7 @@ _UPLOAD_HEADERS: Final = (
     *("Content-Length", "Content-Range", "Content-Digest"),
     *("Repr-Digest", "If-Match", "If-None-Match"),
 )
-"""Headers of a PUT that the store has to know."""
+"""The headers of an upload that are forwarded to the replica store."""
 
 _CONTENT_RESPONSE: Final = ResponseSpec(
     media_types=(BINARY,),
@@ -44,6 +44,8 @@ _log = logs.logger("api")
 
 
 class Choice(Struct, frozen=True, kw_only=True):
+    """The query parameters of `GET /v1/images`."""
+
     after: str = ""
     prefix: str = ""
     limit: Annotated[int, Meta(ge=1, le=MAX_PAGE_SIZE)] = MAX_PAGE_SIZE
@@ -65,7 +67,7 @@ def add_routes(routes: Routes, store: ReplicaStoreClient) -> None:
     async def image_content(request: web.BaseRequest, name: str) -> web.StreamResponse:
         """Download a disk image. Range requests are supported."""
         if request.method == "GET":
-            # An image may be called so.
+            # An image's own name may end in "/content". If such an image exists, return its metadata.
             try:
                 return await image(request, f"{name}/content")
             except HttpError as error:

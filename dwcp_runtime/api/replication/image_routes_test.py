@@ -86,7 +86,7 @@ async def test_image_with_special_characters_in_its_name_can_be_read_and_deleted
 @pytest.fixture
 @asynccontextmanager
 async def api_with_transfer(tmp_path):
-    """A region whose store sends an image."""
+    """An API server whose replica store is sending `disk.img`."""
     (tmp_path / "disk.img").touch()
     async with node_agent(tmp_path, "disk.img") as store, running_api(store) as api:
         yield api

@@ -1,4 +1,7 @@
-"""An order to copy an image, as consensus keeps it, and what is done for it next. Pure."""
+"""The state machine of a replication job, and the record that is stored for it in etcd. No I/O.
+
+A job is open until `ended` is set. Each attempt is one transfer of the replica store.
+"""
 
 from __future__ import annotations
 
@@ -19,39 +22,43 @@ from dwcp_runtime.transport.wire.errors import RETRYABLE_CODES
 
 FINAL_STATES: Final = frozenset({"done", "failed", "cancelled"})
 DEFAULT_JOB_TIMEOUT: Final = timedelta(days=1)
-"""How long an order is tried when it says nothing."""
+"""How long a job is retried if the request sets no deadline."""
 
 RETRY_DELAY: Final = timedelta(seconds=10)
-"""After a try that failed. The store itself tries for a minute."""
+"""The delay after a failed attempt. Within an attempt, the replica store itself retries for a minute."""
 
 MAX_ATTEMPTS_PER_REGION: Final = 16
-"""Copies to one region at a time: one that is away keeps no place of the others."""
+"""The limit on concurrent attempts per destination, so that an unreachable region cannot starve the
+others.
+"""
 
 _SHUTDOWN_CODE: Final = "shutdown"
-"""The code of a transfer that the store's next process goes on with."""
+"""The error code of a transfer that the replica store resumes after its restart."""
 
 _RETRYABLE_CODES: Final = frozenset(code.label for code in RETRYABLE_CODES)
 
 
 class JobRecord(Struct, frozen=True, kw_only=True):
+    """A replication job as stored in etcd. The field names are part of the stored format."""
+
     id: str
     order: Order
     by: str
-    """The name of the token that ordered."""
+    """The name of the token that created the job."""
     ordered: datetime
     until: datetime
-    """No try begins after it."""
+    """The deadline. No attempt starts after it."""
     replaces: str | None = None
-    """What the copy may take the place of, if the client said that."""
+    """The client's precondition on the destination image, if it set one."""
     once: str | None = None
-    """The key that keeps its `Idempotency-Key`."""
+    """The etcd key that records the job's `Idempotency-Key`."""
     schedule: str | None = None
     trace: str | None = None
     tries: int = 0
     trying: bool = False
-    """Whether the store may have the newest try."""
+    """True if the latest attempt may exist in the replica store."""
     again: datetime | None = None
-    """No try begins before it."""
+    """The earliest time for the next attempt."""
     cancelled: bool = False
     error: str | None = None
     code: str | None = None
@@ -59,35 +66,35 @@ class JobRecord(Struct, frozen=True, kw_only=True):
 
     @property
     def initial(self) -> JobRecord:
-        """As it was when it was given."""
+        """The job as it was when it was created."""
         return JobRecord(id=self.id, order=self.order, by=self.by, ordered=self.ordered, until=self.until)
 
     @property
     def transfer_id(self) -> str:
-        """The id of the newest try at the store."""
+        """The replica store's ID for the latest attempt."""
         return f"{self.id}-{self.tries}"
 
     @property
     def target(self) -> tuple[str, str]:
-        """Region and name of the copy."""
+        """The destination region and image name."""
         return self.order.region, self.order.name or self.order.image
 
 
 def request_digest(request: Order, replaces: str | None) -> str:
-    """Tells whether two orders say the same."""
+    """Return a hash that is equal for identical requests."""
     return hashlib.sha256(to_json(request) + (replaces or "").encode()).hexdigest()
 
 
 def job_id_of(id: str) -> str:
-    """The order that the store's transfer belongs to; its own id for one that was not ordered here."""
+    """Return the job ID for a transfer ID. The ID of a transfer without a job is returned unchanged."""
     return id.partition("-")[0]
 
 
 def to_response(job: JobRecord, attempt: Replication | None = None) -> Replication:
-    """The copy as clients see it. `newest` is what the store tells of its newest try."""
+    """Return the job as clients see it. `attempt` is the replica store's view of the latest attempt."""
     response = job.ended or _open_job_response(job, attempt)
     if job.ended is None and response.state in FINAL_STATES:
-        # It is over when the place is free for the next order.
+        # Report the job as finished only once its destination is free for another job.
         return replace(response, state="running", error=None, code=None, ended=None)
     return response
 
@@ -117,14 +124,14 @@ def _open_job_response(job: JobRecord, attempt: Replication | None) -> Replicati
 
 
 def _will_continue(job: JobRecord, attempt: Replication) -> bool:
-    """Whether the order is open though its try has ended."""
+    """Return True if the job stays open although its attempt has ended."""
     if attempt.code == _SHUTDOWN_CODE:
         return True
     return attempt.state == "failed" and attempt.code in _RETRYABLE_CODES and not job.cancelled
 
 
 def correct_clock_skew(job: JobRecord, now: datetime) -> JobRecord:
-    """The order as if it were given now, where a clock that was ahead has dated it."""
+    """If a clock that was ahead dated the job in the future, return the job as if it were created now."""
     ahead = job.ordered - now
     if ahead <= timedelta(seconds=MAX_SKEW_SECONDS):
         return job
@@ -132,12 +139,14 @@ def correct_clock_skew(job: JobRecord, now: datetime) -> JobRecord:
 
 
 class StoreAction(Enum):
+    """A request to the replica store about a job's latest attempt."""
+
     START = "start the latest attempt, which may already exist"
     CANCEL = "cancel the latest attempt, which may never have started"
 
 
 def due_attempts(jobs: Iterable[JobRecord], now: datetime) -> Iterator[JobRecord]:
-    """The orders whose next try begins now, as they are to be written before: the oldest first."""
+    """Yield the jobs whose next attempt is due, oldest first. Store each one before you start its attempt."""
     jobs = sorted(jobs, key=lambda job: job.ordered)
     running = Counter(job.order.region for job in jobs if job.trying)
     for job in jobs:
@@ -149,7 +158,7 @@ def due_attempts(jobs: Iterable[JobRecord], now: datetime) -> Iterator[JobRecord
 
 
 def next_action(job: JobRecord, attempt: Replication | None) -> StoreAction | None:
-    """What the store is asked for an order that it may have."""
+    """Return the request to send to the replica store for a job with an attempt in progress, if any."""
     if attempt is not None and attempt.state in FINAL_STATES:
         return None
     if job.cancelled:
@@ -158,8 +167,10 @@ def next_action(job: JobRecord, attempt: Replication | None) -> StoreAction | No
 
 
 def advance_job(job: JobRecord, attempt: Replication | None, now: datetime) -> JobRecord:
-    """The order as it is to be written after what the store said, or the same one. `ended` is set when
-    nothing more is done for it."""
+    """Return the job's next state, given the replica store's view of its attempt.
+
+    The job is returned unchanged if nothing has happened. `ended` is set once the job is finished.
+    """
     if not job.trying:
         if job.cancelled:
             return _finish(job, "cancelled", "cancelled", "cancelled", now)
@@ -176,7 +187,7 @@ def advance_job(job: JobRecord, attempt: Replication | None, now: datetime) -> J
 
 
 def reject_job(job: JobRecord, error: str, now: datetime) -> JobRecord:
-    """The order after the store has said that it can't be done."""
+    """Return the job as failed, because the replica store rejected it."""
     return _finish(job, "failed", error, "refused", now)
 
 
@@ -186,8 +197,10 @@ def _finish(job: JobRecord, state: str, error: str, code: str, now: datetime) ->
 
 
 def failing_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
-    """Those whose last try failed, the newest of each place or schedule: what was ordered again since doesn't
-    count."""
+    """Return the jobs whose last attempt failed.
+
+    Only the latest job for each destination or schedule counts, so a new job clears an earlier failure.
+    """
     latest = {job.schedule or job.target: job for job in sorted(jobs, key=lambda job: job.ordered)}
     return [
         job
@@ -197,7 +210,7 @@ def failing_jobs(jobs: Iterable[JobRecord]) -> list[JobRecord]:
 
 
 def describe_failures(jobs: Iterable[JobRecord]) -> Iterator[str]:
-    """A sentence for each region that copies don't reach."""
+    """Yield one sentence for each destination region with failing jobs."""
     by_region: dict[str, list[str]] = {}
     for job in failing_jobs(jobs):
         error = to_response(job).error or "unknown reason"

@@ -125,7 +125,7 @@ def test_job_dated_in_the_future_by_clock_skew_is_redated():
     ahead = timedelta(days=500)
     skewed = replace(NEW, ordered=NOW + ahead, until=NEW.until + ahead, again=NOW + ahead)
     assert correct_clock_skew(skewed, NOW) == NEW
-    # Somebody has said this one.
+    # An explicit deadline is not shifted.
     request = replace(NEW.order, until=NOW + timedelta(days=2))
     assert correct_clock_skew(replace(skewed, order=request), NOW).until == request.until
     assert correct_clock_skew(NEW, NOW - timedelta(seconds=30)) == NEW

@@ -1,4 +1,4 @@
-"""Orders and schedules in the region's consensus, as clients give them, look at them and end them."""
+"""Create, read and cancel replication jobs and schedules in the region's consensus (etcd) cluster."""
 
 from __future__ import annotations
 
@@ -34,29 +34,35 @@ from dwcp_runtime.process.http_error import HttpError, conflict
 from dwcp_runtime.process.options import Address
 
 KEY_PREFIX: Final = "api/"
-"""Of every key of the API: new regions give its certificate the right to these."""
+"""The prefix of all keys of the API. New regions grant the API's certificate access to it."""
 
 OPEN_PREFIX: Final = f"{KEY_PREFIX}orders/open/"
 ENDED_PREFIX: Final = f"{KEY_PREFIX}orders/ended/"
 _TARGETS_PREFIX: Final = f"{KEY_PREFIX}orders/targets/"
-"""Which open order copies to a place."""
+"""Maps a destination to the open job that writes to it."""
 _IDEMPOTENCY_PREFIX: Final = f"{KEY_PREFIX}orders/once/"
-"""Which order an `Idempotency-Key` made."""
+"""Maps an `Idempotency-Key` to the job that it created."""
 SCHEDULES_PREFIX: Final = f"{KEY_PREFIX}schedules/"
 
 REQUEST_TIMEOUT_SECONDS: Final = 4.0
-"""How long one request may take, with all that is tried again. The mesh gives a client's 10 s in all."""
+"""The timeout of one etcd request, including retries. The service mesh allows a client's request 10 s in
+total.
+"""
 
 _MAX_WRITE_ATTEMPTS: Final = 5
-"""Of a change that others come before."""
+"""The limit on attempts at a write that conflicts or has an unknown outcome."""
 
 _T = TypeVar("_T")
 
 
 class JobStore:
-    """Belongs to one event loop. Close it. `tls`: the folder with the API's certificate; where there is none,
-    as in a mesh, members are asked over plain HTTP. What clients ask for raises HttpError where consensus
-    is away."""
+    """The replication jobs and schedules in etcd. Use it on one event loop, and call `close` when you are
+    done.
+
+    `tls` is the directory with the API's client certificate. If it does not exist, as in a service mesh, the
+    members are contacted over plain HTTP. The methods that serve API requests raise HttpError if the
+    consensus cluster is unavailable.
+    """
 
     def __init__(
         self, address: Address, *, tls: Path, clocks: Clocks, timeout_seconds: float = REQUEST_TIMEOUT_SECONDS
@@ -68,7 +74,7 @@ class JobStore:
         self._client: ConsensusClient | None = None
 
     def client(self) -> ConsensusClient:
-        """Raises NotDoneError while the certificate isn't there yet."""
+        """Return the consensus client, or raise NotDoneError if the certificate is not available yet."""
         if self._client is None:
             tls = self._tls if self._tls.is_dir() else None
             scheme = "http" if tls is None else "https"
@@ -88,14 +94,20 @@ class JobStore:
             await self._client.close()
 
     async def now(self) -> datetime:
-        """The time of an order. Whoever does it may have another clock than this server."""
+        """Return the region's time for dating a job. The server that runs the job may have a different
+        clock.
+        """
         if self._clocks.now() is None:
             async with _translate_errors():
                 await self.client().get(OPEN_PREFIX)
         return self._clocks.now_datetime()
 
     async def find_duplicate(self, etcd_key: str, expected_digest: str) -> JobRecord | None:
-        """The order that was given with this key before. Raises HttpError if its digest is not `said`."""
+        """Return the job that was already created with this idempotency key, if any.
+
+        Raises:
+            HttpError: The key was used for a different request.
+        """
         async with _translate_errors():
             entry = await self.client().get(etcd_key)
             if entry is None:
@@ -110,8 +122,14 @@ class JobStore:
             return await self.get(saved["id"])
 
     async def create(self, job: JobRecord) -> JobRecord:
-        """Keep an order: from then on it is done. Returns the one that was kept with its `once` before, if
-        there is one. Raises HttpError if one for the same place is open."""
+        """Store a new job, which the worker will then run.
+
+        Returns:
+            The job, or the earlier one with the same idempotency key.
+
+        Raises:
+            HttpError: Another open job has the same destination.
+        """
         writes = creation_writes(job)
         if job.once is not None:
             saved = {"id": job.id, "digest": request_digest(job.order, job.replaces)}
@@ -134,23 +152,24 @@ class JobStore:
         return job
 
     async def get(self, id: str) -> JobRecord | None:
-        """One order, open or ended."""
+        """Return the open or finished job with this ID, if any."""
         async with _translate_errors():
             client = self.client()
-            # An open one may end between the two looks, and an ended one never opens again.
+            # Read in this order: a job can finish between the two reads, but a finished job never reopens.
             entry = await client.get(OPEN_PREFIX + id) or await client.get(ENDED_PREFIX + id)
             return None if entry is None else from_json(entry.value, JobRecord)
 
     async def list_jobs(self) -> list[JobRecord]:
-        """In the order in which they were given."""
+        """Return all jobs in order of creation."""
         async with _translate_errors():
-            # Open ones first: one that ends meanwhile is then there twice, and not missing.
+            # List open jobs first, so that a job that finishes in between appears twice instead of not at
+            # all.
             entries = [*await self.client().list(OPEN_PREFIX), *await self.client().list(ENDED_PREFIX)]
         jobs = {job.id: job for job, _ in decode_entries(entries, JobRecord)}
         return sorted(jobs.values(), key=lambda job: job.ordered)
 
     async def cancel(self, id: str) -> JobRecord | None:
-        """Ask for the end of an order; None: there is none with this id."""
+        """Request the cancellation of a job. Return the job, or None if it does not exist."""
         async with _translate_errors():
             for _ in range(_MAX_WRITE_ATTEMPTS):
                 entry = await self.client().get(OPEN_PREFIX + id)
@@ -163,7 +182,10 @@ class JobStore:
         raise _unavailable("the job is being modified concurrently")
 
     async def _create_keys(self, writes: list[Put], job_key: str) -> None:
-        """Several times where nobody knows whether it was done: its own key tells."""
+        """Create keys atomically, and retry if the outcome is unknown.
+
+        A conflict on `job_key` shows that an earlier attempt succeeded.
+        """
         absent = {write.key: ABSENT for write in writes}
         for attempt in range(_MAX_WRITE_ATTEMPTS):
             try:
@@ -179,7 +201,7 @@ class JobStore:
                 return
 
     async def add_schedule(self, schedule: ScheduleRecord) -> None:
-        """Raises HttpError if there is one for the same place."""
+        """Store a new schedule, or raise HttpError if its destination already has one."""
         async with _translate_errors(may_have_succeeded=True):
             try:
                 await self.client().put(SCHEDULES_PREFIX + schedule.id, to_json(schedule), if_revision=ABSENT)
@@ -189,7 +211,7 @@ class JobStore:
                 raise conflict(message, f"another name, or DELETE {path} first") from None
 
     async def list_schedules(self) -> list[ScheduleRecord]:
-        """By the time of their next run."""
+        """Return all schedules, sorted by the time of their next run."""
         async with _translate_errors():
             decoded = decode_entries(await self.client().list(SCHEDULES_PREFIX), ScheduleRecord)
             return sorted((schedule for schedule, _ in decoded), key=lambda schedule: schedule.next)
@@ -200,46 +222,48 @@ class JobStore:
             return None if entry is None else from_json(entry.value, ScheduleRecord)
 
     async def delete_schedule(self, id: str) -> bool:
-        """Whether it was there."""
+        """Delete a schedule, and return True if it existed."""
         async with _translate_errors(may_have_succeeded=True):
             return await self.client().delete(SCHEDULES_PREFIX + id)
 
 
 def decode_entries(entries: Iterable[Entry], model: type[_T]) -> Iterator[tuple[_T, Entry]]:
-    """What a listing has. An entry that a later version has written otherwise is left to its servers."""
+    """Yield each decodable value with its entry. Entries in a later version's format are left to its
+    servers.
+    """
     for entry in entries:
         with suppress(ValueError):
             yield from_json(entry.value, model), entry
 
 
 def creation_writes(job: JobRecord) -> list[Put]:
-    """What keeps a new order, if none of these keys is there."""
+    """Return the writes that create a job. Commit them only if none of their keys exists."""
     return [Put(OPEN_PREFIX + job.id, to_json(job)), Put(target_key(job), job.id.encode())]
 
 
 def target_key(job: JobRecord) -> str:
-    """The key that only one open order for the same place can have."""
+    """Return the key that reserves the job's destination while the job is open."""
     return _TARGETS_PREFIX + _hash(*job.target)
 
 
 def idempotency_etcd_key(by: str, key: str) -> str:
-    """The key that keeps an `Idempotency-Key` of somebody."""
+    """Return the etcd key that records the `Idempotency-Key` of the caller `by`."""
     return _IDEMPOTENCY_PREFIX + _hash(by, key)
 
 
 def schedule_id(region: str, name: str) -> str:
-    """One for each place that is copied to."""
+    """Derive a schedule's ID from its destination, so that each destination has at most one schedule."""
     return _hash(region, name)[:16]
 
 
 def _hash(*parts: str) -> str:
-    """Words of any length and kind as a part of a key."""
+    """Hash arbitrary strings into a fixed-length key segment."""
     return hashlib.sha256(to_json(parts)).hexdigest()
 
 
 @asynccontextmanager
 async def _translate_errors(*, may_have_succeeded: bool = False) -> AsyncIterator[None]:
-    """Tells clients that consensus doesn't answer."""
+    """Turn consensus errors into 503 responses."""
     try:
         yield
     except ConsensusError as error:

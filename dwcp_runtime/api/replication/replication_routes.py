@@ -1,5 +1,9 @@
-"""`/v1/replications`: copies of images between this region and others, which the store sends and receives.
-`/v1/schedules`: those that are made again and again."""
+"""The `/v1/replications` and `/v1/schedules` routes.
+
+A replication job copies a disk image between this region and another, and a schedule creates such jobs at an
+interval. Both are saved in the consensus cluster. The replica store performs the transfers and reports their
+progress.
+"""
 
 from __future__ import annotations
 
@@ -37,13 +41,19 @@ _log = logs.logger("api")
 
 
 class Guards(Struct, frozen=True, kw_only=True, rename="kebab"):
+    """The idempotency and precondition headers of `POST /v1/replications`."""
+
     idempotency_key: Annotated[str, Meta(max_length=255)] | None = None
     if_none_match: str | None = None
     if_match: str | None = None
 
     @property
     def replaces(self) -> str | None:
-        """What a copy may take the place of, if the client says that. Raises HttpError."""
+        """The precondition on the destination image, or None if the client set none.
+
+        Raises:
+            HttpError: The headers are invalid or contradict each other.
+        """
         if self.if_none_match is None and self.if_match is None:
             return None
         if self.if_match is None and str(self.if_none_match).strip() == "*":
@@ -206,7 +216,11 @@ def _schedule_not_found(id: str) -> HttpError:
 async def _request_untracked_transfer(
     store: ReplicaStoreClient, method: str, id: str, lookup_error: HttpError | None
 ) -> tuple[Replication, int]:
-    """Ask the store for a copy that was ordered elsewhere. `away`: why nobody knows whether it was."""
+    """Send a request to the replica store for a transfer that has no job in this API.
+
+    `lookup_error` is set if the job lookup failed. It then takes precedence over the replica store's error,
+    because the job may exist.
+    """
     try:
         status, transfer = await store.request(method, child_path(http_paths.DWCP_TRANSFERS, id), Replication)
     except HttpError as error:
@@ -215,7 +229,7 @@ async def _request_untracked_transfer(
 
 
 async def _latest_attempt(store: ReplicaStoreClient, job: JobRecord) -> Replication | None:
-    """What the store tells of it, if it can."""
+    """Return the replica store's view of the job's running attempt, or None if it is not available."""
     if job.ended is not None or not job.trying:
         return None
     result = await _result_or_error(
@@ -232,7 +246,7 @@ async def _result_or_error(coroutine: Coroutine[Any, Any, _T]) -> _T | HttpError
 
 
 def _merge(jobs: Iterable[JobRecord], transfers: Iterable[Replication]) -> tuple[Replication, ...]:
-    """The orders with what the store tells of them, then what else it sends and receives."""
+    """Return the jobs with the progress of their transfers, followed by the transfers that have no job."""
     by_id = {each.id: each for each in transfers}
     tracked = {job.id: job_state.to_response(job, by_id.get(job.transfer_id)) for job in jobs}
     untracked = [

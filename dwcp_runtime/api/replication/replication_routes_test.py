@@ -12,7 +12,7 @@ JOB_REQUEST = {"image": "vm/a b.img", "region": "lab-2"}
 
 
 async def wait_for_state(api, path, state):
-    """The copy as soon as it is in this state."""
+    """Poll the job until it is in `state`, and return it."""
     while (job := (await api.request(path))[2])["state"] != state:
         await asyncio.sleep(0.02)
     return job

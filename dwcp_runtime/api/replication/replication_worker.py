@@ -1,8 +1,9 @@
-"""Does the orders that are kept. Of all API servers of a region one does it at a time, and the next goes on
-where it stopped.
+"""Run the stored replication jobs and schedules.
 
-A try is written down before the store is asked for it, under an id that the store begins once. So whoever
-comes next may ask again, and one that was paused meanwhile does no harm: what it writes needs its own token.
+One API server of the region is elected to do this, and its successor resumes where it stopped. Each attempt
+is recorded in etcd before it is sent to the replica store, under an ID that the store starts only once. A new
+leader can therefore repeat the request safely. A former leader that was paused does no harm, because every
+write is conditional on its fencing token.
 """
 
 from __future__ import annotations
@@ -42,20 +43,25 @@ from dwcp_runtime.process.http_error import HttpError
 LEADER_KEY: Final = f"{KEY_PREFIX}orders/leader"
 
 POLL_INTERVAL_SECONDS: Final = 1.0
-"""Between two looks at the open orders."""
+"""The interval between passes over the open jobs."""
 
 CLEANUP_INTERVAL_SECONDS: Final = 30.0
-"""Between two looks at those that have ended, too."""
+"""The interval between passes that also cover finished jobs."""
 
 FINISHED_JOB_RETENTION: Final = timedelta(days=1)
-"""How long an ended order is known."""
+"""How long a finished job is retained."""
 
 _log = logs.logger("orders")
 
 
 class ReplicationWorker:
-    """`name` tells people which server it is. `failing` is told how many orders fail. `clocks` hears what
-    `orders` and `store` are told."""
+    """Competes for leadership and, while it leads, advances all jobs.
+
+    Args:
+        clocks: The clock tracker that `job_store` and `store` feed with their responses.
+        name: Identifies this server in the leader key.
+        report_failing: Called with the number of failing jobs.
+    """
 
     def __init__(
         self,
@@ -84,7 +90,7 @@ class ReplicationWorker:
             except ConsensusError as error:
                 logs.event(_log, "orders-wait", level=logging.DEBUG, error=str(error))
             except Exception as error:
-                # One order that can't be read must not end the server.
+                # One unreadable job must not stop the server.
                 logs.fault(_log, "orders-fault", error)
             finally:
                 self._report_failing(0)
@@ -105,7 +111,11 @@ class ReplicationWorker:
             await asyncio.sleep(self._poll_seconds)
 
     async def start_scheduled_jobs(self, token: int) -> None:
-        """Order what schedules want by now. Raises ConsensusError."""
+        """Create a job for each schedule that is due.
+
+        Raises:
+            ConsensusError: etcd is unavailable, or this worker is no longer the leader.
+        """
         entries = list(decode_entries(await self._job_store.client().list(SCHEDULES_PREFIX), ScheduleRecord))
         if not entries or (now := await self._now()) is None:
             return
@@ -127,10 +137,14 @@ class ReplicationWorker:
             except ConflictError as error:
                 if LEADER_KEY in error.revisions:
                     raise
-                # The run before, or somebody's own order, still copies to this place.
+                # The previous run or a manually created job is still writing to this destination.
 
     async def advance(self, token: int) -> None:
-        """Take the step that is due for each open order. Raises ConsensusError."""
+        """Take the next step for each open job.
+
+        Raises:
+            ConsensusError: etcd is unavailable, or a write conflicted.
+        """
         listing = await self._job_store.client().list(OPEN_PREFIX)
         if not listing.entries:
             return
@@ -146,7 +160,7 @@ class ReplicationWorker:
         try:
             _, stored = await self._store.request("GET", http_paths.DWCP_TRANSFERS, StoredTransfers)
         except HttpError:
-            # What it has goes on without us. The others may end.
+            # The replica store's transfers continue on their own. Jobs without an attempt can still finish.
             attempts: dict[str, Replication] | None = None
         else:
             attempts = {each.id: each for each in stored.transfers}
@@ -161,7 +175,10 @@ class ReplicationWorker:
                 await self._write(changed, revision, token)
 
     async def _now(self) -> datetime | None:
-        """None while clocks differ and none decides: then nothing is begun or given up by time."""
+        """Return the region's time, or None while the clocks disagree and none prevails.
+
+        Without a time, no job is started or timed out.
+        """
         if self._clocks.now() is None:
             with suppress(HttpError):
                 await self._store.request("GET", http_paths.DWCP_TRANSFERS, StoredTransfers)
@@ -186,12 +203,13 @@ class ReplicationWorker:
         except HttpError as error:
             if error.status == HTTPStatus.BAD_REQUEST:
                 return job_state.reject_job(job, str(error), now)
-            # Full, away, or busy with another copy to the same place: the next look asks again.
+            # The replica store is full, unavailable or busy with the same destination. Retry on the next
+            # pass.
             return job
         return advance_job(job, attempt, now)
 
     async def _write(self, job: JobRecord, revision: int, token: int) -> int:
-        """Only while nobody else has changed it, or does the orders."""
+        """Store the job if it is unchanged in etcd and this worker still leads. Return the new revision."""
         key = OPEN_PREFIX + job.id
         body = to_json(job)
         if job.ended is None:
@@ -203,7 +221,11 @@ class ReplicationWorker:
         return (await self._job_store.client().commit(writes, {key: revision, LEADER_KEY: token})).revision
 
     async def clean_up(self, token: int) -> None:
-        """Tell how many orders fail, and forget those that ended long ago. Raises ConsensusError."""
+        """Report the number of failing jobs, and delete finished jobs after their retention period.
+
+        Raises:
+            ConsensusError: etcd is unavailable, or a write conflicted.
+        """
         client = self._job_store.client()
         ended = list(decode_entries(await client.list(ENDED_PREFIX), JobRecord))
         open_jobs = [record for record, _ in decode_entries(await client.list(OPEN_PREFIX), JobRecord)]

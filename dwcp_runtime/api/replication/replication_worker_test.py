@@ -22,12 +22,14 @@ JOBS, KILLS = 30, 100
 
 
 class KilledError(Exception):
-    """Nothing more is done by this worker."""
+    """Simulates a crash of the worker."""
 
 
 class CrashingProxy:
-    """Something of which one request, the `left`th, is the death of who asks: before it is sent, or after it
-    took effect."""
+    """Forwards calls to `target`, and raises KilledError on call number `life.left`.
+
+    It raises before the call if `life.before` is true, and otherwise after the call has taken effect.
+    """
 
     def __init__(self, target, life):
         self._target, self._life = target, life
@@ -51,11 +53,11 @@ async def test_randomly_killed_workers_run_every_job_exactly_once(tmp_path, etcd
     for number in range(JOBS):
         (tmp_path / f"{number}.img").touch()
     engine = FakeEngine()
-    # It takes orders and does none.
+    # This server accepts jobs but runs no worker.
     async with running_region(tmp_path, etcd, engine, run_worker=False) as api:
 
         async def lead(left=-1, *, before=True):
-            """A worker that has so many requests left, and its token."""
+            """Return a new leader that crashes on request number `left`, and its fencing token."""
             life = SimpleNamespace(left=left, before=before)
             client, store = CrashingProxy(api.orders.client(), life), CrashingProxy(api.store, life)
             token = await api.orders.client().put(LEADER_KEY, b"")
@@ -99,10 +101,10 @@ async def test_leadership_passes_to_the_next_server_immediately_on_shutdown(tmp_
     engine = FakeEngine()
     async with serving(etcd.client_url) as member, node_agent(tmp_path, engine=engine) as store:
         async with running_api(store, member=member.port), running_api(store, member=member.port) as second:
-            # Who does the orders is known.
+            # Wait until a leader is elected.
             while await second.orders.client().get(LEADER_KEY) is None:
                 await asyncio.sleep(0.02)
-        # Less than the lease of one that is gone without a word would last.
+        # The timeout is shorter than the lease of a leader that crashed.
         async with running_api(store, member=member.port) as third, asyncio.timeout(14):
             request = {"image": "disk.img", "region": "lab-2"}
             _, headers, _ = await third.request("/v1/replications", "POST", ADMIN.token, request)

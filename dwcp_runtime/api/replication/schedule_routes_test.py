@@ -1,3 +1,5 @@
+"""The `/v1/schedules` routes, against a real etcd."""
+
 import asyncio
 
 from dwcp_runtime.transport.progress import State

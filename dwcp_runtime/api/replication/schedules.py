@@ -1,5 +1,7 @@
-"""Images that are copied again and again: what `/v1/schedules` takes and answers, what consensus keeps, and
-the orders that follow. Pure. OpenAPI's schema is made of the first classes and their texts."""
+"""Replication schedules: the models of `/v1/schedules`, the record in etcd and the job for each run. No I/O.
+
+The names and docstrings of the first three classes are published in the OpenAPI document.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +61,8 @@ class Schedules(Struct, frozen=True, kw_only=True):
 
 
 class ScheduleRecord(Struct, frozen=True, kw_only=True):
+    """A schedule as stored in etcd. The field names are part of the stored format."""
+
     id: str
     wish: Wish
     by: str
@@ -68,22 +72,27 @@ class ScheduleRecord(Struct, frozen=True, kw_only=True):
 
 
 def job_request(spec: Wish, run_index: int) -> Order:
-    """What run number `run`, from 0, copies where."""
+    """Return the replication request for the run with the zero-based index `run_index`."""
     name = spec.name or spec.image
     slot = f"{name}.{run_index % spec.keep + 1}" if spec.keep > 1 else name
     return Order(image=spec.image, region=spec.region, name=slot)
 
 
 def is_due(record: ScheduleRecord, now: datetime) -> bool:
-    """Whether a run begins now. One that is further away than the next was dated by a wrong clock."""
+    """Return True if a run should start now.
+
+    A run that is more than one interval away was dated by a wrong clock, and is also due.
+    """
     return not now < record.next <= now + timedelta(seconds=record.wish.every + MAX_SKEW_SECONDS)
 
 
 def start_run(record: ScheduleRecord, now: datetime, id: str) -> tuple[ScheduleRecord, JobRecord]:
-    """The schedule after a run that begins now, and its order `id`. One that is not done when the next begins
-    is given up: it would copy what is older."""
+    """Start a run now, and return the updated schedule and the new job.
+
+    The job's deadline is the start of the next run, which supersedes it.
+    """
     interval = timedelta(seconds=record.wish.every)
-    # Those that nobody could begin in time are left out.
+    # Skip the runs that were missed.
     next_run = record.next + interval * ((now - record.next) // interval + 1)
     job = JobRecord(
         id=id,

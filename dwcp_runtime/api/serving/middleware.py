@@ -1,7 +1,7 @@
-"""Answers every request of the port: health at once, all else behind the guard, counted, and with JSON for
-what can't be done.
+"""The top-level request handler: health checks, authentication, routing, metrics and JSON errors.
 
-Health answers are not counted: they would hide how clients fare, and a pod that leaves says 503 on purpose.
+Health checks bypass authentication and are not counted. They would dilute the metrics of real clients, and a
+terminating pod responds to them with 503 on purpose.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _log = logs.logger("api")
 
 
 class Middleware:
-    """`leaving` says whether the process is to end."""
+    """Handles every request on the API port."""
 
     def __init__(
         self, routes: Routes, guard: Guard, metrics: ProcessMetrics, is_shutting_down: Callable[[], bool]
@@ -55,12 +55,12 @@ class Middleware:
             response = await self._dispatch(request)
         response.headers["Server"] = RUNTIME
         if shutting_down:
-            # The client's next request finds another server.
+            # Make the client send its next request to another server.
             response.force_close()
         return response
 
     async def _dispatch(self, request: web.BaseRequest) -> web.StreamResponse:
-        # How long a long body takes is the client's affair: it is sent after this.
+        # The duration excludes streamed bodies, which depend on the client and are sent after this returns.
         start = time.perf_counter()
         store_unavailable, caller = False, None
         try:
@@ -89,13 +89,17 @@ class Middleware:
 async def _call_route(
     route: Route, request: web.BaseRequest, path_parameters: Mapping[str, str]
 ) -> tuple[web.StreamResponse, bool]:
-    """The answer, whatever happens, and whether it was the store that was away."""
+    """Call the route, turning any exception into an error response.
+
+    Returns:
+        The response, and True if the request failed because a store was unavailable.
+    """
     try:
         return await route.handle(request, path_parameters), False
     except HttpError as refusal:
         return problem.error_response(refusal), isinstance(refusal, StoreUnavailableError)
     except ConnectionError:
-        # The client has gone: nobody reads this answer.
+        # The client has disconnected and will not read this response.
         return web.Response(status=HTTPStatus.BAD_REQUEST), False
     except Exception as error:
         logs.fault(_log, "request-fault", error, method=request.method, path=request.path)

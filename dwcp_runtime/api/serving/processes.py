@@ -1,7 +1,7 @@
-"""The processes of a server: started, watched, started anew, and ended together; and their sockets.
+"""Fork, supervise, restart and stop the worker processes of the API server, and create their sockets.
 
-Python uses one core for each process. The parent serves nobody: it waits for signals, so that a process that
-hangs or crashes takes no other along.
+A Python process uses only one core, so the server runs several. The parent serves no requests. It only waits
+for signals and watches the workers, so a worker that hangs or crashes does not affect the others.
 """
 
 from __future__ import annotations
@@ -21,39 +21,46 @@ from charts_py.contract.program.exit_code import INTERNAL_ERROR
 from dwcp_runtime.process import logs
 
 HEARTBEAT_TIMEOUT_SECONDS: Final = 30.0
-"""After so long without a sign of life a process is killed. The kubelet's probes meet another one each
-time."""
+"""Kill a worker after this long without a heartbeat. The kubelet cannot detect it, because each probe may
+reach a different worker.
+"""
 
 RESTART_DELAY_SECONDS: Final = 0.2
-"""Before a process that has ended is started anew."""
+"""The delay before a worker that has exited is restarted."""
 
 EXIT_GRACE_SECONDS: Final = 3
-"""How much longer than its drain a process may take to end."""
+"""How long a worker may take to exit after its drain period."""
 
 BACKLOG: Final = 2048
-"""Connections that wait to be accepted."""
+"""The listen backlog of each socket."""
 
 _POLL_INTERVAL_SECONDS: Final = 0.1
-"""From one look at signals and processes to the next."""
+"""The interval between checks for signals and exited workers."""
 
 _SIGNALS: Final = frozenset({signal.SIGTERM, signal.SIGINT})
 _log = logs.logger("api")
 
 
 class ExitReason(StrEnum):
+    """The reason why the server stopped."""
+
     STOPPED = "stopped"
-    """By a signal, after every request that it had accepted."""
+    """A signal arrived, and all accepted requests were completed."""
     TIMED_OUT = "cut"
-    """By a signal, and not in time."""
+    """A signal arrived, and a worker did not exit in time."""
     FORCED = "dropped"
-    """By a second signal."""
+    """A second signal arrived during the shutdown."""
     STARTUP_FAILED = "broken"
-    """A process ended before it served for the first time."""
+    """A worker exited before its first heartbeat."""
 
 
 class ProcessSupervisor:
-    """`run` is a process: its number in, its exit code out. `alive` tells when one last gave a sign of life,
-    by the monotonic clock, 0.0 before the first."""
+    """Keeps `count` worker processes running until SIGTERM or SIGINT.
+
+    Args:
+        run: The body of a worker. It takes the worker's number and returns the exit code.
+        last_heartbeat: Returns the monotonic time of a worker's last heartbeat, or 0.0 before the first.
+    """
 
     def __init__(
         self,
@@ -68,10 +75,10 @@ class ProcessSupervisor:
         self._last_heartbeat = last_heartbeat
         self._drain_seconds = drain_seconds
         self._number_by_pid: dict[int, int] = {}
-        """By process id."""
         self._started_at: dict[int, float] = {}
 
     def supervise(self) -> ExitReason:
+        """Run the workers until a signal or a startup failure, and kill any that remain."""
         previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _SIGNALS)
         try:
             for number in range(self._count):
@@ -91,7 +98,7 @@ class ProcessSupervisor:
                 if not self._last_heartbeat(number):
                     return ExitReason.STARTUP_FAILED
                 logs.event(_log, "process-restarted", level=logging.ERROR, process=number, code=code)
-                # One that can't start again must not take a whole core from the others.
+                # A worker in a crash loop must not take a whole core from the others.
                 time.sleep(RESTART_DELAY_SECONDS)
                 self._start(number)
             self._kill_hung()
@@ -122,7 +129,9 @@ class ProcessSupervisor:
             os._exit(code)
 
     def _reap(self) -> list[tuple[int, int]]:
-        """Number and exit code of each process that has ended; below 0 the signal that killed it."""
+        """Return the number and exit code of each worker that has exited. A negative code is a fatal
+        signal.
+        """
         exited = []
         for pid in list(self._number_by_pid):
             done, status = os.waitpid(pid, os.WNOHANG)
@@ -143,17 +152,23 @@ class ProcessSupervisor:
 
 
 def _next_signal() -> int | None:
-    """After a moment, the one that has come. Not by `sigtimedwait`: where a process is suspended beyond the
-    timeout, CPython (3.11 to 3.13) gives a signal of any number, from memory that nobody has written."""
+    """Sleep for one poll interval, and return the pending signal if there is one.
+
+    This avoids `sigtimedwait`. If the process is suspended beyond the timeout, CPython 3.11 to 3.13 returns
+    an arbitrary signal number from uninitialized memory.
+    """
     time.sleep(_POLL_INTERVAL_SECONDS)
     return signal.sigwait(_SIGNALS) if _SIGNALS & signal.sigpending() else None
 
 
 def listen_sockets(host: str, port: int, count: int) -> list[socket.socket]:
-    """`count` sockets on one port, among which the kernel spreads connections; port 0 is any free one. An
-    empty host is every address. Raises OSError.
+    """Return `count` sockets that listen on one port. The kernel balances connections among them.
 
-    The kernel would let a second server share the port as well, so it is first asked for without sharing.
+    Port 0 selects a free port, and an empty host means all addresses. `SO_REUSEPORT` would also let a second
+    server share the port, so the port is first bound without it.
+
+    Raises:
+        OSError: The address cannot be bound.
     """
     with closing(_listen(host, port, shared=False)) as first:
         port = first.getsockname()[1]
@@ -163,8 +178,9 @@ def listen_sockets(host: str, port: int, count: int) -> list[socket.socket]:
 
 
 def raise_file_limit(count: int) -> None:
-    """Let this process and those below it have so many files and connections open, as far as the system lets
-    them."""
+    """Raise the open file limit of this process and its children to `count`, or as far as the system
+    allows.
+    """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     desired = count if hard == resource.RLIM_INFINITY else min(count, hard)
     if soft != resource.RLIM_INFINITY and soft < desired:

@@ -14,7 +14,7 @@ from dwcp_runtime.api.serving.shared_metrics import SharedMetrics
 
 
 def send_signals_when(condition, *signals):
-    """Signals for this thread alone, half a second apart."""
+    """Once `condition` is true, send `signals` to the calling thread only, half a second apart."""
     thread_id = threading.get_ident()
 
     def send():

@@ -1,6 +1,8 @@
-"""What the processes of one server count, in memory that they share. Each writes into its own part, so that
-none waits for another, and whichever is scraped tells the sum. A process that is started anew goes on
-counting."""
+"""Collect the Prometheus metrics of all worker processes in shared memory.
+
+Each process writes to its own segment, so no locks are needed. Any process that is scraped reports the sum of
+all segments. A restarted process continues with the counters of its predecessor.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +20,12 @@ from dwcp_runtime.api.auth.refused_requests import RefusalReason
 from dwcp_runtime.process.metrics import metric_family
 
 BUCKETS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
-"""Upper bounds in seconds, up to what the mesh lets an answer take."""
+"""Upper bounds in seconds, up to the service mesh's request timeout."""
 
 METHODS: Final = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "other")
-"""Values of the label `method`. Clients can send any word, and each value is a series."""
+"""The values of the `method` label. The set is fixed because clients can send any method, and each value
+creates a series.
+"""
 
 _CODES: Final = tuple((method, str(code)) for method in METHODS for code in range(100, 600))
 _BOUNDS: Final = (*map(str, BUCKETS), "+Inf")
@@ -39,7 +43,7 @@ _SLOTS: Final = {
 
 
 class ProcessMetrics:
-    """The part of one process."""
+    """The shared memory segment of one worker process."""
 
     def __init__(self, values: memoryview[float]) -> None:
         self._values = values
@@ -47,7 +51,9 @@ class ProcessMetrics:
     def record_response(
         self, method: str, code: int, seconds: float, *, store_unavailable: bool = False
     ) -> None:
-        """store_away: whether it failed for that reason alone."""
+        """Count a response. `store_unavailable` is True if an unavailable store was the only cause of a
+        failure.
+        """
         method = method if method in METHODS else "other"
         self._values[_SLOTS[method, str(code)]] += 1.0
         self._values[_SLOTS[method, _BOUNDS[bisect_left(BUCKETS, seconds)]]] += 1.0
@@ -58,21 +64,21 @@ class ProcessMetrics:
         self._values[_SLOTS[reason]] += 1.0
 
     def set_failing_jobs(self, count: int) -> None:
-        """Say how many ordered copies fail."""
+        """Set the number of replication jobs that are failing."""
         self._values[_SLOTS["failing"]] = count
 
     def heartbeat(self, now: float) -> None:
-        """Say that the process works. `now` is of the machine's monotonic clock."""
+        """Record that the process is responsive. `now` is from the host's monotonic clock."""
         self._values[_SLOTS["alive"]] = now
 
     @property
     def last_heartbeat(self) -> float:
-        """When it last said so; 0.0 before the first time."""
+        """The time of the last heartbeat, or 0.0 before the first one."""
         return float(self._values[_SLOTS["alive"]])
 
 
 class SharedMetrics(Collector):
-    """The parts of all processes. Make it before they are forked."""
+    """A Prometheus collector over the segments of all worker processes. Create it before forking them."""
 
     def __init__(self, processes: int) -> None:
         memory = memoryview(mmap.mmap(-1, processes * len(_SLOTS) * 8)).cast("d")
@@ -81,16 +87,16 @@ class SharedMetrics(Collector):
         ]
 
     def for_process(self, number: int) -> ProcessMetrics:
-        """That of process `number`, from 0."""
+        """Return the segment of the process with the zero-based index `number`."""
         return ProcessMetrics(self._segments[number])
 
     def describe(self) -> Iterable[Metric]:
-        """Names alone, so that registering does not collect."""
+        """Return only a metric name, so that registering the collector does not call `collect`."""
         return [metric_family(contract.HTTP_REQUESTS, [])]
 
     def collect(self) -> Iterator[Metric]:
         sums = dict(zip(_SLOTS, map(sum, zip(*self._segments, strict=True)), strict=True))
-        # A series that is there from the beginning has a rate from the first request on.
+        # Export GET 200 from the start, so that the series has a rate from the first request on.
         codes = [(labels, sums[labels]) for labels in _CODES if sums[labels] or labels == ("GET", "200")]
         yield metric_family(contract.HTTP_REQUESTS, codes)
         histogram = HistogramMetricFamily(

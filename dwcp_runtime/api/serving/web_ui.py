@@ -1,5 +1,8 @@
-"""The page at `/`: the facts of `/v1` for people with a browser. It is three files of `browser/`, the same
-for everybody. What it shows it asks for with the person's own token."""
+"""Serve the web UI at `/`.
+
+The UI consists of three static files in `browser/`, which are the same for all users. It fetches its data
+from `/v1` with the user's own token.
+"""
 
 from __future__ import annotations
 
@@ -20,22 +23,22 @@ FILES: Final = {
     f"{http_paths.API_WEB_UI_ASSETS}/page.css": ("page.css", "text/css; charset=utf-8"),
     f"{http_paths.API_WEB_UI_ASSETS}/page.js": ("page.js", "text/javascript; charset=utf-8"),
 }
-"""By path: the file, and what it is."""
+"""The file name and media type for each URL path."""
 
 HEADERS: Final = {
-    # Nothing of other hosts, no script in a text, and no frame around it. Its icon is written in the page.
+    # Forbid other origins, inline scripts and framing. The icon is a data URL in the HTML.
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
     "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
     "require-trusted-types-for 'script'; trusted-types 'none'",
     "Referrer-Policy": "no-referrer",
     "X-Content-Type-Options": "nosniff",
-    # The next version's script must not meet this one's page.
+    # Never combine the script of one version with the HTML of another.
     "Cache-Control": "no-cache",
 }
 
 
 def add_routes(routes: Routes, *, sso_enabled: bool) -> None:
-    """`signs_on`: a proxy may say who people are, so the page asks without a token first."""
+    """Register the static files. With `sso_enabled`, the UI first tries its requests without a token."""
     for path, (name, media_type) in FILES.items():
         content = (_STATIC_DIR / name).read_text()
         if sso_enabled:

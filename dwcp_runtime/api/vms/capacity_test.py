@@ -1,3 +1,5 @@
+"""Replica store capacity, target RPO and retention cost in the responses of `/v1/vms`."""
+
 import os
 import re
 import shutil

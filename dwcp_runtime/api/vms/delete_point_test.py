@@ -1,3 +1,5 @@
+"""Deleting a single recovery point through the API."""
+
 import asyncio
 import json
 import os

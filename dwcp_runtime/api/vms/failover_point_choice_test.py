@@ -1,4 +1,4 @@
-"""Start scripts for a stopped recovery point, and for an older one after a failed attempt."""
+"""Failover scripts for the recovery point of a stopped VM, and for an older point after a failed attempt."""
 
 import json
 import os

@@ -1,4 +1,6 @@
-"""`/v1/vms/NAME/start`: what is read and run to start a machine from its copy."""
+"""Generate the response to `GET /v1/vms/NAME/start`: a shell script that starts a VM from a recovery
+point.
+"""
 
 from __future__ import annotations
 
@@ -29,12 +31,14 @@ _HOST_PATTERN: Final = re.compile(r"[A-Za-z0-9._-]+(:\d+)?|\[[0-9a-fA-F:]+\](:\d
 
 
 class StoredPoint(Struct, frozen=True, kw_only=True):
+    """A recovery point as the replica store reports it."""
+
     point: str
     age: float
     damage: dict[str, str]
     record: dict[str, Any]
     starts: tuple[str, ...] = ()
-    """Marks of its starts so far."""
+    """The failover IDs that have been used for the VM so far."""
 
 
 class Start(Struct, frozen=True, kw_only=True):
@@ -67,6 +71,8 @@ class Asked(
     kw_only=True,
     rename={"wanted": "for", "at_once": "atOnce", "boot_stopped": "bootStopped"},
 ):
+    """The query parameters of `GET /v1/vms/NAME/start`."""
+
     wanted: Annotated[str, Meta(extra_json_schema={"enum": list(TARGETS)})] = ""
     point: str | None = None
     network: str | None = None
@@ -77,7 +83,7 @@ class Asked(
     boot_stopped: bool = False
 
     def overrides(self) -> StartOverrides:
-        """Raises HttpError."""
+        """Return the requested overrides, or raise HttpError if one is invalid."""
         for key, value in (("network", self.network), ("storage", self.storage), ("cpu", self.cpu)):
             if value is not None and not _OVERRIDE_PATTERN.fullmatch(value):
                 message = f"{key}: {value[:80]!r} is not a valid name"
@@ -94,7 +100,9 @@ class Asked(
         )
 
     def target(self, hypervisor: str) -> Hypervisor:
-        """What is to run the machine; without a wish the same as before. Raises HttpError."""
+        """Return the target hypervisor, which defaults to the source's. Raise HttpError if it is
+        unsupported.
+        """
         try:
             return Hypervisor(self.wanted or hypervisor)
         except ValueError:
@@ -104,15 +112,19 @@ class Asked(
 
 
 def external_url(request: web.BaseRequest) -> str:
-    """Where the client reached this server, as far as it says so."""
-    # Whoever asks writes both, and gets a script of his own: nobody keeps it for others.
+    """Return the URL at which the client reached this server, according to the request headers."""
+    # The client controls both headers, but they affect only its own script, which is never cached.
     host = request.headers.get("Host", "")
     scheme = "https" if request.headers.get("X-Forwarded-Proto") == "https" else "http"
     return f"{scheme}://{host}" if _HOST_PATTERN.fullmatch(host) else "http://localhost:8080"
 
 
 def script_response(request: web.BaseRequest, name: str, point: StoredPoint, query: Asked) -> web.Response:
-    """For JSON and for people. The machine has this `name` in our paths. Raises HttpError."""
+    """Return the failover script as JSON or plain text. `name` is the VM's name in API paths.
+
+    Raises:
+        HttpError: The query is invalid, or the recovery point is damaged or cannot be converted.
+    """
     scoped = request[ISSUE_SCOPED_TOKEN](name, point.point)
     response = Representations(*_build_script(name, point, query, external_url(request), scoped)).negotiate(
         request
@@ -124,7 +136,7 @@ def script_response(request: web.BaseRequest, name: str, point: StoredPoint, que
 def _build_script(
     name: str, point: StoredPoint, query: Asked, url: str, scoped: RecoveryPointToken
 ) -> tuple[Start, str]:
-    """The answer, and the same as a script that explains itself. Raises HttpError."""
+    """Return the JSON model and the commented shell script, or raise HttpError."""
     try:
         point_record = record.read(json.dumps(point.record).encode())
         if point.damage:

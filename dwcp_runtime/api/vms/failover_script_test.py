@@ -1,4 +1,4 @@
-"""The scripts, run by a shell: the API is real, and stand-ins of what starts machines note all."""
+"""Run failover scripts in a shell against a real API, with fake hypervisor tools that log their calls."""
 
 import asyncio
 import json
@@ -42,14 +42,14 @@ FAKE_PROGRAMS = {
 
 
 class FakeHost:
-    """Where a script runs."""
+    """The target host on which a script runs."""
 
     def __init__(self, directory):
         self.programs, self.work_dir, self.call_log = (
             directory / each for each in ("programs", "here", "heard")
         )
         self.wait_marker = directory / "waits"
-        """Is there when `kubectl` waits for the machine."""
+        """Exists once `kubectl` is waiting for the VM."""
         self.programs.mkdir()
         self.work_dir.mkdir()
         self.call_log.touch()
@@ -76,7 +76,7 @@ class FakeHost:
         )
 
     async def run(self, script, **options):
-        """Exit code, and what went wrong."""
+        """Run a script, and return its exit code and stderr."""
         process = self.start(script, **options)
         _, stderr = await asyncio.to_thread(process.communicate)
         return process.returncode, stderr

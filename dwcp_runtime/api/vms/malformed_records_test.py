@@ -1,4 +1,6 @@
-"""Whatever one host sent or an earlier release stored, the API and the metrics still cover every other VM."""
+"""A malformed record, sent by one host or stored by an earlier release, must not hide the other VMs from the
+API or the metrics.
+"""
 
 import json
 import os
@@ -62,7 +64,7 @@ ODD_DEFINITIONS = (
 
 
 def mutated(record, rng):
-    """The text of `record` with odd values in its fields, and sometimes with damaged bytes."""
+    """Return `record` as JSON with unusual field values, and sometimes with corrupted bytes."""
     record = json.loads(json.dumps(record))
     disk = record["disks"][0]
     if rng.random() < 0.4:

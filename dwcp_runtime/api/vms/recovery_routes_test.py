@@ -1,3 +1,5 @@
+"""The `/v1/recovery` routes: the boot order and the results of test failovers."""
+
 from contextlib import asynccontextmanager
 
 import pytest
@@ -30,7 +32,7 @@ async def test_boot_order_lists_vms_by_group_and_requires_admin(tmp_path, api):
     ]
     _, _, text = await api.request("/v1/recovery", token=ADMIN.token, Accept="text/plain")
     assert text.splitlines()[0] == "VMs in boot order: 3"
-    # The marks of starts are for nobody who may only look.
+    # Readers must not see failover IDs.
     assert (await api.request("/v1/recovery"))[0] == 403
 
 

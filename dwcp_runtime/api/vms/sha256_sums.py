@@ -1,4 +1,7 @@
-"""The SHA-256 of a machine's disks as `sha256sum -c` reads them, and how far that is, while they are read."""
+"""Stream the SHA-256 checksums of a recovery point's disks in the format of `sha256sum -c`.
+
+While the replica store is still reading a disk, comment lines report its progress.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import THIN_SUFFIX, disk_file
 POLL_INTERVAL_SECONDS: Final = 2.0
 
 _INVALID_CHECKSUM: Final = "0" * 64
-"""The SHA-256 of nothing that anybody has: a check must fail where there is none to tell."""
+"""A checksum that matches no file, so that verification fails if the real one is unavailable."""
 
 
 class _ChecksumProgress(Struct, frozen=True, kw_only=True):
@@ -29,7 +32,7 @@ class _ChecksumProgress(Struct, frozen=True, kw_only=True):
 
 
 class ChecksumResponse(web.StreamResponse):
-    """They are sent as they come."""
+    """A response that sends each line as soon as it is available."""
 
     def __init__(self, lines: AsyncIterator[str]) -> None:
         super().__init__(headers={"Content-Type": f"{TEXT}; charset=utf-8"})
@@ -44,11 +47,16 @@ class ChecksumResponse(web.StreamResponse):
 async def checksum_response(
     store: ReplicaStoreClient, point_path: str, *, thin: bool, reread: bool = False
 ) -> ChecksumResponse:
-    """Those of the recovery point that the store has at this path, of its raw disks or of the thin ones.
-    Raises HttpError where it has none. With `reread`, the store does not answer from its cache."""
+    """Return the checksums of the recovery point at `point_path` in the replica store.
+
+    `thin` selects the qcow2 images instead of the raw ones. With `reread`, the store bypasses its cache.
+
+    Raises:
+        HttpError: The replica store does not have this recovery point.
+    """
     _, recovery_point = await store.request("GET", point_path, Point)
     names = [thin_file(disk.name) if thin else disk.name for disk in recovery_point.disks]
-    # All begin to be read.
+    # Start the computation for all disks.
     initial = [await _poll_checksum(store, point_path, name, reread=reread) for name in names]
     return ChecksumResponse(_lines(store, point_path, dict(zip(names, initial, strict=True))))
 
@@ -70,7 +78,7 @@ async def _lines(
 async def _poll_checksum(
     store: ReplicaStoreClient, point_path: str, disk: str, *, reread: bool = False
 ) -> _ChecksumProgress | str:
-    """How far it is, or why there will be nothing."""
+    """Return the progress of a disk's checksum, or the reason why it cannot be computed."""
     try:
         query = {"reread": "true"} if reread else None
         return (

@@ -1,4 +1,4 @@
-"""`/v1/vms` and `/v1/recovery`: the machines that are copied to this region, and how they are started."""
+"""The `/v1/vms` and `/v1/recovery` routes: replicated VMs, their recovery points, and failover."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.process.http_error import conflict
 
 MAX_PAGE_SIZE: Final = 500
-"""Machines of one answer. The store tells of one more, which shows whether any follow."""
+"""VMs per page. The replica store returns one more, which shows whether another page follows."""
 
 _VM_PATH: Final = http_paths.API_VMS + "/{name}"
 _FAILOVER_PATH: Final = _VM_PATH + "/takeover"
@@ -41,10 +41,14 @@ _log = logs.logger("api")
 
 
 class After(Struct, frozen=True, kw_only=True):
+    """The query parameters of `GET /v1/vms`."""
+
     after: str = ""
 
 
 class Reread(Struct, frozen=True, kw_only=True):
+    """The query parameters of the checksum routes."""
+
     reread: bool = False
 
 
@@ -177,7 +181,7 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
 
 
 def _annotate(vm: _Vm, region: str) -> _Vm:
-    """With what the store doesn't say of it."""
+    """Add the fields that the replica store does not report: region, notes, runbook and retention summary."""
     runbook_name = "vm-copy-missing" if vm.newest is None else "vm-copy-late" if vm.why else None
     if vm.damaged_points:
         runbook_name = "vm-copy-damaged"

@@ -29,7 +29,7 @@ def store(tmp_path):
 
 
 async def curl(api, path, *args, directory=None):
-    """Exit code and output, as somebody gets it who may do all."""
+    """Run curl with the admin token, and return its exit code and output."""
     command = ["curl", "-sS", "-H", f"Authorization: Bearer {ADMIN.token}", *args, f"{api.base}{path}"]
     result = await asyncio.to_thread(
         subprocess.run, command, capture_output=True, text=True, timeout=50, cwd=directory
@@ -50,7 +50,7 @@ async def test_vms_are_listed_as_json_and_plain_text(api, store):
     assert (new["newest"], new["complete"]) == (None, 0)
     assert web["newest"]["instant"] == "2026-12-22T06:25:37.123000Z"
     assert web["newest"]["age"] != 0
-    # Both lead to a page: one copy is missing, and one is old.
+    # Two VMs link to a runbook: one has no recovery point, and one is overdue.
     assert [each["runbook"] and each["runbook"].rpartition("/")[2] for each in (db, new, web)] == [
         None,
         "novacron-vm-copy-missing.md",
@@ -83,7 +83,7 @@ async def test_vms_with_the_same_name_on_two_hosts_stay_separate(api, store):
     _, script = await curl(api, f"{path}/start?for=qemu", "-H", "Accept: text/plain")
     assert f'COPY="$API{path}/points/{POINT}"' in script
     assert f'"$API{path}/takeover"' in script
-    # Its disks would replace those of the other one.
+    # With the same directory, its disks would overwrite those of the other VM.
     assert "mkdir -p -m 711 db%40kvm-2.example" in script.splitlines()
     assert (await api.request(path, "DELETE", ADMIN.token))[0] == 204
     assert (await api.request("/v1/vms/db"))[2]["why"] is None
@@ -160,7 +160,7 @@ async def test_raw_download_can_be_resumed_and_verified(tmp_path, monkeypatch, a
     assert (download_dir / "vda.raw").read_bytes() == LARGE
     os.truncate(download_dir / "vda.raw", 12_345_678)
     for code in ("206", "416"):
-        # The second time nothing is missing.
+        # The second time, the file is already complete.
         args = ("-f", "-C", "-", "-o", "vda.raw", "-w", "%{http_code}")
         assert await curl(api, f"{path}/vda", *args, directory=download_dir) == (0, code)
     assert (await curl(api, f"{path}/vdb", "-fOJ", directory=download_dir))[0] == 0
@@ -187,7 +187,7 @@ async def test_qcow2_download_omits_empty_blocks_and_is_deterministic(tmp_path, 
     thin = download_dir / "vda.qcow2"
     content = thin.read_bytes()
     assert len(LARGE) < len(content) < len(LARGE) + (1 << 20)
-    # The other one has the same disk in a file with holes.
+    # Store the second VM's identical disk as a sparse file.
     other = path.replace("web-1", "web-2")
     before = raw.stat()
     os.truncate(raw, len(LARGE))
@@ -208,7 +208,7 @@ async def test_qcow2_download_omits_empty_blocks_and_is_deterministic(tmp_path, 
 
 
 async def test_if_range_does_not_resume_with_the_bytes_of_another_disk(api, store):
-    """Also not where a thin disk goes on that was made by another layout."""
+    """This also covers resuming a qcow2 image that was generated with a different layout."""
     store.seal(disks={"vda": LARGE})
     path, tags = f"/v1/vms/web-1/points/{POINT}", set()
     for disk in ("vda", "vda.qcow2"):
@@ -322,7 +322,7 @@ async def test_failover_script_runs_unmodified_and_commits_the_failover(
         *("-drive", "file=vdb.qcow2,format=qcow2,index=0,media=disk", "-name", name, *KERNEL),
     ]
     assert (await api.request(path))[2]["takeover"]["by"] == "ann"
-    # By its mark the store knows the copies of the machine that was started.
+    # The replica store recognizes the new instance's recovery points by their failover ID.
     store.seal(1, vm=name)
     assert store.seal(2, vm=name, definition=json.dumps([*QEMU, *arguments])).parent.name != "late"
     body = (await api.request(path))[2]
