@@ -1,4 +1,8 @@
-"""The commands people and images start.
+"""The command lines of `dwcp`, which users run, and `dwcp-runtime`, which the container images run.
 
-What takes long to import is imported in the function that needs it: `--help` and other commands start
-without."""
+Start with the entry points, `dwcp.py` and `runtime.py`. The commands of `dwcp` are in `files/` and `vms/`,
+the roles of `dwcp-runtime` are in `roles/`, and `shared/` has common options and output.
+
+A module that is slow to import is imported in the function that needs it, so that `--help` and the other
+commands start without it.
+"""

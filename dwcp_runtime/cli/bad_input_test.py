@@ -1,4 +1,4 @@
-"""What can't work is refused before anything starts or anybody is asked, in words and by the exit code."""
+"""Invalid input is rejected with a message and an exit code, before anything starts or connects."""
 
 import shlex
 import socket
@@ -14,7 +14,7 @@ from dwcp_runtime.cli.shared import exit_codes
 
 @pytest.fixture
 def working_dir(tmp_path, monkeypatch):
-    """Where the command is run, with a file of each kind that it may be told of."""
+    """Change to a directory that contains each kind of file that the test commands refer to."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "circle").symlink_to("circle")
     (tmp_path / "file").touch()
@@ -123,7 +123,7 @@ OPERATOR = "operator --server http://127.0.0.1:1 --region lab-1 --listen 127.0.0
         ),
         ("consensus save", "pass --peers PATTERN or set POD_NAMESPACE"),
         ("consensus status --agent 127.0.0.1:1", "expected http://HOST:PORT"),
-        # As in a container whose volumes are missing.
+        # This is what happens in a container whose volumes are missing.
         (shlex.join(commands.role_arguments("network")), "--config FILE or set NOVACRON_CONFIG"),
     ],
 )

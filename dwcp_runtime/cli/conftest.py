@@ -1,4 +1,4 @@
-"""A receiver beside the test, and `dwcp` in its process."""
+"""Fixtures that run `dwcp` in the test process, and a receiver in a background thread."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Dwcp = Callable[..., tuple[int, list[str], str]]
 
 @pytest.fixture(autouse=True)
 def clear_pod_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No program finds out that it runs in one, where the tests do."""
+    """Remove the pod's environment variables, in case the tests themselves run in a pod."""
     variables = [value for name, value in vars(commands).items() if name.endswith("_VARIABLE")]
     for variable in ("KUBERNETES_SERVICE_HOST", *variables):
         monkeypatch.delenv(variable, raising=False)
@@ -31,7 +31,7 @@ def clear_pod_environment(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def receiver(tmp_path: Path) -> Iterator[Any]:
-    """Lets everybody read what is in `there`."""
+    """Run a receiver that serves `tmp_path / "there"` and lets every client read it."""
     started: Future[tuple[Any, Callable[[], object]]] = Future()
 
     async def serve() -> None:
@@ -54,7 +54,7 @@ def receiver(tmp_path: Path) -> Iterator[Any]:
 
 @pytest.fixture(autouse=True)
 def restore_signal_handlers() -> Iterator[None]:
-    """A program that runs in the process of the tests takes none of them away."""
+    """Restore the signal handlers that a command replaces when it runs in the test process."""
     before = {number: signal.getsignal(number) for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)}
     yield
     for number, handler in before.items():
@@ -63,8 +63,10 @@ def restore_signal_handlers() -> Iterator[None]:
 
 @pytest.fixture
 def dwcp(receiver: Any, capsys: pytest.CaptureFixture[str]) -> Dwcp:
-    """Runs a command, in which `{}` is where the receiver listens: the exit code, the lines of the output,
-    and what was said."""
+    """Return a function that runs `dwcp`. In its arguments, `{}` stands for the receiver's address.
+
+    The function returns the exit code, the lines of standard output, and standard error.
+    """
 
     def run(*argv: object) -> tuple[int, list[str], str]:
         code = main(

@@ -1,4 +1,4 @@
-"""`dwcp`: the commands that people use by hand."""
+"""Entry point of `dwcp`, the command line tool for file transfers, VM replication and failover."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ MODULES: Final = {
     "move": "vms.move",
     "migrate": "vms.move",
 }
-"""Which one beside this one has a command. Reading all takes longer than most commands do."""
+"""The module that defines each command, relative to this package.
+
+Only the requested command's module is imported, because importing all takes longer than most commands run.
+"""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -1,4 +1,4 @@
-"""`dwcp-runtime ROLE`: what the images run. Each role is one long-running process."""
+"""Entry point of `dwcp-runtime ROLE`, which the container images run. Each role is a long-running process."""
 
 from __future__ import annotations
 

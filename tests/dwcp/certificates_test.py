@@ -1,3 +1,5 @@
+"""Mutual TLS between `dwcp send` and `dwcp receive`: rejected certificates, TLS on one side, and renewal."""
+
 import shutil
 from datetime import UTC, datetime
 
@@ -24,7 +26,7 @@ async def test_unknown_expired_or_foreign_certificate_is_rejected_with_the_reaso
         assert (refused.code, refused.report["code"]) == (4, "unauthorised"), refused
         assert reason in refused.stderr
         await until(lambda: any(reason in line for line in receiver.error_lines), "the reason")  # noqa: B023
-    # A sender dials several connections, and the receiver has a word on each that it judged.
+    # A sender opens several connections, and the receiver logs a line for each one that it rejects.
     assert all(any(reason in line for reason in reasons.values()) for line in receiver.error_lines), (
         receiver.error_lines
     )
@@ -48,7 +50,7 @@ async def test_tls_on_only_one_side_fails_with_a_clear_error(tmp_path, image, se
 async def test_certificates_can_be_renewed_while_sender_and_receiver_run(
     tmp_path, image, certificate, receiver_tls, sender_tls
 ):
-    """The receiver's files are replaced while it runs, and the sender's while its transfer does."""
+    """The receiver's files are replaced while it runs, and the sender's files during a transfer."""
     source = image(12)
     client_tls, server_tls = tmp_path / "mine", tmp_path / "theirs"
     shutil.copytree(sender_tls, client_tls)

@@ -1,4 +1,4 @@
-"""Certificates and files for processes."""
+"""Fixtures that provide certificates, disk images, and a `dwcp receive` process with an optional proxy."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
@@ -46,7 +46,7 @@ def receiver_tls(certificate: Callable[..., Path]) -> Path:
 
 @pytest.fixture
 def image(tmp_path: Path) -> Callable[..., Path]:
-    """Writes a file of some MiB that no codec makes shorter."""
+    """Return a function that writes an incompressible file of a given size in MiB."""
 
     def write(mebibytes: int, *, seed: int = 1, name: str = "disk.img") -> Path:
         return transfer_ends.image(tmp_path / name, mebibytes << 20, seed=seed)
@@ -56,13 +56,13 @@ def image(tmp_path: Path) -> Callable[..., Path]:
 
 @pytest.fixture
 def receiver(tmp_path: Path, receiver_tls: Path) -> AbstractAsyncContextManager[ReceiverProcess]:
-    """Runs with certificates, and stores in `there`."""
+    """Run a receiver with TLS that stores files in `tmp_path / "there"`."""
     return receiving(tmp_path / "there", tls=receiver_tls)
 
 
 @pytest.fixture
 def proxy(tmp_path: Path, receiver_tls: Path) -> AbstractAsyncContextManager[Proxy]:
-    """Stands before such a receiver, which is its `receiver`."""
+    """Run a proxy in front of a receiver with TLS. The receiver is available as `proxy.receiver`."""
 
     @asynccontextmanager
     async def proxy_and_receiver() -> AsyncIterator[Proxy]:

@@ -1,4 +1,4 @@
-"""Connections that break, in every way that a network has."""
+"""Transfers whose connections are reset, half-closed or stalled."""
 
 import asyncio
 
@@ -9,10 +9,10 @@ from tests.dwcp.proxy import wait_for_bytes
 
 MIB = 1 << 20
 SEND_BUFFER_BYTES = 4 * MIB
-"""Bytes of a stream that the sender's kernel had taken and not sent: what tcp_wmem allows a socket."""
+"""Bytes of a stream that the sender's kernel may have accepted but not sent. This is the tcp_wmem limit."""
 
 HANDSHAKE_BYTES = 1 << 16
-"""More bytes than a stream sends before its first block."""
+"""An upper bound on the bytes that a stream sends before its first block."""
 
 SLOW = ("--level", "0", "--rate", "80M")
 
@@ -37,13 +37,13 @@ async def test_reset_stream_loses_only_its_own_blocks_and_the_transfer_continues
     )
     for step in range(1, 6):
         await wait_for_bytes(proxy, step * 3 * MIB)
-        # One that is still joining was no stream yet.
+        # A connection that is still in its handshake does not count as a stream.
         victims = [connection for connection in proxy.data_connections() if connection.up > HANDSHAKE_BYTES]
         victims[step % len(victims)].reset()
     result = await sending.outcome()
     assert (result.code, result.report["durable"]) == (0, len(source.read_bytes()))
     await until(lambda: proxy.receiver.reports, "the report")
-    # The connection that controls the transfer was never cut.
+    # The control connection was never reset.
     assert [report["state"] for report in proxy.receiver.reports] == ["done"]
     assert result.report["resent"] < source.stat().st_size // 2
     assert result.report["lost_streams"] == 5
@@ -91,7 +91,7 @@ async def test_transfer_resumes_after_losing_all_connections_and_resends_only_lo
 async def test_blocks_of_a_stalled_stream_are_resent_on_another_and_counted_as_duplicated(
     proxy, image, sender_tls
 ):
-    # Much more than the kernels take of a stream that stands still, which has to be in mid-block.
+    # The file is much larger than the kernel buffers of a stalled stream, which must stall in mid-block.
     source = image(64)
     size = source.stat().st_size
     options = ("--level", "0", "--streams", "2")
@@ -106,7 +106,8 @@ async def test_blocks_of_a_stalled_stream_are_resent_on_another_and_counted_as_d
     assert result.code == 0, result
     duplicated = result.report["duplicated"]
     assert 0 < duplicated == result.report["resent"] < size // 2
-    # All that went beside the file is what went twice, also what came when it was there.
+    # Apart from overhead, the only extra bytes are the duplicates, including those that arrived after the
+    # file was complete.
     assert proxy.up - size <= duplicated + duplicated // 256 + size // 256 + (64 << 10)
     assert (proxy.receiver.directory / "disk.img").read_bytes() == source.read_bytes()
 

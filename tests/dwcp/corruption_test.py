@@ -1,4 +1,4 @@
-"""Bits that change on the way, on connections without TLS: found by the tags, told, tried again."""
+"""Bits that flip in transit on connections without TLS are detected by checksums, reported and sent again."""
 
 import random
 
@@ -16,7 +16,7 @@ async def test_flipped_bits_are_detected_and_the_file_arrives_intact(tmp_path, i
     flipped = []
 
     def corrupt(connection, offset, data):
-        # The preamble has no tag; damage there looks like another protocol.
+        # The preamble has no checksum. Damage there would look like another protocol.
         if offset < PREAMBLE or len(flipped) >= 12 or rng.random() > 0.02:
             return data
         flipped.append(connection)

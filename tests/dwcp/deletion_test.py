@@ -1,4 +1,4 @@
-"""What goes at a receiver when folders are mirrored: never more than was allowed and told."""
+"""Mirroring a directory never deletes more than the options allow and the command reports."""
 
 import json
 import os
@@ -13,7 +13,7 @@ MIRROR = ("--archive", "--delete")
 
 @pytest.fixture
 def directories(tmp_path):
-    """The sender's folder has a link where the receiver has a folder with three things in it."""
+    """Return a source with a symlink, and a target that has a directory with three entries in its place."""
     local, remote = tmp_path / "here", tmp_path / "there"
     local.mkdir()
     (local / "moved").symlink_to("/elsewhere")

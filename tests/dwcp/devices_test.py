@@ -1,4 +1,4 @@
-"""Targets that are no new file: devices, mounts, files of others. And sources that are devices."""
+"""Block devices as the source or target of a transfer, and targets on a different mount."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs permission to m
 
 @pytest.fixture
 def device(tmp_path):
-    """Makes block devices of some MiB, each with a file behind it."""
+    """Return a function that creates a loop device of a given size in MiB."""
     devices = []
 
     def make(mebibytes, name="device"):
@@ -85,7 +85,7 @@ async def test_target_on_another_mount_is_refused_before_any_data_is_sent(receiv
     other, mount_point = tmp_path / "other", receiver_dir / "volume"
     other.mkdir()
     mount_point.mkdir()
-    # The same file system: only the kernel's list of mounts tells.
+    # A bind mount of the same file system is recognizable only from the kernel's mount table.
     subprocess.run(["mount", "--bind", other, mount_point], check=True)
     try:
         async with receiving(receiver_dir) as receiver:

@@ -1,3 +1,5 @@
+"""Transfers to a receiver whose disk is too small or runs full."""
+
 import os
 import subprocess
 
@@ -8,7 +10,7 @@ from tests.dwcp.processes import SenderProcess, receiving, send, until
 
 @pytest.fixture
 def small_disk(tmp_path):
-    """A file system of 20 MiB, half of it taken by `ballast`."""
+    """Mount a 20 MiB file system, half of which is used by the file `ballast`."""
     directory = tmp_path / "there"
     directory.mkdir()
     mounted = subprocess.run(
@@ -31,7 +33,7 @@ async def test_file_that_does_not_fit_is_refused_early_and_its_space_is_freed(
     small_disk, image, sender_tls, receiver_tls
 ):
     source, other = image(16), image(2, seed=2, name="other.img")
-    # It needs room only for what it stores.
+    # A sparse file needs space only for its data.
     os.truncate(other, 1 << 30)
     async with receiving(small_disk, tls=receiver_tls) as receiver:
         before = free_bytes(small_disk)
@@ -39,7 +41,7 @@ async def test_file_that_does_not_fit_is_refused_early_and_its_space_is_freed(
         assert (failed.code, failed.report["code"]) == (5, "no-space")
         assert f"it needs {source.stat().st_size}" in failed.stderr
         assert "Partial transfers are stored in" in failed.stderr
-        # Long before the disk was full.
+        # The transfer was refused long before the disk was full.
         assert failed.report["wire"] < before / 2
         await until(lambda: free_bytes(small_disk) > before - (1 << 20), "the partial data to be freed")
         assert (await send(other, receiver.port, "other.img", "--level", "0", tls=sender_tls)).code == 0
@@ -58,7 +60,8 @@ async def test_partial_data_is_freed_when_another_writer_fills_the_disk(
         sending = await SenderProcess.start(
             source, receiver.port, "disk.img", "--level", "0", "--rate", "5M", tls=sender_tls
         )
-        # Two blocks: what the receiver notes of `ballast`, maybe only afterwards, takes some of the room.
+        # Wait for two blocks, because the receiver's index of `ballast`, which may be written later, also
+        # uses space.
         await until(lambda: free_bytes(small_disk) < (8 << 20), "something to arrive")
         with (small_disk / "more").open("wb", buffering=0) as more, pytest.raises(OSError):
             while more.write(bytes(1 << 16)):

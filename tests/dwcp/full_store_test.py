@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def volume(tmp_path):
-    """An ext4 file system that has room for three recovery points of 8 MiB, but not for four."""
+    """Mount an ext4 file system that has space for three recovery points of 8 MiB, but not for four."""
     image, mount = tmp_path / "ext4.img", tmp_path / "volume"
     mount.mkdir()
     image.touch()

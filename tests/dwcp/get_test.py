@@ -1,4 +1,4 @@
-"""`dwcp get` from a `dwcp receive` that somebody else runs, and that may end meanwhile."""
+"""`dwcp get` resumes after either side is interrupted."""
 
 import signal
 

@@ -41,7 +41,7 @@ class ReplicaStore:
         return path
 
     def sender(self, *names, blocks=1, **request):
-        """A sender of one disk, whose certificate has these names. The VM is named after the host."""
+        """Return a sender of one disk, whose certificate has these names. The VM is named after the host."""
         contexts = load(write_certificate(self.ca, self.root / names[0], *names))
         path = image(self.root / names[0] / "vda", blocks * MIN_BLOCK)
 

@@ -1,4 +1,4 @@
-"""Peers with the right certificate and the worst intentions, and those without."""
+"""A receiver withstands misbehaving peers, with and without a valid certificate."""
 
 import asyncio
 import contextlib
@@ -26,7 +26,7 @@ async def open_channel(port: int, tls: Path | None) -> Channel:
 
 
 async def open_transfer(port: int, tls: Path, *, name: str = "x", blocks: int = 4) -> FrameConnection:
-    """The control connection of a transfer of small blocks."""
+    """Open a transfer with small blocks, and return its control connection."""
     channel = await open_channel(port, tls)
     agreement = await negotiate(channel, Offer(), initiator=True)
     connection = FrameConnection(channel, agreement, ConnectionRole.CONTROL_FROM_RECEIVER)
@@ -40,8 +40,11 @@ async def open_transfer(port: int, tls: Path, *, name: str = "x", blocks: int = 
 
 MIB = 1 << 20
 MAX_GROWTH_BYTES = 40 * MIB
-"""Bytes by which a receiver may grow under attack: the buffers of one small transfer, a mebibyte of answers,
-and what the allocator keeps. A peer that could name its own amount would take much more."""
+"""How much a receiver's memory may grow under attack.
+
+This covers the buffers of one small transfer, 1 MiB of responses, and what the allocator retains. A peer that
+could choose the amount would cause much more growth.
+"""
 
 
 async def assert_still_works(receiver, image, tls):
@@ -68,7 +71,7 @@ async def test_query_flood_is_throttled_by_backpressure_and_memory_stays_bounded
         event = await connection.receive()
         responses += isinstance(event.frame, Answer)
     await flooding
-    # And now without reading a single answer.
+    # Flood again, this time without reading any response.
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(2.0):
             await flood(10**9)
@@ -101,7 +104,7 @@ async def test_garbage_closes_only_its_own_connection(tmp_path, image, sender_tl
                     while await stranger.read_some(memoryview(bytearray(1 << 16))):
                         pass
             stranger.close()
-        # And before TLS.
+        # Also send the garbage before any TLS handshake.
         for payload in GARBAGE:
             with socket.create_connection(("127.0.0.1", receiver.port)) as raw:
                 raw.sendall(payload)

@@ -1,3 +1,5 @@
+"""A flood of idle connections neither stops a transfer nor exhausts the receiver's memory."""
+
 import asyncio
 import resource
 import socket
@@ -8,8 +10,7 @@ from tests.dwcp.processes import SenderProcess, durable_bytes, peak_memory, unti
 
 CONNECTIONS = 10_000
 MAX_GROWTH_BYTES = 32 << 20
-"""Bytes that strangers may cost: there are 256 at a time, each with a TLS state and its buffers, which are
-some 100 KiB."""
+"""Memory that unauthenticated connections may use: 256 at a time, each with about 100 KiB for TLS."""
 
 
 @pytest.fixture
@@ -28,11 +29,11 @@ async def test_transfer_continues_among_ten_thousand_idle_connections(proxy, ima
     source = image(32)
     slow = ("--level", "0", "--rate", "80M", "--streams", "2")
     sending = await SenderProcess.start(source, proxy.port, "disk.img", *slow, tls=sender_tls)
-    # Then the receiver has loaded and allocated what a transfer needs.
+    # By then the receiver has loaded and allocated everything that a transfer needs.
     await until(
         lambda: durable_bytes(proxy.receiver.directory, "disk.img") > 4 << 20, "the middle of the transfer"
     )
-    # It must not be over before they are all there, however long that takes.
+    # Stall the transfer, so that it cannot finish before all idle connections are open.
     streams = proxy.data_connections()
     for stream in streams:
         stream.stalled = True
@@ -50,7 +51,7 @@ async def test_transfer_continues_among_ten_thousand_idle_connections(proxy, ima
         await asyncio.gather(*(connect() for _ in range(250)), return_exceptions=True)
     assert sending.running
     assert proxy.up < source.stat().st_size
-    # Before the transfer goes on, which takes memory of its own.
+    # Measure before the transfer continues, because it uses memory of its own.
     assert peak_memory(proxy.receiver.process.pid) - before < MAX_GROWTH_BYTES
     for stream in streams:
         stream.stalled = False

@@ -1,4 +1,4 @@
-"""A host comes to a fleet that `novacron init` began: the operator, `novacron host` and `dwcp join`."""
+"""Enroll a host in a fleet from `novacron init`, using the operator, `novacron host` and `dwcp join`."""
 
 import asyncio
 import json
@@ -30,7 +30,7 @@ DWCP = (sys.executable, "-m", "dwcp_runtime.cli.dwcp")
 
 
 class Fleet:
-    """As `novacron init` begins it, with two hosts."""
+    """A fleet as `novacron init` creates it, with two hosts added."""
 
     def __init__(self, root):
         self.root, self.file = root / "fleet-of-mine", root / "fleet-of-mine/fleet/example.yaml"
@@ -51,7 +51,7 @@ class Fleet:
 
 
 async def run(*argv, stdin="", **environment):
-    """A program's exit code, and what it prints on both streams."""
+    """Run a program, and return its exit code, standard output and standard error."""
     process = await asyncio.create_subprocess_exec(
         *argv,
         stdin=asyncio.subprocess.PIPE,
@@ -65,7 +65,7 @@ async def run(*argv, stdin="", **environment):
 
 @asynccontextmanager
 async def replica_store(fake, fleet, root):
-    """Its pod, with what is mounted there. Gives the port."""
+    """Run the replica store with the files that its pod would mount, and yield its port."""
     for directory, secret in (("tls", names.tls_secret(names.DWCP)), ("hosts", names.DWCP_HOSTS)):
         update_volume(root / directory, {name: each.decode() for name, each in fake.secret(secret).items()})
     (config,) = (each for each in dwcp.manifests(fleet.region) if each["kind"] == "ConfigMap")
@@ -87,7 +87,7 @@ async def replica_store(fake, fleet, root):
 
 @asynccontextmanager
 async def cluster(tmp_path):
-    """What the operator has made of the fleet, and a kubeconfig that leads there."""
+    """Run the operator on the fleet's region in a fake cluster, and write a kubeconfig for that cluster."""
     fleet = Fleet(tmp_path)
     (tmp_path / "account").mkdir()
     async with fake_region.simulated_region(tmp_path / "account") as fake:
@@ -125,7 +125,7 @@ async def test_host_is_enrolled_with_one_command_on_each_side(tmp_path):
         before = tls_files.read(directory)
         assert HOST_1 in subject_alt_names(leaf_certificate(before.certificate))
 
-        # It never takes the place of another host's, and may be given again.
+        # A bundle never replaces another host's certificate, and the same bundle can be installed again.
         _, other, _ = await run_novacron_host(fleet, HOST_2)
         code, stdout, stderr = await run(*DWCP, "join", "--tls", directory, stdin=other)
         assert (code, stdout) == (2, "")

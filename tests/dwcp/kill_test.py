@@ -1,5 +1,8 @@
-"""kill -9 of either end, over and over: nothing is lost, nothing is visible half-done, and only what was not
-on the receiver's disk goes again."""
+"""Kill the sender or the receiver repeatedly with SIGKILL.
+
+No data is lost, no partial file becomes visible, and only data that was not yet on the receiver's disk is
+sent again.
+"""
 
 import asyncio
 import random
@@ -13,21 +16,24 @@ SIZE_MIB = 24
 KILLS = 50
 SEEDS = (1, 2)
 SLOW = ("--level", "0", "--rate", "200M", "--streams", "2")
-"""With a limit of the rate nothing goes twice for being late."""
+"""With a rate limit, no block is sent twice merely because its stream is slow."""
 
 CONNECTION_OVERHEAD_BYTES = 8 << 10
-"""Bytes of a connection beside its blocks: the handshake of TLS with a certificate, HELLO, OPEN or ATTACH,
-FINISH, signs of life."""
+"""Bytes per connection other than blocks: the mutual TLS handshake, HELLO, OPEN or ATTACH, FINISH, and
+keepalives.
+"""
 
 
 def max_wire_bytes(count, connections):
-    """Bytes that a sender may need for so many bytes of blocks and so many connections: a block has a header,
-    and under TLS 1.3 it goes in records that may be as short as that header."""
+    """Return the most bytes that a sender may need for `count` bytes of blocks over that many connections.
+
+    Each block has a header, and TLS 1.3 records may be as short as that header.
+    """
     return count + count // 256 + connections * CONNECTION_OVERHEAD_BYTES
 
 
 async def assert_never_partial(get_receiver, name, size):
-    """Look at the file as others do, again and again: it is not there, or it has its whole length."""
+    """Poll the receiver's directory, and assert that the file is either absent or has its full length."""
     while True:
         visible = get_receiver().visible_files()
         assert set(visible) <= {name}, visible
@@ -36,8 +42,11 @@ async def assert_never_partial(get_receiver, name, size):
 
 
 async def wait_for_random_moment(rng, sending, proxy, remaining):
-    """When to kill: while the sender starts, somewhere in what is left of the file, or after its last byte,
-    while it is verified and published."""
+    """Wait for a random time to kill a process.
+
+    That time is during the sender's startup, within the rest of the file, or after the last byte, while the
+    file is verified and published.
+    """
     if rng.random() < 0.2:
         await asyncio.sleep(rng.uniform(0, 0.7))
         return
@@ -75,7 +84,7 @@ async def test_transfer_resumes_after_random_kills_without_resending_durable_dat
             else:
                 await processes["receiver"].kill()
             runs.append((stored, first, len(proxy.connections)))
-            # In this order: the journal goes after the file is there.
+            # Read the journal first, because it is deleted after the file appears.
             journaled = durable_bytes(directory, name)
             stored, first = size if (directory / name).exists() else journaled, len(proxy.connections)
             rounds.append((victim, stored))
@@ -89,7 +98,8 @@ async def test_transfer_resumes_after_random_kills_without_resending_durable_dat
         assert (result.code, result.report.get("state")) == (0, "done"), result
         runs.append((stored, first, len(proxy.connections)))
         for already_stored, begin, end in runs:
-            # Of its own connections: what the kernel of a killed sender still delivers is not sent again.
+            # Count only this run's connections. Data that a killed sender's kernel still delivers does not
+            # count as resent.
             sent = sum(connection.up for connection in proxy.connections[begin:end])
             assert sent <= max_wire_bytes(size - already_stored, end - begin), (runs, result.report)
         watching.cancel()
@@ -109,7 +119,7 @@ async def test_transfer_resumes_after_random_kills_without_resending_durable_dat
         lambda: not [path for path in processes["receiver"].staged_files() if path.suffix == ".part"], "gone"
     )
     assert await processes["receiver"].stop() == 0
-    # The kills hit both ends, and most of them while a file was on its way.
+    # The kills hit both sides, and many of them happened during a transfer.
     assert {victim for victim, _ in rounds} == {"sender", "receiver"}
     assert sum(0 < stored < SIZE_MIB << 20 for _, stored in rounds) >= len(rounds) // 3
 

@@ -1,4 +1,4 @@
-"""Agents behind a balancer that picks one of them by chance for each connection."""
+"""Transfers to node agents behind a load balancer that picks a random agent for each connection."""
 
 import asyncio
 import json
@@ -30,7 +30,9 @@ class RandomBalancer(Proxy):
 
 
 class AgentProcess:
-    """A node agent of us-east-1. `store`: the port of the agent that keeps what arrives; itself if None."""
+    """A node agent of us-east-1. It forwards to the replica store on port `store`, or stores files itself if
+    None.
+    """
 
     def __init__(self, directory, tls, store):
         self.directory, self.tls, self.store, self.port = directory, tls, store, 0

@@ -1,4 +1,6 @@
-"""Memory of both ends: it has a bound that does not know how long the file is, nor who is slow."""
+"""The memory of the sender and the receiver is bounded, regardless of the file size and of which side is
+slow.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -14,25 +16,31 @@ PROGRAM = "tests.dwcp.small_blocks"
 MIB = 1 << 20
 
 STREAMS = 2
-"""Data connections of a transfer whose memory is measured, unless the test is about their number."""
+"""Number of data connections in a measured transfer, unless the test varies that number."""
 
 _WORKERS = max(2, min(8, processors.usable()))
 
 BUFFERS = (2 * _WORKERS + 2 + STREAMS) + (2 * processors.usable() + 2 + STREAMS)
-"""Blocks that both ends of such a transfer hold at most: `StreamSupervisor` and `ReceiveStreams` count them."""
+"""Maximum number of blocks that both sides hold together, as `StreamSupervisor` and `ReceiveStreams` count
+them.
+"""
 
 MAX_GROWTH_BYTES = 24 * MIB
-"""By how much the peak of either end may differ between a file and one eight times as long. The buffers are
-the same; per block there are 18 bytes in each book, which is nothing here. What is left is the allocator's
-arenas of some threads, of which not all were busy with the short file."""
+"""How much the peak memory of either side may differ between a file and one that is eight times as long.
+
+The buffers are the same, and each side's bookkeeping of 18 bytes per block is negligible here. What remains
+is the allocator's per-thread arenas, because the short file does not keep all threads busy.
+"""
 
 MAX_PEAK_BYTES = 96 * MIB + BUFFERS * DEFAULT_BLOCK
-"""The peak of either end: interpreter and libraries take some 75 MiB, the rest is buffers, the encoder's own
-memory for each thread included."""
+"""Limit for the peak memory of either side.
+
+The interpreter and libraries use about 75 MiB. The rest is buffers, including each thread's encoder memory.
+"""
 
 
 MANY_STREAMS = ("--level", "0", "--streams", f"{MAX_STREAMS}", "--rate", "200M")
-"""Each stream has a 512th of the rate from the first one on, so that the others join long before the end."""
+"""Each stream gets 1/512 of the rate from the start, so that all streams join long before the end."""
 
 
 async def transfer(source, receiver, *options, **keywords):
@@ -65,8 +73,8 @@ async def test_peak_memory_does_not_grow_with_file_size(tmp_path, image, sender_
 @pytest.mark.long(seconds=30)
 @pytest.mark.parametrize("use_tls", [True, False], ids=["tls", "plain"])
 async def test_512_streams_stay_within_the_memory_bound(tmp_path, image, sender_tls, receiver_tls, use_tls):
-    # What is stated above, a block for each stream, and what TLS takes of each. Measured were 59 MiB of the
-    # sender and 67 MiB of the receiver in plain, 79 and 120 MiB under TLS.
+    # The bound is as above, plus one block and the TLS state per stream. Measured peaks without TLS were 59
+    # MiB for the sender and 67 MiB for the receiver, and with TLS 79 and 120 MiB.
     bound = 96 * MIB + (BUFFERS + MAX_STREAMS) * MIN_BLOCK + (MAX_STREAMS * TLS_BYTES if use_tls else 0)
     source = image(64)
     server_tls, client_tls = (receiver_tls, sender_tls) if use_tls else (None, None)

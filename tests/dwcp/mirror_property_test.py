@@ -1,5 +1,8 @@
-"""Random folders are mirrored with random options. What goes is what was allowed and told before, and nothing
-that others have at the same receiver."""
+"""Mirror random directory trees with random options.
+
+Only entries that the options allow and that the dry run listed are deleted, and never another sender's files
+on the same receiver.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +24,13 @@ from dwcp_runtime.transport.send.request import SendRequest
 from tests.fakes.transfer_ends import receiving
 
 SEEDS = range(int(os.environ.get("MIRROR_SEEDS", "40")))
-"""A failure of any seed is found again by its number."""
+"""To reproduce a failure, run its seed again."""
 
 NAMES = ("a", "b", "c.keep", "d", "e.keep")
 LINK_TARGETS = ("a", "../b", "/nowhere", "../others/tree", "../../others/tree/a", ".")
 
 Tree = dict[str, tuple[int, bytes]]
-"""Kind and content of all in a folder, by name."""
+"""The file type and content of every entry in a directory, by name."""
 
 
 def create_random_tree(directory: Path, rng: random.Random, depth: int = 0) -> None:
@@ -55,7 +58,7 @@ def read_tree(directory: Path) -> Tree:
 
 
 def deleted_names(before: Tree, after: Tree) -> set[str]:
-    """What isn't there any more, or is a folder where it was none, or the reverse."""
+    """Return the entries that no longer exist, or that changed from or to a directory."""
     return {
         name
         for name, (kind, _) in before.items()
@@ -64,7 +67,7 @@ def deleted_names(before: Tree, after: Tree) -> set[str]:
 
 
 def excluded_names(filters: Filters, tree: Tree) -> set[str]:
-    """What patterns leave out, with all that is in it."""
+    """Return the entries that the patterns exclude, including the contents of excluded directories."""
     excluded: set[str] = set()
     for name, (kind, _) in sorted(tree.items()):
         if name.rpartition("/")[0] in excluded or filters.excludes(name, is_directory=stat.S_ISDIR(kind)):
@@ -111,7 +114,7 @@ async def test_mirror_deletes_only_what_is_allowed_and_reported(tmp_path, seed, 
     assert reported == [deleted, deleted], sender.skipped
     assert {name for name in excluded_names(filters, before) if after.get(name) != before[name]} == set()
     if max_deletes is None:
-        # A single thing may make room, and never what is in a folder.
+        # Without --delete, a single entry may be replaced, but a directory's contents are never deleted.
         assert deleted <= after.keys()
     else:
         assert len(deleted) <= max_deletes
@@ -122,5 +125,5 @@ async def test_mirror_deletes_only_what_is_allowed_and_reported(tmp_path, seed, 
             skipped = excluded_names(filters, sent)
             assert {name for name in sent.keys() - skipped if after.get(name) != sent[name]} == set()
     else:
-        # Links are followed, and files replaced where they lead: but nothing goes there.
+        # Symlinks are followed, and files at their targets may be replaced, but nothing there is deleted.
         assert deleted_names(others, read_tree(store / "others")) == set()

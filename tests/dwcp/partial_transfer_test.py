@@ -1,4 +1,4 @@
-"""What a receiver has of files and folders that are not whole yet, and commands that meet a running one."""
+"""Partial transfers on a receiver, and commands that run while a transfer is in progress."""
 
 import asyncio
 import json
@@ -22,7 +22,7 @@ async def test_partial_transfer_is_listed_and_can_be_removed_once_stopped(tmp_pa
     disk = image(tmp_path / "disk.img", 16 << 20)
     async with receiving(tmp_path / "there", "--readable") as receiver:
         host, name = f"127.0.0.1:{receiver.port}", "vm/disk.img"
-        # So slow that it still runs when the others have been started.
+        # The rate is low enough that the transfer is still running when the other commands start.
         sending = await SenderProcess.start(disk, receiver.port, name, "--level", "0", "--rate", "4M")
         await until(lambda: durable_bytes(receiver.directory, name) > 1 << 20, "a mebibyte")
         code, _, stderr = await dwcp("rm", f"{host}/{name}")

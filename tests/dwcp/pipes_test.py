@@ -1,4 +1,4 @@
-"""Standard input and output in place of a file, as in a pipeline."""
+"""`dwcp send` and `dwcp get` in shell pipelines, with standard input and output in place of a file."""
 
 import asyncio
 import shlex
@@ -13,7 +13,7 @@ DWCP = f"{shlex.quote(sys.executable)} -m dwcp_runtime.cli.dwcp"
 
 
 async def shell(receiver, line):
-    """Run a line with bash, in which `{dwcp}` and `{host}` are known."""
+    """Run a command line with bash, after substituting `{dwcp}` and `{host}`."""
     command = line.format(dwcp=DWCP, host=f"127.0.0.1:{receiver.port}")
     return await asyncio.to_thread(
         subprocess.run, ["bash", "-c", command], capture_output=True, timeout=60, cwd=ROOT, check=False

@@ -1,4 +1,4 @@
-"""`dwcp send` and `dwcp receive` as processes, as a user starts them, and what they take and keep."""
+"""Run `dwcp send` and `dwcp receive` as real processes, and inspect their memory and stored data."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from dwcp_runtime.transport.receive.staging import stage_path
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_SECONDS = 60.0
-"""Seconds that a test waits for something before it calls it a hang: far more than anything here takes."""
+"""How long a test waits before it reports a hang. This is far longer than anything here takes."""
 
 SENDER_NAME = "eu-west-1.test.dwcp.novacron.io"
 RECEIVER_NAME = "us-east-1.test.dwcp.novacron.io"
 
 
 async def until(condition: Callable[[], Any], description: str) -> Any:
-    """What `holds` gives once that is true; AssertionError after PATIENCE seconds."""
+    """Poll `condition` and return its first true value. Raise AssertionError after `TIMEOUT_SECONDS`."""
     deadline = asyncio.get_running_loop().time() + TIMEOUT_SECONDS
     while not (value := condition()):
         assert asyncio.get_running_loop().time() < deadline, f"timed out waiting for {description}"
@@ -35,7 +35,7 @@ async def until(condition: Callable[[], Any], description: str) -> Any:
 
 
 async def start(*arguments: str, program: str = "dwcp_runtime.cli.dwcp", **options: Any) -> Process:
-    """A `dwcp` process with its output piped. `program`: the module that is run."""
+    """Start the module `program` as a process, with its output piped."""
     return await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -51,7 +51,7 @@ async def start(*arguments: str, program: str = "dwcp_runtime.cli.dwcp", **optio
 
 
 def peak_memory(pid: int) -> int:
-    """The most bytes that the process ever had in memory (VmHWM)."""
+    """Return the peak resident memory of a process in bytes (VmHWM)."""
     for line in Path(f"/proc/{pid}/status").read_text(encoding="ascii").splitlines():
         if line.startswith("VmHWM:"):
             return int(line.split()[1]) * 1024
@@ -59,7 +59,9 @@ def peak_memory(pid: int) -> int:
 
 
 def durable_bytes(directory: Path, name: str) -> int:
-    """Bytes of the file for which its journal in `folder` vouches; 0 without one."""
+    """Return how many bytes of the file its journal in `directory` records as durable, or 0 without a
+    journal.
+    """
     try:
         data = stage_path(directory, name).with_suffix(".journal").read_bytes()
     except FileNotFoundError:
@@ -75,7 +77,7 @@ def durable_bytes(directory: Path, name: str) -> int:
 
 @dataclass(frozen=True, kw_only=True)
 class SendResult:
-    """How a sender ended: exit code, the JSON object of `--json` (empty if it was killed), what it said."""
+    """A sender's exit code, its `--json` result (empty if it was killed), and its standard error."""
 
     code: int
     report: dict[str, Any]
@@ -83,6 +85,8 @@ class SendResult:
 
 
 class SenderProcess:
+    """A running `dwcp send --json` or `dwcp get --json`."""
+
     def __init__(self, process: Process) -> None:
         self.process = process
         self._output = asyncio.ensure_future(process.communicate())
@@ -91,7 +95,10 @@ class SenderProcess:
     async def start(
         cls, source: Path, port: int, name: str, *options: str, tls: Path | None = None, **keywords: Any
     ) -> SenderProcess:
-        """Send `source` to `name` at `port`; without `tls` in plain. `more` is for `start`."""
+        """Start sending `source` as `name` to the receiver on `port`.
+
+        Without `tls`, the connection is unencrypted. `keywords` are passed to the module's `start` function.
+        """
         tls_arguments = ("--insecure",) if tls is None else ("--tls", str(tls), "--peer", RECEIVER_NAME)
         target = f"127.0.0.1:{port}/{name}"
         return cls(await start("send", str(source), target, "--json", *tls_arguments, *options, **keywords))
@@ -124,7 +131,10 @@ async def send(source: Path, port: int, name: str, *options: str, tls: Path | No
 
 
 class ReceiverProcess:
-    """A running `dwcp receive --json`. `said` are the lines of its errors, `ended` its transfers' reports."""
+    """A running `dwcp receive --json`.
+
+    `error_lines` collects its standard error, and `reports` the JSON report of each finished transfer.
+    """
 
     def __init__(self, process: Process, directory: Path, port: int) -> None:
         self.process = process
@@ -144,8 +154,10 @@ class ReceiverProcess:
         port: int = 0,
         **options: Any,
     ) -> ReceiverProcess:
-        """Store below `folder`, with `words` as further options; without `tls` in plain. `port` 0 takes a
-        free one."""
+        """Start a receiver for `directory`, with `argv` as additional options.
+
+        Without `tls`, connections are unencrypted. Port 0 selects a free port.
+        """
         tls_arguments = ("--insecure",) if tls is None else ("--tls", str(tls), "--allow", allow)
         process = await start(
             "receive",
@@ -179,12 +191,12 @@ class ReceiverProcess:
             self.process.send_signal(number)
 
     async def stop(self) -> int:
-        """SIGTERM, and the exit code."""
+        """Send SIGTERM, and return the exit code."""
         self.signal(signal.SIGTERM)
         return await self.wait()
 
     async def wait(self) -> int:
-        """The exit code, when it has ended and everything it said was read."""
+        """Wait until the process has exited and all its output has been read, and return the exit code."""
         try:
             code = await asyncio.wait_for(self.process.wait(), TIMEOUT_SECONDS)
         finally:
@@ -198,7 +210,7 @@ class ReceiverProcess:
         await asyncio.gather(*self._readers)
 
     def visible_files(self) -> dict[str, int]:
-        """Sizes of the files that others see, by name."""
+        """Return the sizes of the files outside `.dwcp`, by name."""
         sizes = {}
         for path in self.directory.rglob("*"):
             name = path.relative_to(self.directory)
@@ -212,7 +224,7 @@ class ReceiverProcess:
 
 @asynccontextmanager
 async def receiving(directory: Path, *argv: str, **options: Any) -> AsyncIterator[ReceiverProcess]:
-    """A receiver for as long as the context lasts; it must end in order."""
+    """Run a receiver for the duration of the block, and assert that it then shuts down cleanly."""
     receiver = await ReceiverProcess.start(directory, *argv, **options)
     try:
         yield receiver

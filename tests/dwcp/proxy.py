@@ -1,4 +1,4 @@
-"""What lies between two agents, and does to their connections what networks do."""
+"""A TCP proxy that injects network faults: it can reset, stall, refuse and corrupt connections."""
 
 import asyncio
 import contextlib
@@ -16,8 +16,11 @@ _CHUNK = 1 << 16
 
 @dataclass(kw_only=True, eq=False)
 class ProxiedConnection:
-    """One connection through the proxy. `up` counts bytes read from the client, `down` those from the server;
-    `held` makes it take none from the client, as a path does that has lost a packet."""
+    """One connection through the proxy.
+
+    `up` counts the bytes read from the client, and `down` those from the server. While `stalled` is set, the
+    proxy reads nothing from the client, like a network path that has lost a packet.
+    """
 
     client: socket.socket
     server: socket.socket
@@ -32,7 +35,7 @@ class ProxiedConnection:
         self._abort(self.server)
 
     def reset_client(self) -> None:
-        """End the connection for the client only; the server is left in the belief that it is there."""
+        """Reset the connection for the client only. The server still considers it open."""
         self.open = False
         self._abort(self.client)
 
@@ -45,8 +48,11 @@ class ProxiedConnection:
 
 
 class Proxy:
-    """Listens on `port` and passes connections on to `target`. `change` sees every chunk on its way to the
-    server, with the passage and its offset, and may give other bytes."""
+    """Listens on `port` and forwards connections to the port `target`.
+
+    `transform` is called with the connection, the offset and each chunk that goes to the server, and returns
+    the bytes to forward.
+    """
 
     def __init__(self, target: int) -> None:
         self.target = target
@@ -61,16 +67,18 @@ class Proxy:
 
     @property
     def up(self) -> int:
-        """Bytes that clients sent so far, over all connections."""
+        """Total bytes that clients have sent over all connections."""
         return sum(connection.up for connection in self.connections)
 
     def open(self) -> list[ProxiedConnection]:
         return [connection for connection in self.connections if connection.open]
 
     def data_connections(self) -> list[ProxiedConnection]:
-        """Open data connections of the only transfer, after its control connection was answered. They are
-        dialled side by side, so that their order says nothing; but a receiver answers by the control
-        connection, and by the others only that they joined."""
+        """Return the open data connections of the only transfer. The receiver must already have responded.
+
+        Connections are opened concurrently, so their order does not identify them. The control connection is
+        the one with the most bytes from the receiver, which only acknowledges the others.
+        """
         connections = self.open()
         control = max(connections, key=lambda connection: connection.down)
         return [connection for connection in connections if connection is not control]

@@ -1,4 +1,4 @@
-"""A region's store, and hosts that get their next certificates from it."""
+"""Enrolled hosts renew their certificates from a region's replica store."""
 
 import asyncio
 from contextlib import asynccontextmanager
@@ -33,7 +33,7 @@ CONFIG = f"environment: lab\nregion: lab-1\npeers: []\nhosts: [{HOST_1}, {HOST_2
 
 
 class Region:
-    """What issues certificates, and a store that has them mounted."""
+    """A certificate issuer, and a replica store that has the issued certificates mounted."""
 
     def __init__(self, root):
         self.root, self.ca, self.mounted = root, trustme.CA(), {}
@@ -42,7 +42,7 @@ class Region:
         (root / "config/dwcp.yaml").write_text(CONFIG)
 
     def issue(self, host, *more, seconds=86400.0):
-        """A new certificate in the region's Secret."""
+        """Issue a certificate for `host`, put it in the region's Secret, and return its files."""
         now = datetime.now(UTC)
         leaf = self.ca.issue_cert(
             host, *(more or [ROLE]), not_before=now, not_after=now + timedelta(seconds=seconds)

@@ -1,4 +1,4 @@
-"""A host that was broken into wants no history: real senders with `--keep 1`, and one `dwcp receive`."""
+"""A compromised host cannot delete recovery points that `dwcp receive` retains, even with `--keep 1`."""
 
 import json
 from datetime import datetime, timedelta
@@ -12,7 +12,7 @@ from tests.fakes.point_store import PointStore
 
 
 def age_points_by_one_day(directory):
-    """For all copies that are there, by the notes of their store."""
+    """Move the seal time of every recovery point back by one day."""
     for point in list_points(directory, "db"):
         seal_file = point.path / "sealed.json"
         seal = json.loads(seal_file.read_text())

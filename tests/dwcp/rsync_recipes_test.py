@@ -1,3 +1,5 @@
+"""Each `dwcp` recipe in the file transfer guide gives the same result as its rsync command."""
+
 import os
 import re
 import shlex
@@ -15,11 +17,11 @@ RECIPES = re.findall(r"^\| (.+) \| `(rsync .+)` \| `(dwcp .+)` \|$", PAGE, re.MU
 MTIME_NS = 10**18
 
 dwcp, receiver, restore_signal_handlers = conftest.dwcp, conftest.receiver, conftest.restore_signal_handlers
-"""Commands run in the process of the test: most of their time would be their start."""
+"""Commands run in the test process, because process startup would take most of their time."""
 
 
 def create_trees(local: Path, remote: Path) -> None:
-    """What is sent, and what an earlier night has left."""
+    """Create the local files to send, and the remote files that an earlier backup left."""
     for name in ("photos/in/c.jpg", "photos/a.jpg", "photos/b.tmp", "photos/in/d.txt", "notes.txt"):
         (local / name).parent.mkdir(parents=True, exist_ok=True)
         image(local / name, 1000, seed=len(name))
@@ -34,12 +36,15 @@ def create_trees(local: Path, remote: Path) -> None:
     for root in (local, remote):
         for path in [*root.rglob("*"), root]:
             os.utime(path, ns=(MTIME_NS, MTIME_NS), follow_symlinks=False)
-    # Else rsync takes it for the same.
+    # Otherwise rsync would consider the two files identical.
     os.utime(remote / "disk.img", ns=(0, 0))
 
 
 def read_tree(root: Path, *, times: bool) -> dict[str, object]:
-    """Names, kinds, permissions and contents; `times` also, but for what was changed just now."""
+    """Return the mode and content of each entry, by name.
+
+    With `times`, include modification times. All times that the test run itself set compare as equal.
+    """
     return {
         path.relative_to(root).as_posix(): (
             path.lstat().st_mode,

@@ -1,5 +1,7 @@
-"""`dwcp` with the smallest blocks that the protocol knows, and a receiver that counts its data streams: a
-program for tests that need many streams and little memory."""
+"""Run `dwcp` with the protocol's smallest block size, and with a receiver that counts its data streams.
+
+Tests that need many streams with little memory run this module as their program.
+"""
 
 import sys
 
@@ -15,7 +17,7 @@ if sys.argv[1] == "receive":
     from dwcp_runtime.transport.wire.frames import Attach
 
     class CountingReceiver(receiver.Receiver):
-        """Says at its end how many streams were in transfers at once."""
+        """Prints the highest number of concurrent streams when it is closed."""
 
         _active_streams = 0
         _peak_streams = 0

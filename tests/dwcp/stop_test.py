@@ -1,3 +1,5 @@
+"""Transfers in which one side is suspended, stops reading, or shuts down."""
+
 import asyncio
 import signal
 
@@ -17,7 +19,7 @@ from tests.dwcp.proxy import proxied, wait_for_bytes
 
 MIB = 1 << 20
 MAX_GROWTH_BYTES = 24 * MIB
-"""Far below what is left of the file."""
+"""Far less than the part of the file that is still unsent."""
 
 SLOW = ("--level", "0", "--rate", "80M", "--streams", "2")
 
@@ -32,7 +34,7 @@ async def test_suspended_peer_applies_backpressure_and_the_transfer_resumes(prox
     memory = peak_memory(sending.process.pid)
     proxy.receiver.signal(signal.SIGSTOP)
     before, idle_polls = -1, 0
-    # What lies between takes what its buffers hold, and not a byte more.
+    # The proxy and the kernels accept only as much as their buffers hold.
     while idle_polls < 10:
         idle_polls = idle_polls + 1 if proxy.up == before else 0
         before = proxy.up
@@ -105,7 +107,7 @@ async def test_receiver_shuts_down_promptly_despite_idle_connections(receiver):
     idle = [await asyncio.open_connection("127.0.0.1", receiver.port) for _ in range(5)]
     started = asyncio.get_running_loop().time()
     assert await receiver.stop() == 0
-    # Far below the ten seconds that a stranger has.
+    # This is below the ten seconds that an unauthenticated connection may stay open.
     assert asyncio.get_running_loop().time() - started < 8
     assert receiver.error_lines == []
     for _, writer in idle:

@@ -1,4 +1,4 @@
-"""Links that a sender makes at a receiver open nothing that it may not reach by other names."""
+"""Symlinks that a sender creates on a receiver give it no access that it would not otherwise have."""
 
 import os
 import subprocess
@@ -21,7 +21,9 @@ def store(tmp_path):
 
 
 async def run(*arguments, port):
-    """Exit code and all that was said by `dwcp`. `{}` in an argument is the receiver."""
+    """Run `dwcp`, and return its exit code and all its output. `{}` in an argument stands for the
+    receiver.
+    """
     filled = [str(each).replace("{}", f"127.0.0.1:{port}") for each in arguments]
     process = await start(*filled, "--insecure")
     output, errors = await process.communicate()
@@ -60,7 +62,7 @@ async def test_symlink_gives_no_access_to_reserved_directories(store, tmp_path, 
             assert (store / path).read_bytes() == content
         assert {path.name for path in (store / "recovery-points").rglob("*")} == {"web-1", "vda.raw"}
         assert not any(path.is_file() for path in [downloaded, *tmp_path.glob("got/**/*")])
-        # Who has made it can remove it.
+        # The sender can remove the symlink that it created.
         assert (await run("rm", "{}/lk", port=receiver.port))[0] == 0
     assert not os.path.lexists(store / "lk")
     assert (store / "recovery-points/web-1/vda.raw").exists()

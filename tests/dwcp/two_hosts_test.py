@@ -1,4 +1,4 @@
-"""Two hosts that each have a machine called `db`, with certificates of their own, and one `dwcp receive`."""
+"""Two hosts, each with its own certificate and a VM named `db`, replicate to one `dwcp receive`."""
 
 import hashlib
 
@@ -25,7 +25,7 @@ SECOND_HANDLE = "db@kvm-2.example"
 
 
 class Host:
-    """Protects its `db`, as `dwcp protect db --keep 1` does."""
+    """A host that replicates its VM `db`, as `dwcp protect db --keep 1` does."""
 
     def __init__(self, name, uuid, tls, directory):
         self.name, self.contexts, self.directory = name, load(tls), directory
@@ -40,7 +40,7 @@ class Host:
         request = SendRequest(
             name="db", peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0, retry_timeout=5
         )
-        # Both say that they are the same host: that decides nothing.
+        # Both hosts report the same host name, which must not affect who owns a recovery point.
         protection = ReplicationSettings(vm="db", host="localhost", every_seconds=60, keep=1)
         return await Protector(
             self.vm, protection, request, connect, self.directory / self.name, QUIET
@@ -57,7 +57,7 @@ def hosts(tmp_path, certificate):
 
 
 def file_digests(directory, handle):
-    """All files of a machine's copies, and what is in them."""
+    """Return the SHA-256 digest of every file in a VM's recovery points."""
     vm_dir = vm_directory(directory, handle)
     return {path: hashlib.sha256(path.read_bytes()).digest() for path in vm_dir.rglob("*") if path.is_file()}
 
@@ -77,7 +77,7 @@ async def test_host_cannot_change_recovery_points_of_another_hosts_vm_with_the_s
         assert list_handles(receiver.directory) == ["db", SECOND_HANDLE]
         second_before = file_digests(receiver.directory, SECOND_HANDLE)
         result = await one.sync(receiver.port)
-        # It goes on from its own last copy, and replaces that one.
+        # The first host syncs incrementally from its own last recovery point, and replaces that point.
         assert result.progress.wire < 2 * MIN_BLOCK
         assert file_digests(receiver.directory, SECOND_HANDLE) == second_before
         for host, handle in zip(hosts, ("db", SECOND_HANDLE), strict=True):

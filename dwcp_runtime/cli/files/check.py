@@ -1,4 +1,4 @@
-"""`dwcp check`: read both sides and say what differs."""
+"""`dwcp check`: read local files and the files on a receiver, and list the differences."""
 
 from __future__ import annotations
 
@@ -90,7 +90,10 @@ def _summary(all_differences: Sequence[tuple[str, Difference]]) -> str:
 async def _compare(
     client: QueryClient, listing: Listing, batch: Batch, sources: Sequence[SourcePath]
 ) -> list[tuple[str, Difference]]:
-    """What differs, while both sides read. The folders that were typed themselves don't count."""
+    """Return the differences within one batch. Both sides read their files concurrently.
+
+    The directories that were named on the command line are not compared themselves, only their contents.
+    """
     from dwcp_runtime.transport.send.listing import exists_locally
 
     prefixes = {
@@ -104,7 +107,7 @@ async def _compare(
     )
 
     def is_compared(name: str, mode: int) -> bool:
-        """What the patterns leave out here, or another path brings, doesn't count there either."""
+        """Return False for a remote entry that the patterns exclude or that another source path provides."""
         parent, _, basename = name.rpartition("/")
         return name in local or (
             parent in prefixes
@@ -124,7 +127,7 @@ async def _compare(
 
 
 def _local_files(listing: Listing, batch: Batch) -> dict[str, FileSummary]:
-    """What is here, by its name there."""
+    """Return the local files of a batch, keyed by their names on the receiver."""
     return {
         os.fsdecode(local.entry.name): _describe_file(local, archive=listing.archive)
         for local in listing.expand(batch)

@@ -1,4 +1,7 @@
-"""`dwcp get`: one file from a receiver's folder, over connections that this side opens."""
+"""`dwcp get`: download from a receiver, over connections that this side opens.
+
+This module defines the options and downloads a single file. `get_many.py` handles all other cases.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ if TYPE_CHECKING:
 
 
 _STDOUT: Final = "-"
-"""The PATH that means standard output. A file of that name is `./-`."""
+"""The PATH that means standard output. Use `./-` for a file with that name."""
 
 _COPY_BUFFER_BYTES: Final = 1 << 20
 
@@ -100,7 +103,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _copy_to_stdout(file: Path) -> bool:
-    """Write a file to standard output; whether all of it was taken."""
+    """Copy a file to standard output, and return whether all of it was written."""
     try:
         with file.open("rb") as stream:
             shutil.copyfileobj(stream, sys.stdout.buffer, _COPY_BUFFER_BYTES)
@@ -136,7 +139,7 @@ def _download_to(arguments: argparse.Namespace, path: str) -> int:
             try:
                 return run_async(_get(arguments, request, dial))
             except _RemoteFileNotFoundError as error:
-                # It may be a folder.
+                # The name may refer to a directory.
                 not_found_message = str(error)
         from dwcp_runtime.cli.files import get_many
 
@@ -144,11 +147,15 @@ def _download_to(arguments: argparse.Namespace, path: str) -> int:
 
 
 class _RemoteFileNotFoundError(Exception):
-    """There is no such file, as the other side says it."""
+    """The receiver reported that it has no file with this name."""
 
 
 def _resolve_destination(text: str, name: str) -> Path:
-    """Where to store the file called `name`, without links. ValueError for what can't be replaced."""
+    """Return the local path for the remote file `name`, with symlinks resolved.
+
+    Raises:
+        ValueError: The path cannot be resolved, has no parent directory, or is not a regular file.
+    """
     path = Path(text)
     if text.endswith("/") or path.is_dir():
         path /= name.rpartition("/")[2]
@@ -158,7 +165,7 @@ def _resolve_destination(text: str, name: str) -> Path:
     except (OSError, RuntimeError) as error:
         raise loop_error from error
     if resolved.is_symlink():
-        # Since Python 3.13 a circle comes back as it is.
+        # Since Python 3.13, `resolve` returns a symlink loop unchanged instead of raising.
         raise loop_error
     if not resolved.parent.is_dir():
         raise ValueError(
@@ -170,7 +177,7 @@ def _resolve_destination(text: str, name: str) -> Path:
 
 
 def _check_writable(directory: Path) -> None:
-    """Fail now where nothing can be stored, and not when the file begins to come."""
+    """Fail now if the directory is not writable, rather than after the transfer has begun."""
     try:
         (directory / RECEIVER_DIR).mkdir(exist_ok=True)
     except OSError as error:
@@ -193,7 +200,7 @@ async def _get(arguments: argparse.Namespace, request: GetRequest, dial: Dial) -
     if error is not None and error.code is ErrorCode.BAD_NAME and error.from_peer:
         raise _RemoteFileNotFoundError(error.display_message)
     if not (arguments.quiet and outcome.state is State.DONE):
-        # The path of what goes to standard output says nothing to people.
+        # When writing to standard output, the temporary file's path means nothing to the user.
         display_name = request.name if arguments.path == _STDOUT else outcome.name
         console.err(progress_line.summary(replace(outcome, name=display_name)))
     if arguments.json:
@@ -204,5 +211,5 @@ async def _get(arguments: argparse.Namespace, request: GetRequest, dial: Dial) -
 
 
 def _comparison_status(getter: Downloader) -> str:
-    """What to say while the older version is read; nothing before and afterwards."""
+    """Return the progress text while the existing local file is being read, otherwise an empty string."""
     return f"reading the existing file, {format_size(getter.compared)} so far" if getter.comparing else ""

@@ -1,4 +1,4 @@
-"""`dwcp get` with folders, several names or `--archive`."""
+"""Execute `dwcp get` for directories, for several names, or with options such as `--archive`."""
 
 from __future__ import annotations
 
@@ -27,8 +27,11 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
 
 def destination(path: str, name: str, *, is_directory: bool, several: bool) -> Path:
-    """Where what is called `name` there goes. A folder goes into `path`, and of `name/` what is in it: as
-    with rsync, so that the same command does the same again."""
+    """Return the local path for the remote entry `name`.
+
+    As in rsync, a directory is placed inside `path`, and `name/` means only its contents. Repeating a command
+    therefore writes to the same place.
+    """
     if is_directory and name.endswith("/"):
         return Path(path)
     if is_directory or several or path.endswith("/") or Path(path).is_dir():
@@ -44,8 +47,11 @@ async def run(
     *,
     not_found_message: str | None,
 ) -> int:
-    """The exit code. `no_file`: what an older side has said already, which is told where it knows no
-    folders."""
+    """Download all requested names, and return the exit code.
+
+    `not_found_message` is the receiver's error from an earlier attempt to download the name as a file. It is
+    reported if the receiver is too old to serve directories.
+    """
     started = time.monotonic()
     names = [arguments.source.partition("/")[2], *arguments.names]
     download = _GetMany(arguments=arguments, names=names, path=path, request=request, dial=dial)
@@ -70,6 +76,8 @@ async def run(
 
 @dataclass(kw_only=True)
 class _GetMany:
+    """Downloads the requested names one after another, and collects the results for the summary."""
+
     arguments: argparse.Namespace
     names: list[str]
     path: str

@@ -1,4 +1,4 @@
-"""`dwcp get` of folders and several names."""
+"""Tests of `dwcp get` with directories and several names."""
 
 import os
 
@@ -48,7 +48,7 @@ def test_get_several_names_into_directory_and_report_missing_ones(tmp_path, dwcp
     assert (code, "gone: no such file" in stderr) == (8, True)
     assert (local / "a").read_bytes() == (remote / "a").read_bytes()
     assert (local / "in/c").read_bytes() == (remote / "in/c").read_bytes()
-    # Without any option it may be a folder, too.
+    # A single name without any options may also be a directory.
     assert dwcp("get", "{}/in", tmp_path / "other")[0] == 0
     assert (tmp_path / "other/in/c").exists()
     code, _, stderr = dwcp("get", "{}/gone", tmp_path / "other")

@@ -1,4 +1,4 @@
-"""`dwcp receive`: a receiver without Kubernetes."""
+"""`dwcp receive`: run a receiver outside Kubernetes, which stores incoming files and recovery points."""
 
 from __future__ import annotations
 
@@ -135,14 +135,14 @@ def _run(arguments: argparse.Namespace) -> int:
         retention_policy = _retention_policy(arguments)
         scrub = _scrub_policy(arguments)
     try:
-        # Fails now where nothing can be stored, and not when the first sender has begun.
+        # Fail now if the directory is not writable, rather than after the first sender has begun.
         (arguments.folder / RECEIVER_DIR).mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise UserError(
             f"cannot write to {arguments.folder}: {describe_os_error(error)}; choose a directory that you can write "
             "to or create"
         ) from error
-    # Else a warning would be its bare name, without the file that it is about.
+    # Without this, a warning would show only its event name, and not the file that it concerns.
     logs.configure(as_json=False, level=logging.WARNING)
     retention.set_policy(arguments.folder, retention_policy)
     with closing(Scrubber(arguments.folder, scrub)) as scrubber:
@@ -198,7 +198,7 @@ async def _receive(
     from dwcp_runtime.transport.receive.receiver import Receiver
     from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 
-    # Of several names of one certificate the first counts, so they have an order.
+    # Sort the names, because the first match counts if a certificate has several allowed names.
     directory, allowed = arguments.folder, sorted(map(str.lower, arguments.allow))
 
     def report_finished(progress: Progress) -> None:

@@ -19,7 +19,7 @@ def test_json_mode_keeps_other_messages_off_standard_output(tmp_path):
 def test_index_warning_names_the_disk_image(tmp_path):
     (tmp_path / "disk.img").write_bytes(bytes(range(256)) * 1000)
     (tmp_path / ".dwcp").mkdir()
-    # No index can be written here.
+    # A file in place of the directory prevents the index from being written.
     (tmp_path / ".dwcp/inventory").write_bytes(b"")
     argv = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "receive", str(tmp_path), "--insecure"]
     receiver = subprocess.Popen(

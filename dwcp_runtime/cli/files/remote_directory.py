@@ -1,4 +1,4 @@
-"""`dwcp ls` and `rm`, and what `check` has in common with them: they ask a receiver about its folder."""
+"""`dwcp ls` and `dwcp rm`: list and delete files on a receiver. `check.py` reuses `run` and the options."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def add_receiver_options(parser: argparse.ArgumentParser) -> None:
 def run(
     arguments: argparse.Namespace, receiver: Address, query: Callable[[QueryClient], Awaitable[int]]
 ) -> int:
-    """Ask the receiver at `where`. The exit code: what `ask` returns, or that of a DwcpError."""
+    """Run `query` with a client for the receiver. Return its exit code, or the exit code for a DwcpError."""
     from dwcp_runtime.transport.query.client import QueryClient
 
     with user_errors(ValueError):

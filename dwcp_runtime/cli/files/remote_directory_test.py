@@ -1,4 +1,4 @@
-"""`dwcp ls`, `check`, `rm` and `send --delete`."""
+"""Tests of `dwcp ls`, `check`, `rm` and `send --delete` against a receiver."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""`dwcp send`: files and folders to one receiver, by hand."""
+"""`dwcp send`: send files, directories, a block device or a stream to one receiver."""
 
 from __future__ import annotations
 
@@ -39,13 +39,16 @@ if TYPE_CHECKING:
     from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 
 _STDIN: Final = "-"
-"""The PATH that means standard input. A file of that name is `./-`."""
+"""The PATH that means standard input. Use `./-` for a file with that name."""
 
 _PIPEFAIL: Final = "(set -o pipefail) 2> /dev/null && set -o pipefail\n"
-"""Before a command: of `dump | gzip` the shell else tells how gzip ended. bash knows it, and not every sh."""
+"""Prefix for `--command`. Without it, `dump | gzip` would report only the exit status of gzip.
+
+bash supports `pipefail`, but not every sh does.
+"""
 
 _MAX_LABEL_LENGTH: Final = 50
-"""Characters of what a transfer is called."""
+"""Maximum number of characters in the name of a transfer of several files."""
 
 _MAX_LISTED_FILES: Final = 20
 
@@ -189,7 +192,11 @@ async def _send(create_sender: Callable[[], Sender | MultiFileSender], arguments
 
 
 def _pipe_request(arguments: argparse.Namespace, request: SendRequest) -> SendRequest:
-    """What to send in place of a file. ValueError for what doesn't go together."""
+    """Return the request for sending standard input or the output of `--command`.
+
+    Raises:
+        ValueError: The other arguments cannot be used with a stream, or standard input is a terminal.
+    """
     if len(arguments.paths) > 1:
         raise ValueError(
             "- (standard input) cannot be combined with other paths; for a file with that name, use ./-"
@@ -261,7 +268,7 @@ def _many_sender_factory(
     label = PurePath(name).name or Path(arguments.paths[0]).resolve().name
     max_deletes = transfer_options.max_deletes(arguments)
     filters = transfer_options.filters(arguments)
-    # It is only shown, and a part of a name at the receiver.
+    # The label is only for display, and for part of a name on the receiver.
     label = label[:_MAX_LABEL_LENGTH] if label.isprintable() and label else "files"
 
     return lambda: MultiFileSender(
@@ -280,8 +287,10 @@ def _many_sender_factory(
 def report_many(
     sender: MultiFileSender, *, list_changes: bool = False, is_dry: bool = False, quiet: bool = False
 ) -> dict[str, Any]:
-    """Say how it ended; what `--json` has beside the fields of a single file. With `lists` all changes are
-    printed."""
+    """Print the outcome of a transfer of several files, and return the additional fields for `--json`.
+
+    With `list_changes`, also print every change.
+    """
     progress, skipped = sender.progress(), sender.skipped
     changes = sender.changes
     if list_changes:

@@ -27,7 +27,7 @@ def test_quiet_prints_nothing_on_success(tmp_path, dwcp):
     local = tmp_path / "here"
     local.mkdir()
     image(local / "a", 100)
-    # A hard link is no reason to write a mail each night.
+    # A hard link must not produce output, or a nightly job would send an email every time.
     (local / "b").hardlink_to(local / "a")
     for argv in (["-a", local], [local / "a"]):
         assert dwcp("send", "-q", *argv, "{}/in/") == (0, [], "")
@@ -39,7 +39,7 @@ def test_quiet_prints_nothing_on_success(tmp_path, dwcp):
 
 
 def report_for(capsys, **fields):
-    """What is told of a transfer that is done, as JSON, and the lines for people."""
+    """Return the JSON fields and the standard error lines for a completed transfer of several files."""
     done = Progress(
         transfer="",
         name="photos",

@@ -1,4 +1,4 @@
-"""`dwcp-runtime api`: the regional API server, and the command that makes tokens for it."""
+"""`dwcp-runtime api`: run the regional API server. Its `token` command is in `api_token.py`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         "--tokens lab/tokens",
         exit_codes=exit_codes.API,
     )
-    # In a pod of the Deployment none of these is needed.
+    # The Deployment's pods need none of these options.
     add_options(
         parser,
         {
@@ -152,13 +152,16 @@ def _open_listeners(text: str, count: int) -> list[socket.socket]:
     except OSError as error:
         port_unavailable = error.errno in (errno.EADDRINUSE, errno.EACCES)
         advice = "use another port" if port_unavailable else "use an address of this host"
-        # Python adds the address, which is there already.
+        # Python appends the address, which the message already contains.
         detail = describe_network_error(error).partition(" (while")[0]
         raise NoPortError(f"cannot listen on {text}: {detail}; {advice}") from error
 
 
 def default_process_count() -> int:
-    """As many as the container asks for cores: the autoscaler compares what it uses with that."""
+    """Return one process per core that the container requests, as far as the cores are available.
+
+    The autoscaler compares the container's CPU usage with that request.
+    """
     from dwcp_runtime.process import processors
 
     text = os.environ.get(commands.CORES_VARIABLE, "1")
@@ -168,6 +171,7 @@ def default_process_count() -> int:
 
 
 def _backend_addresses(arguments: argparse.Namespace) -> ComponentAddresses:
+    """Return the addresses of the consensus member, the node agents and the replica store."""
     from dwcp_runtime.api.region.status_collector import ComponentAddresses
 
     default = ComponentAddresses()

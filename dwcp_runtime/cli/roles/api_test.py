@@ -27,7 +27,7 @@ READER = issue_token("ci", Role.READER)
 
 
 class ApiProcess:
-    """A real server on free ports, whose parts are not there."""
+    """A real API server on free ports, whose backends are all unreachable."""
 
     def __init__(self, process, http_port, metrics, token):
         self.process, self.port, self.metrics, self.token = process, http_port, metrics, token
@@ -134,7 +134,7 @@ def test_killed_worker_is_restarted_and_its_request_counts_are_kept(tmp_path):
         deadline = time.monotonic() + 60
         for _ in range(20):
             assert server.get()[0] == 200
-        # An answer is counted after it has left.
+        # A response is counted only after it has been sent.
         while not has_counted(server, 20):
             assert time.monotonic() < deadline
         os.kill(first[0], signal.SIGKILL)
@@ -153,7 +153,9 @@ def has_counted(server, responses):
 
 @pytest.mark.long(seconds=15)
 def test_rollout_loses_no_request(tmp_path):
-    """Clients keep their connections, and go to the new server a second after the old one began to end."""
+    """Clients reuse their connections, and switch to the new server one second after the old one's
+    SIGTERM.
+    """
     with ExitStack() as stack:
         old, new = (
             stack.enter_context(running_server(tmp_path)),
@@ -251,7 +253,7 @@ def test_existing_token_file_is_not_overwritten(tmp_path, capsys):
 
 @pytest.mark.parametrize("argv", [["--tokens"], ["token", "ann", "--into"]])
 def test_file_given_as_tokens_directory_is_rejected(argv, tmp_path, capsys, monkeypatch):
-    # It would serve without a token.
+    # Without the check, the server would start with no tokens.
     monkeypatch.setattr("dwcp_runtime.api.server.run", Mock(return_value=ExitReason.STOPPED))
     (tmp_path / "ci").touch()
     free_ports = ["--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0"]

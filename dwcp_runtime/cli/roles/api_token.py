@@ -1,4 +1,4 @@
-"""`dwcp-runtime api token`: makes a token of the API, and the line by which the API knows it."""
+"""`dwcp-runtime api token`: create an API token, and the Secret entry with its hash that activates it."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def check_directory(directory: Path) -> None:
-    """Raise UserError for a file: one token's is easily given in place of the folder of all."""
+    """Raise UserError for a file. It is an easy mistake to pass one token's file instead of the directory."""
     if directory.is_file():
         raise UserError(f"{directory} is a file; expected a directory with one file per token")
 

@@ -1,4 +1,7 @@
-"""`dwcp-runtime consensus`: the agent of one member, and what people and backups ask of it."""
+"""`dwcp-runtime consensus`: run the agent of one etcd member, and register the commands below it.
+
+Administrators and backups use those commands. Each is named after its function in `_SUBCOMMANDS`.
+"""
 
 from __future__ import annotations
 

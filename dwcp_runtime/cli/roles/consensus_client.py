@@ -1,7 +1,7 @@
-"""What people and backups ask of a running agent, over its HTTP port.
+"""`dwcp-runtime consensus status` and `snapshot`: send requests to the HTTP port of a running agent.
 
-An agent with certificates tells everybody how it is. For all else it wants one, which this command shows
-where it has any.
+An agent that uses TLS reports its status to any client. All other requests need a client certificate, which
+these commands present if they have one.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ AGENT_URL: Final = f"http://127.0.0.1:{ports.CONSENSUS_HTTP.number}"
 STATUS_TIMEOUT_SECONDS: Final = 10.0
 
 SNAPSHOT_TIMEOUT_SECONDS: Final = 570.0
-"""How long to wait for a snapshot: a little less than backups wait for this command."""
+"""Slightly shorter than the time that backups wait for this command."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -41,10 +41,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def snapshot(arguments: argparse.Namespace) -> int:
-    """Let the agent take a snapshot.
+    """Have the agent take a snapshot.
 
-    A learner, and a member that joins or has retired, has no data that the voters don't have: that is a
-    success without a snapshot. A waiting member may have such data and can't save it: that is an error.
+    A learner, or a joining or retired member, has no data that the voters lack, so the command succeeds
+    without a snapshot. A waiting member may have such data but cannot save it, so the command fails.
     """
     agent, tls, as_json = arguments.agent, Path(arguments.tls), arguments.json
     status = _request(agent, tls, "GET", http_paths.CONSENSUS_STATUS, STATUS_TIMEOUT_SECONDS)
@@ -79,7 +79,7 @@ def status(arguments: argparse.Namespace) -> int:
             arguments.agent, Path(arguments.tls), "GET", http_paths.CONSENSUS_STATUS, STATUS_TIMEOUT_SECONDS
         )
     except RefusedError as error:
-        # Agents never refuse their status: something else listens there.
+        # An agent never refuses a status request, so another program is listening on that port.
         raise UnreachableError(str(error)) from error
     _print(response, "\n".join(_format_status(response)), as_json=arguments.json)
     has_quorum = (response.get("quorum") or {}).get("held")
@@ -112,7 +112,7 @@ def _format_status(status: dict[str, Any]) -> list[str]:
 
 
 class _CertificateRequiredError(RefusedError):
-    """The agent wants a certificate."""
+    """The agent requires a client certificate for this request."""
 
 
 def _print(fields: dict[str, Any], text: str, *, as_json: bool) -> None:
@@ -120,7 +120,11 @@ def _print(fields: dict[str, Any], text: str, *, as_json: bool) -> None:
 
 
 def _request(agent: str, tls: Path, method: str, path: str, timeout: float) -> dict[str, Any]:
-    """Agents of versions that speak no TLS there are asked as well, so the first request is a plain one."""
+    """Send a request, and repeat it over TLS if the agent requires a client certificate.
+
+    Unless the URL starts with https://, the first attempt uses plain HTTP, because agents of some versions do
+    not speak TLS on this port.
+    """
     if not agent.startswith(("http://", "https://")):
         raise UserError(
             f"invalid value {agent!r} for --agent: expected http://HOST:PORT, for example {AGENT_URL}"
@@ -142,12 +146,12 @@ def _client_context(tls: Path) -> ssl.SSLContext:
 def _send_request(
     agent: str, context: ssl.SSLContext | None, method: str, path: str, timeout: float
 ) -> dict[str, Any]:
-    # No proxy stands between a member and those who ask it.
+    # Requests to a member never go through an HTTP proxy.
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
     )
     try:
-        # ValueError: a URL that is none.
+        # A malformed URL raises ValueError.
         with user_errors(ValueError):
             request = urllib.request.Request(agent.rstrip("/") + path, method=method)
             with opener.open(request, timeout=timeout) as response:

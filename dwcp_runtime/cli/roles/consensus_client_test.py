@@ -12,7 +12,9 @@ from tests.fakes.region_services import member
 
 @pytest.fixture
 def snapshot(monkeypatch):
-    """The exit code of a snapshot where the agent says this of itself, and takes none."""
+    """Return a function that runs `snapshot` against an agent with a given status, which refuses
+    snapshots.
+    """
 
     async def refuse(_agent):
         raise RequestRejectedError("the member does not run", allowed="a running voter")

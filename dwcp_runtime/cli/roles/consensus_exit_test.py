@@ -1,4 +1,4 @@
-"""How `dwcp-runtime consensus` ends where it can't go on: by its exit code and its last line."""
+"""The exit code and the last error line of `dwcp-runtime consensus` when the agent cannot continue."""
 
 import socket
 
@@ -12,7 +12,7 @@ from tests.fakes.local_member import options_of
 
 @pytest.fixture
 def tools(tmp_path):
-    """An etcd that knows its version and ends at once."""
+    """Return a tools directory with an etcd that reports its version and otherwise fails immediately."""
     directory = tmp_path / "tools"
     directory.mkdir()
     (directory / "etcdutl").symlink_to(TOOLS / "etcdutl")
@@ -25,7 +25,9 @@ def tools(tmp_path):
 
 @pytest.fixture
 def run_to_exit(monkeypatch, capsys):
-    """Runs `dwcp-runtime consensus` with these options to its end: its exit code and its last line."""
+    """Return a function that runs the agent with given options, and returns its exit code and last error
+    line.
+    """
 
     def run(options):
         monkeypatch.setattr(consensus_options, "read_options", lambda arguments: options)
@@ -37,7 +39,7 @@ def run_to_exit(monkeypatch, capsys):
 
 def test_file_error_names_the_file_and_is_not_reported_as_port_in_use(tools, tmp_path, run_to_exit):
     options = options_of(tmp_path / "data", tools=tools, grant=tmp_path / "grant")
-    # A folder can't be removed as a file, nor can a file on a disk that became read-only.
+    # Unlinking a directory fails, as does unlinking a file on a disk that has become read-only.
     (options.data / "etcd.pid").mkdir(parents=True)
     code, last_line = run_to_exit(options)
     assert code == runtime_exit_codes.BAD_INPUT

@@ -1,4 +1,4 @@
-"""The options of `dwcp-runtime consensus`, read from its words and, in a pod, from its environment."""
+"""Read the options of `dwcp-runtime consensus` from the command line and, in a pod, from the environment."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MIN_DATABASE_BYTES: Final = 16 << 20
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """The options of the agent. In a pod of the StatefulSet none is needed."""
+    """Add the agent's options. The StatefulSet's pods need none of them."""
     add_options(
         parser,
         {
@@ -78,7 +78,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def read_options(arguments: argparse.Namespace) -> MemberOptions:
-    """Raises UserError for options that can't be."""
+    """Return the member's options.
+
+    Raises:
+        UserError: An option is invalid, or options conflict.
+    """
     from dwcp_runtime.consensus.member import options as agent_options
     from dwcp_runtime.process.api_server import ApiServer
 
@@ -121,7 +125,7 @@ def _parse_database_limit(text: str) -> int:
 
 
 def _certificate_holder(environment: Mapping[str, str]) -> Identity | None:
-    """None for a group that was started by hand."""
+    """Return the member's identity in certificates, or None for a cluster that was started by hand."""
     location = [environment.get(name) for name in (commands.ENVIRONMENT_VARIABLE, commands.REGION_VARIABLE)]
     return Identity(location[0], location[1], "consensus") if location[0] and location[1] else None
 

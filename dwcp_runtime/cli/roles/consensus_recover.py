@@ -1,4 +1,7 @@
-"""`dwcp-runtime consensus recover`: a plan first, and its execution only when it is asked for."""
+"""`dwcp-runtime consensus recover`: plan the recovery of an etcd cluster that has lost its quorum.
+
+Planning changes nothing. With `--execute`, the command submits a saved plan to this member's agent.
+"""
 
 from __future__ import annotations
 
@@ -57,6 +60,7 @@ def recover(arguments: argparse.Namespace) -> int:
 async def _create_plan(
     options: MemberOptions, snapshots: list[Path]
 ) -> tuple[dict[str, Any], tuple[str, ...]]:
+    """Return the plan as JSON, and the problems met while planning. Without a plan, `source` is None."""
     from dwcp_runtime.consensus.decisions import recovery_plan
     from dwcp_runtime.consensus.member.local_member import LocalMember
     from dwcp_runtime.consensus.recovery import pending_recovery
@@ -96,6 +100,7 @@ def _format_plan(plan: dict[str, Any], saved: str | None) -> list[str]:
 
 
 def _submit_plan(path: Path, options: MemberOptions, *, as_json: bool) -> int:
+    """Check a saved plan, and write it to the data directory for the agent to execute."""
     from dwcp_runtime.consensus.decisions import recovery_plan
     from dwcp_runtime.consensus.decisions.bootstrap import GrantState
     from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
@@ -118,7 +123,8 @@ def _submit_plan(path: Path, options: MemberOptions, *, as_json: bool) -> int:
         )
     grant = asyncio.run(grants.read())
     if grant.state is GrantState.ABSENT:
-        # There is a plan, so there was a group: an empty disk must never found another one.
+        # A plan proves that a cluster existed, so a member with an empty disk must never bootstrap another
+        # one.
         with user_errors(GrantError):
             asyncio.run(grants.record(holder=f"before-epoch-{plan.epoch}", epoch=plan.epoch - 1))
     if grant.epoch >= plan.epoch and not (data.root / pending_recovery.PLAN_FILE).exists():

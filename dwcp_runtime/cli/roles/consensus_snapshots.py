@@ -1,5 +1,7 @@
-"""`dwcp-runtime consensus save` and `rehearse`: what backups run to have one snapshot of the group, and
-recovery drills to try it."""
+"""`dwcp-runtime consensus save` and `rehearse`: download an etcd snapshot, and test that it restores.
+
+Backups run `save`, and restore tests run `rehearse`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The words of the command line. What they do with a running group is in consensus/agent_test.py."""
+"""Tests of the command line. `consensus/agent_test.py` tests the commands against a running cluster."""
 
 import json
 
@@ -46,7 +46,7 @@ def recover(data, *options):
 
 
 def create_wal(data):
-    """As an etcd does."""
+    """Create a write-ahead log file where etcd would."""
     (data / "etcd" / "member" / "wal").mkdir(parents=True)
     (data / "etcd" / "member" / "wal" / "0.wal").write_bytes(b"x")
 

@@ -1,4 +1,4 @@
-"""`dwcp-runtime network`: the node agent."""
+"""`dwcp-runtime network`: run the node agent, which transfers disk images and recovery points."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         example=f"{RUNTIME} network --config dwcp.yaml --insecure --data ./images",
         exit_codes=exit_codes.NODE_AGENT,
     )
-    # In a pod of the DaemonSet none of these is needed.
+    # The DaemonSet's pods need none of these options.
     add_options(
         parser,
         {
@@ -91,7 +91,7 @@ def _parse_grace(text: str) -> float:
 
 
 def _run(arguments: argparse.Namespace) -> int:
-    # SIGHUP asks for a reload. Until the agent listens for it, it would end the process.
+    # SIGHUP requests a reload. Until the agent installs its handler, the signal would kill the process.
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     from dwcp_runtime.node_agent.agent import Agent, AgentOptions, ShutdownOutcome
     from dwcp_runtime.node_agent.config import config_path, load_config

@@ -1,4 +1,8 @@
-"""`dwcp-runtime operator`: certificates, members, volumes and the status of a region; and its commands."""
+"""`dwcp-runtime operator`: run the operator that manages a region's certificates, etcd members and volumes.
+
+The operator also reports the region's status. Its commands are `drill`, `deliver` and, in `send_vm.py`,
+`send-vm`.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,7 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
         "  --environment example --region local --name operator-0 --listen 127.0.0.1",
         exit_codes=exit_codes.OPERATOR,
     )
-    # In a pod of the Deployment none of these is needed.
+    # The Deployment's pods need none of these options.
     _add_server_arguments(parser)
     add_options(
         parser,
@@ -159,7 +163,7 @@ def _run_drill(arguments: argparse.Namespace) -> int:
         task = asyncio.current_task()
         assert task is not None
         for number in (signal.SIGTERM, signal.SIGINT):
-            # What the drill has restored is taken away first.
+            # Cancel instead of exiting, so that the drill first deletes what it has restored.
             asyncio.get_running_loop().add_signal_handler(number, task.cancel)
         kube = KubeClient(server)
         try:
@@ -189,7 +193,7 @@ def _api_server(arguments: argparse.Namespace) -> ApiServer:
 
 
 def _manager_fields(arguments: argparse.Namespace) -> dict[str, Any]:
-    """The fields of `ManagerOptions`. Raises UserError for what is missing."""
+    """Return the fields of `ManagerOptions`. Raise UserError if a required value is missing."""
     return {
         "server": _api_server(arguments),
         "pod": _required(arguments.name, "--name", commands.POD_NAME_VARIABLE),

@@ -1,4 +1,4 @@
-"""What the roles of `dwcp-runtime` have in common: some options, and how their process runs and ends."""
+"""Common options of the roles of `dwcp-runtime`, and the logging, tracing and error handling around them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def add_command(
     exit_codes: Sequence[ExitCode],
     aliases: Sequence[str] = (),
 ) -> CommandParser:
-    """A role, or a command of one. `words` say what it does."""
+    """Add a role, or a command of a role, and return its parser. `summary` is its help text."""
     parser = parsers.add_parser(
         name,
         aliases=aliases,
@@ -68,10 +68,16 @@ def add_log_argument(parser: argparse.ArgumentParser) -> None:
 def run(
     serve: Callable[[], Coroutine[Any, Any, int]], *, log: str, logger: str, trace_service: str | None = None
 ) -> int:
-    """Run `serve` to its end; the exit code. Only UserError is raised; other errors are logged.
+    """Run `serve` to completion, and return the exit code.
 
-    `log` is the option of that name, `logger` the name that a logged error is from, `traced` whose its spans
-    are; without it there are none.
+    Args:
+        serve: The role's main coroutine function.
+        log: The value of `--log`.
+        logger: The name of the logger for unexpected errors.
+        trace_service: The service name for spans, or None to disable tracing.
+
+    Raises:
+        UserError: Raised by `serve`. All other errors are logged instead.
     """
     from dwcp_runtime.process import logs, traces
 

@@ -1,7 +1,7 @@
-"""The exit codes of `dwcp-runtime`, and the errors that have one of their own.
+"""The exit codes of `dwcp-runtime`, and the errors that have their own exit code.
 
-The roles run until they are told to end. The commands below `dwcp-runtime consensus` ask something and end,
-and some of their codes mean something else.
+A role runs until it receives a signal. The commands below `dwcp-runtime consensus` do one thing and exit, and
+they give some of the same numbers a different meaning.
 """
 
 from __future__ import annotations

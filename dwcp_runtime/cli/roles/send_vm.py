@@ -1,4 +1,4 @@
-"""`dwcp-runtime operator send-vm`: sends the disks of a machine of KubeVirt as one recovery point."""
+"""`dwcp-runtime operator send-vm`: send the disks of a KubeVirt VM to a region as one recovery point."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from dwcp_runtime.vms.recovery_points.snapshot_job import SnapshotJob
 
 RETAINED_POINTS: Final = 24
-"""How many of the last copies stay, as with `dwcp protect`."""
+"""Number of recent recovery points to retain. This matches the default of `dwcp protect`."""
 
 STREAMS: Final = (1, 16)
 
 RETRY_TIMEOUT_SECONDS: Final = 1800.0
-"""A new try begins with new snapshots."""
+"""The timeout is long because a new attempt has to start over with new snapshots."""
 
 _EXIT_CODES: Final = (
     ExitCode(exit_codes.OK, "the region has stored the recovery point"),
@@ -120,4 +120,4 @@ def _warn(error: object) -> None:
 
 
 def _ignore(*_: object) -> None:
-    """The exit code and the last words are all that the operator reads."""
+    """Discard an event. The operator reads only the exit code and the last output."""

@@ -1,7 +1,7 @@
-"""Printing that never raises.
+"""Write to standard output and standard error without ever raising.
 
-The reader of a stream may have gone, or its disk may be full. That doesn't change what a command has done:
-its exit code tells that.
+A stream's reader may have exited, or its disk may be full. That does not change what the command has done,
+and the exit code still reports it.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ from charts_py.contract.program.exit_code import BAD_INPUT
 _STANDARD_STREAMS: Final = 3
 
 _JSON_BATCH_SIZE: Final = 1000
-"""Items of a long list that are printed at a time."""
+"""Number of items of a long list that are printed at a time."""
 
 
 def open_streams() -> None:
-    """Make the three standard streams usable, and what is printed harmless to terminals; call it before any
-    file is opened.
+    """Make the three standard streams usable, and make output safe for terminals.
 
-    A stream that the caller has closed becomes /dev/null. Otherwise the next file or socket would get its
-    number, and with it what is printed. A character that the locale doesn't have is written as an escape.
+    Call this before opening any file. A stream that the caller has closed is connected to /dev/null.
+    Otherwise the next file or socket would get its descriptor, and with it the output. A character that the
+    locale cannot encode is written as an escape sequence.
     """
     for number in range(_STANDARD_STREAMS):
         try:
             os.fstat(number)
         except OSError:
-            # The lowest free number is what open gives: POSIX, open().
+            # POSIX guarantees that open() returns the lowest free descriptor.
             os.open(os.devnull, os.O_RDWR)
     if sys.stdout is None:
         sys.stdout = os.fdopen(1, "w", closefd=False)
@@ -46,18 +46,18 @@ def open_streams() -> None:
 
 
 def out(text: str) -> bool:
-    """One line on standard output; whether it was taken."""
+    """Write one line to standard output, and return whether that succeeded."""
     return _write(sys.stdout, f"{text}\n")
 
 
 def print_json(report: dict[str, Any]) -> None:
-    """What `--json` prints at the end of a transfer. An iterator in it is a list, which may be long."""
+    """Print the `--json` result of a transfer. An iterator in it is printed as a list, which may be long."""
     if not all(_write(sys.stdout, chunk) for chunk in _json_chunks(report)):
         err("dwcp: could not write the result to standard output; the exit code still reports the outcome")
 
 
 def _json_chunks(report: dict[str, Any]) -> Iterator[str]:
-    """One line, in pieces."""
+    """Yield the report as one line of JSON, in chunks."""
     text = "{"
     for number, (key, value) in enumerate(report.items()):
         text += f"{', ' if number else ''}{json.dumps(key)}: "
@@ -73,7 +73,10 @@ def _json_chunks(report: dict[str, Any]) -> Iterator[str]:
 
 
 def err(text: str, *, end: str = "\n", codes: str = "") -> bool:
-    """Text on standard error, after control sequences of our own; whether it was taken."""
+    """Write the terminal control sequences `codes` and then `text` to standard error.
+
+    Return whether that succeeded.
+    """
     return _write(sys.stderr, f"{text}{end}", codes)
 
 
@@ -83,7 +86,7 @@ def fail(message: str, code: int = BAD_INPUT) -> int:
 
 
 def exit_now(code: int) -> NoReturn:
-    """End the process at once, even if a thread still waits for a name service or a disk."""
+    """Exit the process immediately, even if a thread is still waiting for DNS or a disk."""
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()
@@ -104,7 +107,7 @@ def _write(stream: TextIO, text: str, codes: str = "") -> bool:
 
 
 def _discard(stream: TextIO) -> None:
-    """Connect a stream to /dev/null: at its end Python writes what is left in the buffer, and would fail."""
+    """Connect a stream to /dev/null. Otherwise Python would fail again when it flushes the buffer at exit."""
     try:
         null_fd = os.open(os.devnull, os.O_WRONLY)
         os.dup2(null_fd, stream.fileno())

@@ -1,4 +1,4 @@
-"""Standard streams that callers have closed, or that take nothing: with real processes."""
+"""Tests with real processes whose standard streams are closed or cannot be written."""
 
 import json
 import os

@@ -1,4 +1,7 @@
-"""The exit codes of `dwcp`: one for each thing that a caller would do next."""
+"""The exit codes of `dwcp`. Each code corresponds to a different next step for the caller.
+
+The tuples list the codes that the `--help` of each command shows.
+"""
 
 from __future__ import annotations
 
@@ -86,9 +89,10 @@ _BY_ERROR_CODE: Final = {
 
 
 def for_error(error: DwcpError) -> ExitCode:
-    """The exit code for an error.
+    """Return the exit code for an error on the sending side.
 
-    A failed disk is bad input if it is the sender's own. So is a limit that the same file would meet again.
+    An I/O error on the sender's own disk counts as bad input. So does a limit that a retry with the same file
+    would exceed again.
     """
     if error.code is ErrorCode.IO:
         return NO_SPACE if error.from_peer else BAD_INPUT
@@ -98,7 +102,7 @@ def for_error(error: DwcpError) -> ExitCode:
 
 
 def for_get_error(error: DwcpError) -> ExitCode:
-    """The exit code for an error of a getter: here the disk is the own one, and the file the peer's."""
+    """Return the exit code for an error in a download, where the source is remote and the target is local."""
     if error.code is ErrorCode.IO:
         return BAD_INPUT if error.from_peer else NO_SPACE
     return for_error(error)

@@ -1,4 +1,4 @@
-"""How `dwcp` and `dwcp-runtime` run a command and tell errors."""
+"""Parse and run a command of `dwcp` or `dwcp-runtime`, and turn user errors into messages and exit codes."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ T = TypeVar("T")
 
 
 def run(parser: CommandParser, argv: Sequence[str] | None) -> int:
-    """Run the command that `words` ask for; its exit code.
+    """Run the command that `argv` selects, and return its exit code.
 
-    Each command's parser has two defaults. `run` is a function from the parsed arguments to the exit code.
-    `speaker` begins every error message of the command, such as `dwcp: `.
+    Each command's parser must set two defaults. `run` is a function that takes the parsed arguments and
+    returns the exit code. `speaker` is the prefix of the command's error messages, such as `dwcp: `.
     """
     console.open_streams()
     prefix = ""
@@ -33,7 +33,7 @@ def run(parser: CommandParser, argv: Sequence[str] | None) -> int:
 
 
 def add_options(parser: argparse.ArgumentParser, options: Mapping[str, str]) -> None:
-    """Each as the help shows it, such as `-q --quiet` or `--peer NAME`, and what it does."""
+    """Add options from a mapping of usage, such as `-q --quiet` or `--peer NAME`, to help text."""
     for usage, help_text in options.items():
         names = [word for word in usage.split() if word.startswith("-")]
         metavar = " ".join(usage.split()[len(names) :])
@@ -68,13 +68,13 @@ def keep_prefix(parser: argparse.ArgumentParser, prefix: str, option: str) -> No
 def run_async(work: Coroutine[Any, Any, T]) -> T:
     import uvloop
 
-    # The runner is not closed: that would wait for threads, which `say.leave` doesn't.
+    # Do not close the runner. Closing would wait for threads, and `console.exit_now` exits without them.
     return asyncio.Runner(loop_factory=uvloop.new_event_loop).run(work)
 
 
 @contextmanager
 def user_errors(*classes: type[Exception], into: type[UserError] = UserError) -> Iterator[None]:
-    """In the block, exceptions of these classes become a UserError with the same text."""
+    """Convert exceptions of these classes into a UserError, or its subclass `into`, with the same message."""
     try:
         yield
     except classes as error:

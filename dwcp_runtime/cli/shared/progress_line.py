@@ -1,4 +1,4 @@
-"""A transfer's progress in one line: a bar for terminals, a plain line for logs. Pure."""
+"""Format a transfer's progress as one line: a bar for terminals, or plain text for logs. No I/O."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from dwcp_runtime.transport.progress import Progress, State
 
 _MIN_BAR_COLUMNS: Final = 8
 _RESERVED_COLUMNS: Final = 3
-"""Room for the cursor and for the `^C` that terminals show. With it the line would wrap, and only the last
-part of a wrapped line can be wiped."""
+"""Space for the cursor and for the `^C` that terminals echo.
+
+Without it the line would wrap, and only the last row of a wrapped line can be erased.
+"""
 
 
 def bar(progress: Progress, *, width: int) -> str:
@@ -42,7 +44,7 @@ def _details(progress: Progress, fraction: float) -> str:
         details.append(f"ratio {progress.ratio:.1f}")
     if progress.limit is not None:
         details.append(f"limit: {progress.limit}")
-    # While a transfer stands still, its average rate sinks, but it never reaches 0.
+    # While a transfer is stalled, its average rate falls but never reaches 0.
     if progress.rate >= 1 and progress.durable < progress.size:
         details.append(f"{format_duration((progress.size - progress.durable) / progress.rate)} left")
     return "  ".join(details)
@@ -56,7 +58,7 @@ def _summary(progress: Progress) -> str:
     if progress.state is State.DONE:
         resumed = f" ({format_size(progress.resumed)} resumed)" if progress.resumed else ""
         no_baseline = "; the receiver does not have the baseline" if progress.baseline_used is False else ""
-        # Of a bundle that arrived whole.
+        # A bundle can arrive complete even though some of its files cannot be stored.
         refused = f"; {progress.refused} of its files could not be stored as sent" if progress.refused else ""
         return (
             f"{progress.name}: {format_size(progress.size)}{resumed} in {format_duration(progress.elapsed)}, "

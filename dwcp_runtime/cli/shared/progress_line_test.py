@@ -28,7 +28,7 @@ HALF_DONE = Progress(
     [
         ({}, "vm.img:  50% of 1 GiB  128 MiB/s  3 streams  ratio 2.0  limit: link  4 s left"),
         ({"source_changed": True}, "vm.img: the source has changed: send it again afterwards"),
-        # Nobody is told how long a transfer takes that stands still.
+        # A stalled transfer shows no remaining time.
         ({"rate": 1e-9}, "ratio 2.0  limit: link$"),
         ({"size": 0, "durable": 0, "state": State.DONE}, "vm.img: 100% of 0 B"),
         ({"state": State.CONNECTING, "error": "connection refused"}, "connecting: connection refused"),
@@ -55,7 +55,7 @@ def test_bar_and_ctrl_c_echo_fit_on_one_terminal_line(width):
         (State.DONE, {"refused": 3}, "verified; 3 of its files could not be stored as sent$"),
         (State.FAILED, {"error": "no space left"}, "^vm.img: failed: no space left$"),
         (State.CANCELLED, {}, "run the command again to resume$"),
-        # Given up for good, it begins anew.
+        # A transfer that was abandoned starts from the beginning, so there is no advice to resume it.
         (State.CANCELLED, {"error": "it was cancelled here"}, "^vm.img: cancelled: it was cancelled here$"),
     ],
 )

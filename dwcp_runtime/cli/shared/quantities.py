@@ -1,4 +1,4 @@
-"""Sizes and times as people read and write them."""
+"""Parse durations, and format sizes and durations for display."""
 
 from __future__ import annotations
 
@@ -12,10 +12,11 @@ _DURATION: Final = re.compile(rf"(?:{_PART.pattern})+")
 
 
 def parse_duration(text: str, *, maximum: float, minimum: float = 0, option: str | None = None) -> float:
-    """Parse a duration such as `30s`, `5m`, `1h30m` or `7d`. A number without a unit means seconds.
+    """Parse a duration such as `30s`, `5m`, `1h30m` or `7d` into seconds. A number without a unit is seconds.
 
     Raises:
-        ValueError: The text is not a duration from `least` to `most` seconds. The message names `option`.
+        ValueError: The text is not a duration from `minimum` to `maximum` seconds. The message names
+            `option`.
     """
     if _DURATION.fullmatch(text):
         value = sum(float(number) * _UNITS[unit] for number, unit in _PART.findall(text))
@@ -38,7 +39,7 @@ def _with_unit(value: float) -> str:
 
 
 def format_size(count: float) -> str:
-    """Bytes with a binary unit and three digits, more only where no larger unit is in use."""
+    """Format a byte count with a binary unit and three digits. Only TiB, the largest unit, can have more."""
     for unit in ("B", "KiB", "MiB", "GiB"):
         if count < 1000:
             return f"{count:.0f} {unit}" if unit == "B" or count >= 100 else f"{count:.3g} {unit}"
@@ -47,7 +48,7 @@ def format_size(count: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """`42 s`, `3:05` or `2:03:04`."""
+    """Format a duration as `42 s`, `3:05` or `2:03:04`."""
     if seconds < 60:
         return f"{seconds:.0f} s"
     minutes, remainder = divmod(round(seconds), 60)

@@ -1,4 +1,6 @@
-"""One run of a job at a time: `--once`."""
+"""The `--once` option of `dwcp send` and `get`: a lock file that keeps runs of one transfer from
+overlapping.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +32,14 @@ class AlreadyRunningError(UserError):
 
 @contextmanager
 def exclusive_run(arguments: argparse.Namespace, paths: Sequence[str]) -> Iterator[None]:
-    """While a job runs with --once. It is the same if it has the same paths and names, whatever its options.
-    RunningError."""
+    """With --once, hold the transfer's lock for the duration of the block.
+
+    Two runs are the same transfer if they have the same working directory and `paths`, whatever their
+    options.
+
+    Raises:
+        AlreadyRunningError: Another process holds the lock.
+    """
     if not arguments.once:
         yield
         return

@@ -18,7 +18,10 @@ INJECTION = "a\nExecStartPre=/bin/false\n#"
 
 @pytest.fixture
 def dwcp(tmp_path, monkeypatch, capsys):
-    """Run `dwcp` by a relative path in a new directory. Returns the exit code and the output."""
+    """Return a function that runs `dwcp` by a relative path in a new directory.
+
+    The function returns the exit code and the output.
+    """
 
     def run(*arguments, directory="work", program="bin/dwcp"):
         path = tmp_path / directory / "bin/dwcp"

@@ -1,4 +1,4 @@
-"""Where to send, and where to get from: `host[:port]/NAME`. Pure."""
+"""Parse the remote locations that `dwcp` sends to and downloads from: `HOST[:PORT]/NAME`. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dwcp_runtime.process.options import Address, parse_address
 
 
 def parse_receiver(text: str) -> Address:
-    """Of a receiver; without a port it is the one of DWCP. Raises UserError."""
+    """Parse a receiver's address. The port defaults to the DWCP port. Raise UserError if it is invalid."""
     parsed = parse_address(text, port=ports.DWCP_TRANSPORT.number)
     if not parsed.host:
         raise UserError(f"{text!r} has no host; expected HOST or HOST:PORT")
@@ -26,7 +26,9 @@ def parse_source(text: str) -> tuple[Address, str]:
 
 
 def parse_target(text: str, *, default_name: str) -> tuple[Address, str]:
-    """The address and the name to store under. A target that ends in `/` takes the default name below it."""
+    """Return the receiver's address and the remote name. A target that ends in `/` gets `default_name`
+    appended.
+    """
     host, slash, name = text.partition("/")
     if not slash:
         raise ValueError(
@@ -39,17 +41,19 @@ def parse_target(text: str, *, default_name: str) -> tuple[Address, str]:
 
 
 def repeated_host_hint(first: str, name: str) -> str:
-    """What to say besides where `name` isn't there, which was given after `first`."""
+    """Return advice to add to an error about `name` if it repeats the host of the first argument, `first`."""
     host = first.partition("/")[0]
     return "; put the host only before the first name" if name.startswith(f"{host}/") else ""
 
 
 def map_remote_names(paths: Sequence[str], name: str) -> list[tuple[str, str]]:
-    """Each path with its name at the receiver. `name` is what follows the host.
+    """Pair each local path with its name on the receiver. `name` is the part of the target after the host.
 
-    One path gets that name. Where it ends in `/`, and for several paths, it is a folder that they go into.
-    Of a path that ends in `/` only what is in it goes there, as with rsync. ValueError if two of them would
-    get the same name.
+    A single path is stored as `name`. If `name` ends in `/`, or there are several paths, `name` is the
+    directory that they are stored in. As in rsync, a path that ends in `/` stands for its contents.
+
+    Raises:
+        ValueError: Two paths would get the same name.
     """
     is_directory = len(paths) > 1 or not name or name.endswith("/")
     base = name.rstrip("/")

@@ -1,4 +1,4 @@
-"""The options of `dwcp` for certificates, or for a connection without them."""
+"""The options `--tls`, `--insecure` and `--force-insecure`, and the connections that they configure."""
 
 from __future__ import annotations
 
@@ -33,9 +33,11 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def load_certificates(arguments: argparse.Namespace, host: str) -> TlsDirectory | None:
-    """The certificates to use, None for a plain connection.
+    """Return the certificates to use, or None for a connection without TLS.
 
-    Raises ValueError where that is not allowed, and UserError for files that can't be used.
+    Raises:
+        ValueError: TLS is disabled, but the host or another option requires it.
+        UserError: The certificate files cannot be used.
     """
     for option in ("allow", "together", "peer"):
         if getattr(arguments, option, None) and (arguments.insecure or arguments.force_insecure):
@@ -55,13 +57,16 @@ def load_certificates(arguments: argparse.Namespace, host: str) -> TlsDirectory 
 
 
 def certificate_dir(arguments: argparse.Namespace) -> Path | None:
-    """The folder with the certificate that is shown; None without TLS."""
+    """Return the directory with the certificate that this side presents, or None without TLS."""
     return None if arguments.insecure or arguments.force_insecure else arguments.tls
 
 
 def create_dialer(arguments: argparse.Namespace, receiver: Address) -> Dial:
-    """Opens connections to `where`, under TLS to whom `--peer` names, else the host. Raises as `folder`
-    does."""
+    """Return a function that opens connections to `receiver`.
+
+    With TLS, the peer's certificate must have the name from `--peer`, or by default the host name. Raises the
+    same errors as `load_certificates`.
+    """
     certificates = load_certificates(arguments, receiver.host)
 
     async def connect(plan: SocketOptions) -> Channel:

@@ -1,5 +1,8 @@
-"""The options of `dwcp` that say how files are moved, what may be changed and what is left out, whichever
-side gives the command. Those that rsync has mean the same."""
+"""The `dwcp` options for streams, compression, bandwidth, timeouts, deletion and filters, in either
+direction.
+
+An option that rsync also has means the same as in rsync.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from dwcp_runtime.transport.wire.limits import MAX_LEVEL, MAX_STREAMS
 MAX_TIMEOUT_SECONDS: Final = 7 * 24 * 3600.0
 
 ALIASES: Final = {"--patience": "--timeout", "--rate": "--bandwidth"}
-"""For the options of `add`."""
+"""Aliases for the options that `add` defines."""
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -56,13 +59,15 @@ def add_timeout(parser: argparse.ArgumentParser) -> None:
 
 
 def has_multi_file_option(arguments: argparse.Namespace) -> bool:
-    """Whether an option is given that only folders and several files have."""
+    """Return whether an option is set that requires the code path for directories and several files."""
     options = (arguments.archive, arguments.dry_run, arguments.verbose, arguments.delete, arguments.patterns)
     return any(options)
 
 
 def streams(arguments: argparse.Namespace) -> tuple[int, int]:
-    """The fewest and the most data connections; ValueError."""
+    """Return the minimum and maximum number of data connections. Raise ValueError if `--streams` is
+    invalid.
+    """
     text: str = arguments.streams
     low, dash, high = text.partition("-")
     try:
@@ -84,20 +89,26 @@ def level(arguments: argparse.Namespace) -> int:
 
 
 def rate_by_time(arguments: argparse.Namespace) -> RateSchedule:
-    """Most bits per second; ValueError."""
+    """Return the bandwidth limit in bits per second by time of day. Raise ValueError if `--rate` is
+    invalid.
+    """
     return RateSchedule() if arguments.rate is None else RateSchedule.parse(arguments.rate)
 
 
 def retry_timeout(arguments: argparse.Namespace) -> float:
-    """Seconds without progress after which to give up; ValueError."""
+    """Return the seconds without progress after which to give up. Raise ValueError if the value is
+    invalid.
+    """
     return quantities.parse_duration(
         arguments.patience, maximum=MAX_TIMEOUT_SECONDS, option="--patience/--timeout"
     )
 
 
 def add_change_options(parser: argparse.ArgumentParser, deleted_files: str, requirement: str) -> None:
-    """--dry-run, --verbose, --delete, --max-delete, and the letters that fingers add for rsync. `extra` is
-    what is removed, and `needs` what that takes."""
+    """Add --dry-run, --verbose, --delete, --max-delete, and the short options that rsync users type by habit.
+
+    In the help for --delete, `deleted_files` describes what is deleted, and `requirement` what that requires.
+    """
     add_options(
         parser,
         {
@@ -121,7 +132,9 @@ def add_change_options(parser: argparse.ArgumentParser, deleted_files: str, requ
 
 
 def max_deletes(arguments: argparse.Namespace) -> int | None:
-    """The most that may be removed; None without --delete. ValueError."""
+    """Return the maximum number of deletions, or None without --delete. Raise ValueError if it is
+    negative.
+    """
     limit: int | None = arguments.max_delete
     if limit is not None and limit < 0:
         raise ValueError(f"invalid value {limit} for --max-delete: expected 0 or more")
@@ -131,7 +144,9 @@ def max_deletes(arguments: argparse.Namespace) -> int | None:
 
 
 def add_patterns(parser: argparse.ArgumentParser) -> None:
-    """--exclude, --include, --exclude-from, --include-from. Their order counts, so they share a list."""
+    """Add --exclude, --include, --exclude-from and --include-from. They share a list, because order
+    matters.
+    """
     for option, effect in (("exclude", "skip"), ("include", "do not skip")):
         parser.add_argument(
             f"--{option}",
@@ -156,7 +171,11 @@ def filters(arguments: argparse.Namespace) -> Filters:
 
 
 def patterns(arguments: argparse.Namespace) -> list[tuple[str, bool]]:
-    """The patterns in order, each with whether it includes. UserError as before."""
+    """Return the patterns in order, each with True if it includes and False if it excludes.
+
+    Raises:
+        UserError: A pattern file cannot be read.
+    """
     lines: list[tuple[str, bool]] = []
     for option, value in arguments.patterns:
         includes = option.startswith("--include")
@@ -174,7 +193,7 @@ def _read_pattern_file(option: str, path: str) -> list[str]:
 
 
 class _AppendPattern(argparse.Action):
-    """Keeps options in the order in which they were given."""
+    """Appends the option and its value to a shared list, which preserves the order of the command line."""
 
     def __call__(
         self,

@@ -1,4 +1,6 @@
-"""A transfer that a person waits for: it shows how far it is, and ends with Ctrl-C."""
+"""Run a transfer in the foreground: show its progress on standard error, and cancel it on Ctrl-C or
+SIGTERM.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ CLEAR_LINE: Final = "\r\x1b[K"
 _BAR_INTERVAL_SECONDS: Final = 0.2
 
 LINE_INTERVAL_SECONDS: Final = 10.0
-"""How often a line is printed where standard error is no terminal."""
+"""Interval between progress lines when standard error is not a terminal."""
 
 
 def add_quiet(parser: argparse.ArgumentParser) -> None:
@@ -26,7 +28,7 @@ def add_quiet(parser: argparse.ArgumentParser) -> None:
 
 
 def notify(text: str) -> None:
-    """A line about something else than how far a transfer is, which may be shown meanwhile."""
+    """Print a message to standard error. On a terminal, first erase the progress bar, if there is one."""
     console.err(escape_line(f"dwcp: {text}"), codes=CLEAR_LINE if sys.stderr.isatty() else "")
 
 
@@ -37,8 +39,11 @@ async def watch(
     line: Callable[[], str],
     quiet: bool = False,
 ) -> None:
-    """Run `transfer` to its end, or until SIGINT or SIGTERM cancels it. Meanwhile show `bar(columns)` on a
-    terminal, and `line()` now and then elsewhere, if it says anything. With `quiet` nothing is shown."""
+    """Run `transfer` until it finishes, or until SIGINT or SIGTERM cancels it.
+
+    On a terminal, show `bar(columns)` meanwhile. Otherwise print `line()` periodically, unless it is empty.
+    With `quiet`, show nothing.
+    """
     task = asyncio.ensure_future(transfer)
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM):

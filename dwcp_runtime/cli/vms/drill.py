@@ -1,4 +1,8 @@
-"""`dwcp drill`: starts the newest copy of a machine for a moment, and tells how long that took."""
+"""`dwcp drill`: run a test failover, which briefly boots a VM from a recovery point and reports the time.
+
+This module defines the options and exit codes, and `drill_run.py` executes the command. `recover.py` and
+`move.py` reuse some of the options.
+"""
 
 from __future__ import annotations
 
@@ -95,7 +99,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 
 def add_api_options(parser: argparse.ArgumentParser, region_description: str) -> None:
-    """For commands that can't do without one."""
+    """Add --api and --token-file as required options, for commands that always need the API."""
     parser.add_argument("--api", required=True, metavar="URL", help=f"API of the {region_description}")
     parser.add_argument(
         "--token-file",
@@ -117,7 +121,7 @@ def add_point_in_time(parser: argparse.ArgumentParser) -> None:
 
 
 def parse_point_in_time(arguments: argparse.Namespace) -> datetime | None:
-    """Return the value of --point-in-time. Raises ValueError."""
+    """Return the value of --point-in-time, if any. Raise ValueError if it is invalid."""
     text = arguments.point_in_time
     return None if text is None else point_in_time.parse(text, datetime.now(UTC))
 
@@ -141,7 +145,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def parse_timeout(arguments: argparse.Namespace) -> float:
-    """The value of --within in seconds. ValueError."""
+    """Return the value of --within in seconds. Raise ValueError if it is invalid."""
     return quantities.parse_duration(
         arguments.within, maximum=MAX_TIMEOUT_SECONDS, option="--within/--timeout"
     )
@@ -156,7 +160,11 @@ def _optional_api_url(arguments: argparse.Namespace) -> str | None:
 
 
 def check_api_url(url: str) -> str:
-    """Where a token may go. ValueError."""
+    """Return `url` if it is safe to send a token to it.
+
+    Raises:
+        ValueError: The URL is malformed, or uses plain HTTP with a host that is not a loopback address.
+    """
     parts = urlsplit(url)
     if not parts.hostname or parts.scheme not in ("http", "https") or parts.query or parts.fragment:
         raise ValueError(f"invalid value {url!r} for --api: expected a URL, for example https://api.example")

@@ -1,4 +1,4 @@
-"""Runs `dwcp drill` with what its command line asks for."""
+"""Execute `dwcp drill`: fetch or verify a recovery point, boot it in isolation, and print the result."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _EXIT_CODE_BY_ERROR = {
 class DrillOptions:
     vm: str
     directory: Path | None
-    """Of a receiver on this machine; None: `api` has the copy."""
+    """The directory of a receiver on this host, or None to download the recovery point from `api`."""
     api: str | None
     token: str
     expected_text: str
@@ -70,6 +70,8 @@ def run(options: DrillOptions) -> int:
 
 
 class _Drill:
+    """One test failover of one VM, with the state that its progress line shows."""
+
     def __init__(self, options: DrillOptions) -> None:
         self._options = options
         self._phase_started = time.monotonic()
@@ -78,7 +80,7 @@ class _Drill:
         self._skipped: Mapping[str, str] = {}
 
     async def run_with_progress(self) -> dict[str, Any] | None:
-        """What came of it, as programs read it. None: somebody stopped it."""
+        """Run the test failover, and return its `--json` result, or None if it was interrupted."""
         work = asyncio.ensure_future(self._run())
         await watched_transfer.watch(
             work, bar=lambda width: self._status_line()[:width], line=self._status_line
@@ -118,6 +120,7 @@ class _Drill:
             }
 
     async def _prepare_point(self, work_dir: Path) -> LocalPoint:
+        """Choose the recovery point, and verify it in place or download it to `work_dir`."""
         options = self._options
         if options.api is None:
             assert options.directory is not None

@@ -13,7 +13,7 @@ from tests.fakes.point_store import PointStore
 
 @pytest.fixture
 def run(tmp_path, monkeypatch, capsys):
-    """`dwcp drill` of a receiver's folder, where this shell script is QEMU."""
+    """Return a function that runs `dwcp drill` on a receiver's directory, with a shell script as QEMU."""
     store, scratch, programs = (tmp_path / name for name in ("store", "scratch", "bin"))
     for directory in (store, scratch, programs):
         directory.mkdir()

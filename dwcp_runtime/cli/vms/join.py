@@ -1,4 +1,7 @@
-"""`dwcp join`: has this host bring copies of its machines to a region that lets it in."""
+"""`dwcp join`: enroll this host in a region, so that it can replicate its VMs there.
+
+This module defines the options and reads the enrollment bundle. `join_run.py` does the rest.
+"""
 
 from __future__ import annotations
 

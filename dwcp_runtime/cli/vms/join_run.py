@@ -1,4 +1,4 @@
-"""Puts the certificate of an invitation in place, and sees whether the region takes it."""
+"""Execute `dwcp join`: install the certificate from an enrollment bundle, and check that it is accepted."""
 
 from __future__ import annotations
 
@@ -30,14 +30,18 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.vms.recovery_points.identity import host_matches_name
 
 ACCEPT_TIMEOUT_SECONDS: Final = 150.0
-"""How long a region may take until it lets a new host in: the kubelet brings settings within two minutes."""
+"""How long a region may take to accept a new host. The kubelet updates settings within two minutes."""
 
 RETRY_INTERVAL_SECONDS: Final = 3.0
 
 
 def install_certificate(files: TlsFiles, directory: Path, *, replace: bool) -> None:
-    """Raises UserError where the folder has somebody else's certificate, and for files that can't be used or
-    written. Nothing was changed then."""
+    """Write the certificate files to `directory`.
+
+    Raises:
+        UserError: The directory holds a different certificate and `replace` is false, or the files cannot be
+            used or written. Nothing was changed.
+    """
     try:
         has_files = any((directory / name).exists() for name in names.TLS_FILES)
         existing = tls_files.read(directory)
@@ -55,8 +59,11 @@ def install_certificate(files: TlsFiles, directory: Path, *, replace: bool) -> N
 
 
 def has_same_identity(existing: TlsFiles, new: TlsFiles) -> bool:
-    """Whether both are of one host for one region. Names don't prove that: another region may be called the
-    same, and have a host of this name. It has another authority."""
+    """Return whether both certificates are for the same host in the same region.
+
+    Names alone do not prove that: another region may have the same name and a host with the same name. Its CA
+    differs, however.
+    """
     try:
         before, after = (
             subject_alt_names(leaf_certificate(existing.certificate)),
@@ -84,7 +91,7 @@ def _describe(existing: TlsFiles | None) -> str:
 async def verify_enrollment(
     bundle: EnrollmentBundle, receiver: Address, directory: Path, *, as_json: bool
 ) -> int:
-    """See whether it lets this host in, and say what comes next."""
+    """Check that the region accepts this host, print the next command to run, and return the exit code."""
     hostname = platform.node()
     if not host_matches_name(hostname, bundle.host):
         console.err(f"dwcp: this host's name is {hostname}, but the region will know it as {bundle.host}")
@@ -117,7 +124,14 @@ async def verify_enrollment(
 async def _wait_until_accepted(
     bundle: EnrollmentBundle, receiver: Address, directory: Path
 ) -> tuple[bool, bool]:
-    """Whether the region renews certificates, and whether its own one has the receiver's name. DwcpError."""
+    """Connect to the region, and retry while it does not know this host yet.
+
+    Returns:
+        Whether the region renews certificates, and whether its certificate contains the receiver's host name.
+
+    Raises:
+        DwcpError: The connection failed, or the region did not accept the host in time.
+    """
     contexts, loop = tls_context.load(directory), asyncio.get_running_loop()
 
     async def connect(plan: SocketOptions) -> Channel:
@@ -144,8 +158,10 @@ async def _wait_until_accepted(
 
 
 def protect_command(receiver: Address, directory: Path, *, peer: str | None) -> Sequence[str]:
-    """What protects its machines from then on. peer: the region's name, where its certificate doesn't have
-    that of the receiver."""
+    """Return the `dwcp protect` command that replicates this host's VMs.
+
+    `peer` is the name in the region's certificate, if that certificate lacks the receiver's host name.
+    """
     can_omit_port = receiver.port == ports.DWCP_TRANSPORT.number and ":" not in receiver.host
     tls = () if str(directory) == commands.TLS_MOUNT else ("--tls", str(directory))
     endpoint = receiver.host if can_omit_port else str(receiver)

@@ -18,7 +18,7 @@ HOST, ROLE = "kvm-1.example", Identity("lab", "lab-1", "host").name
 
 @pytest.fixture
 def issue_files(tmp_path):
-    """Files of a new certificate."""
+    """Return a function that issues a certificate and returns its files."""
     ca = trustme.CA()
 
     def make(*names, issuer=ca):

@@ -1,4 +1,7 @@
-"""`dwcp move`: a machine goes on at another host, and no write is lost."""
+"""`dwcp move`: run a planned migration, which moves a VM to another host without losing any writes.
+
+This module defines the options and exit codes, and `move_run.py` executes the command.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from dwcp_runtime.cli.vms import drill, protect
 from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 
 _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
-"""Where libvirt and the guards around it let a machine read."""
+"""A directory that libvirt and the security policies around it allow a VM to read."""
 
 OK: Final = ExitCode(0, "the VM runs on the target host. Without --to: the VM is off and fully replicated")
 PREREQUISITE_MISSING: Final = ExitCode(
@@ -132,7 +135,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _protect_command(arguments: argparse.Namespace) -> tuple[str, ...]:
-    """The command that makes one copy."""
+    """Return the `dwcp protect` command that creates one recovery point."""
     command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "protect", arguments.vm, arguments.receiver]
     command += ["--once", "--json", "--tls", str(arguments.tls)]
     command += [

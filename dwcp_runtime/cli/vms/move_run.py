@@ -1,4 +1,7 @@
-"""Runs `dwcp move` with what its command line asks for."""
+"""Execute `dwcp move`: run the preflight checks and the `Migrator`, and report each step.
+
+After a failure or an interruption, the command reports where the VM runs, or how to find out.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ from dwcp_runtime.vms.protect.host_resources import exclusive_lock
 from dwcp_runtime.vms.recover.region_client import RegionClient
 
 PROGRESS_INTERVAL_SECONDS: Final = 60.0
-"""What takes long is said again after that."""
+"""Interval at which the current step is reported again."""
 
 _PASSED_THROUGH_CODES: Final = (
     exit_codes.BAD_INPUT,
@@ -62,7 +65,7 @@ class MoveOptions:
     vm: str
     receiver: str
     protect_command: tuple[str, ...]
-    """The command that makes one copy."""
+    """The `dwcp protect` command that creates one recovery point."""
     api: str
     token: str
     target_api: str | None
@@ -84,6 +87,8 @@ def run(options: MoveOptions) -> int:
 
 
 class _Migration:
+    """One run of `dwcp move`, with the state that its messages need."""
+
     def __init__(self, options: MoveOptions) -> None:
         self._options = options
         self._source = SourceHost(
@@ -97,7 +102,7 @@ class _Migration:
 
     async def run_with_progress(self) -> int:
         work = asyncio.ensure_future(self._run())
-        # A terminal may go, and the machine shall not stay off for that.
+        # If the terminal hangs up, cancel cleanly, so that the VM is not left shut off.
         if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
             asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, work.cancel)
         reporting = asyncio.ensure_future(self._report_periodically())
@@ -143,7 +148,8 @@ class _Migration:
                 reprotect_to=options.reprotect_receiver,
                 dry_run=options.dry_run,
             )
-        # Where a move was cut, the machine may be off, and all that follows has to let it go on.
+        # After an interrupted migration the VM may be off. Skip the checks then: everything from here on must
+        # be able to get it running again.
         if options.dry_run or journal.read() is None:
             await self._preflight(region, uuid)
         if options.dry_run:
@@ -175,7 +181,7 @@ class _Migration:
         self._print_json(runs=options.target_host, point=point)
 
     async def _preflight(self, region: RegionClient, uuid: str) -> None:
-        """What can be known before the machine notices anything."""
+        """Run the checks that are possible before the VM is affected in any way."""
         known = [each for each in await region.list_vms() if each.uuid == uuid and each.point]
         if (target := self._target) is not None:
             await (target.preflight(str(known[0].point)) if len(known) == 1 else target.check())
@@ -228,7 +234,7 @@ class _Migration:
             )
 
     async def _describe_state(self, error: Exception | None = None) -> str:
-        """Which side runs, or how to find out."""
+        """Return a sentence that says where the VM runs, or how to find out."""
         if isinstance(error, MigrationIncompleteError):
             return "Run the command again"
         source_state, record = None, None
@@ -270,8 +276,10 @@ def exit_code_for(error: Exception) -> ExitCode:
 def describe_vm_location(
     vm: str, source_state: SourceState | None, record: MigrationState | None, record_path: Path
 ) -> str:
-    """After a move that came to nothing. `noted` is the file of the note. Without `here` libvirt doesn't
-    answer."""
+    """Return a sentence that says where the VM runs after a failed migration, or how to find out.
+
+    `source_state` is None if libvirt does not respond. `record_path` is the file that holds `record`.
+    """
     if record is None or not record.given:
         return (
             f"Check whether the VM is running on this host: virsh domstate {shlex.quote(vm)}"
@@ -286,12 +294,12 @@ def describe_vm_location(
 
 
 def start_command(api: str, name: str, point: str) -> str:
-    """The one command for another host. It has no secret in it."""
+    """Return the command that starts the VM on another host. It contains no secret."""
     url = f"{api.rstrip('/')}{child_path(http_paths.API_VMS, name)}/start?for=libvirt&point={point}"
     return f"curl -fsS -H @me {shlex.quote(url)} -H 'Accept: text/plain' | sh"
 
 
 def remove_command(vm: str, files: Sequence[str]) -> str:
-    """The machine that stays at its old host, and its disks."""
+    """Return the command that removes the VM's definition and disks from the source host."""
     remove = shlex.join(["virsh", "undefine", "--nvram", "--checkpoints-metadata", vm])
     return f"{remove} && {shlex.join(['rm', *files])}" if files else remove

@@ -1,4 +1,8 @@
-"""`dwcp protect`: fresh copies of a running machine at a receiver elsewhere."""
+"""`dwcp protect`: continuously replicate running VMs to a receiver, as recovery points.
+
+This module defines the options and the systemd unit. `protect_run.py` executes the command for one VM, and
+`protect_all.py` executes it with `--all`.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +74,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
     receiver = parser.add_argument(
         "receiver", metavar="HOST[:PORT]", help="receiver that stores the recovery points"
     )
-    # With --all there is one word, and `_vm_and_receiver` says whose it is.
+    # With --all there is only one positional argument. `_vm_and_receiver` interprets it.
     vm.required = receiver.required = False
     parser.add_argument(
         "--all",
@@ -208,7 +212,11 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _vm_and_receiver(arguments: argparse.Namespace) -> tuple[str, str]:
-    """The machine, which is none with --all, and the receiver. ValueError."""
+    """Return the VM name, which is empty with --all, and the receiver.
+
+    Raises:
+        ValueError: The number of positional arguments is wrong.
+    """
     positionals = [each for each in (arguments.vm, arguments.receiver) if each is not None]
     if len(positionals) != (1 if arguments.all else 2):
         given = f"`{' '.join(positionals)}`" if positionals else "no arguments"
@@ -219,7 +227,7 @@ def _vm_and_receiver(arguments: argparse.Namespace) -> tuple[str, str]:
 
 
 def _exclude_patterns(arguments: argparse.Namespace) -> list[str]:
-    """Patterns of what is left out, as `ProtectOptions` has them. ValueError."""
+    """Return the patterns for `ProtectOptions.excludes`. Raise ValueError if the options conflict."""
     vms, disks = arguments.without, arguments.without_disks
     if vms and not arguments.all:
         raise ValueError("--except requires --all; to exclude a disk of a single VM, use --except-disk")
@@ -238,7 +246,7 @@ def _default_state_dir() -> Path:
 
 
 def _service_unit(subject: str, receiver: str) -> str:
-    """Return a systemd service that runs this command. ValueError if no unit can express it."""
+    """Return a systemd service that runs this command. Raise ValueError if no unit can express it."""
     return f"""\
 [Unit]
 Description={systemd_unit.setting(f"Replication of {subject} to {receiver}")}

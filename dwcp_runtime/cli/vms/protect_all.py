@@ -1,4 +1,4 @@
-"""Runs `dwcp protect --all`: one process copies all machines of its host."""
+"""Execute `dwcp protect --all`, in which one process replicates all VMs on its host."""
 
 from __future__ import annotations
 
@@ -44,10 +44,10 @@ EXIT_CODES_BY_SEVERITY: Final = (
     exit_codes.VERIFICATION_FAILED,
     exit_codes.UNREACHABLE,
 )
-"""What a repetition helps the least against comes first."""
+"""Most severe first, which means least likely to be fixed by a retry."""
 
 MAX_THREADS: Final = 500
-"""They are made when they are needed."""
+"""The pool creates threads only on demand."""
 
 EXCLUDED_BY_PATTERN: Final = "matched by --except"
 
@@ -74,7 +74,8 @@ async def _protect(options: ProtectOptions) -> int:
             reporter = ProtectReporter(vm.name, as_json=options.as_json)
             yield protect_run.create_protector(vm_options, digest_file, reporter)
 
-    # A thread that waits for a dead storage is lost until that is back.
+    # Use a large pool, because a thread that waits for unresponsive storage is blocked until the storage
+    # returns.
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(MAX_THREADS))
     host = HostProtector(discover=VmSelector(options).select, open_protector=protecting, report=notify)
     work = asyncio.ensure_future(host.run(options.interval) if options.interval else host.sync_all())
@@ -89,7 +90,9 @@ async def _protect(options: ProtectOptions) -> int:
 
 
 def most_severe_exit_code(errors: Iterable[Exception | None]) -> int:
-    """The exit code of one run for many machines. It is no failure that one is away or has no disk."""
+    """Return the exit code of one run over many VMs. A VM that is unavailable or has no disks is not a
+    failure.
+    """
     codes = {
         protect_run.exit_code_for(each)
         for each in errors
@@ -99,7 +102,9 @@ def most_severe_exit_code(errors: Iterable[Exception | None]) -> int:
 
 
 def _options_for_vm(options: ProtectOptions, vm: str, count_syncs: Callable[[], int]) -> ProtectOptions:
-    """For one machine of all. What the user limits is limited for all copies together."""
+    """Return the options for one VM. The user's rate and stream limits are shared among all concurrent
+    syncs.
+    """
     request = options.request
     low, high = request.streams
 
@@ -120,14 +125,14 @@ def _options_for_vm(options: ProtectOptions, vm: str, count_syncs: Callable[[], 
 
 
 class VmSelector:
-    """Which machines are copied. It says which aren't, and why."""
+    """Selects the VMs to replicate, and reports which VMs it skips and why."""
 
     def __init__(self, options: ProtectOptions) -> None:
         self._options = options
         self._patterns = options.excludes
         self._receiver = options.request.peer
         self._reported: dict[str, str] | None = None
-        """Machines that are left out, and why; None before the first look."""
+        """The reason for each skipped VM, by name. None before the first selection."""
 
     async def select(self) -> list[LocalVm]:
         vms = await list_local_vms()
@@ -149,7 +154,7 @@ class VmSelector:
                 notify(f"--except {each} matches no VM on this host")
             unreported = skipped
         else:
-            # Those that come and go under a pattern are what it is for.
+            # Do not report new VMs that match a pattern: patterns exist to exclude VMs that come and go.
             unreported = {
                 name: reason
                 for name, reason in skipped.items()
@@ -163,6 +168,7 @@ class VmSelector:
         return chosen
 
     def _skip_reason(self, vm: LocalVm, separately_protected: Collection[str]) -> str | None:
+        """Return why the VM is not replicated, or None if it is."""
         name = vm.name
         if is_excluded(name, self._patterns):
             return EXCLUDED_BY_PATTERN

@@ -23,7 +23,7 @@ RECEIVER = "127.0.0.1:1"
 
 @pytest.fixture
 def running_vms(tmp_path, monkeypatch):
-    """The names of the machines that run here."""
+    """Return the list of the names of the VMs that run on this host. Tests add to it."""
     names = []
 
     async def list_vms():

@@ -1,4 +1,7 @@
-"""Runs `dwcp protect` with what its command line asks for."""
+"""Execute `dwcp protect` for one VM: build its `Protector`, run it, and report each recovery point.
+
+`protect_all.py` uses the same functions for each VM on the host.
+"""
 
 from __future__ import annotations
 
@@ -50,17 +53,17 @@ from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks, unreplicated_disks
 
 PROGRESS_INTERVAL_SECONDS: Final = 300.0
-"""From one line about a copy that is on its way to the next."""
+"""Interval between log lines about a sync that is in progress."""
 
 
 BUSY_RETRIES: Final = 30
 BUSY_RETRY_INTERVAL_SECONDS: Final = 2.0
 
 UNPROTECTED_CHECK_DELAY_SECONDS: Final = 15.0
-"""When a host starts, the services of all its machines do."""
+"""When a host boots, the services that replicate its other VMs need time to start, too."""
 
 RECENT_SYNC_SECONDS: Final = 25 * 3600.0
-"""`--once` leaves a trace. Somebody may run it each day."""
+"""A VM counts as protected for this long after a sync, because `--once` may be run daily."""
 
 MAX_LISTED_NAMES: Final = 20
 
@@ -68,11 +71,11 @@ MAX_LISTED_NAMES: Final = 20
 @dataclass(frozen=True, kw_only=True)
 class ProtectOptions:
     request: SendRequest
-    """How copies are sent, called by the name of the machine if it is one."""
+    """How recovery points are sent. Its name is the VM's name, or empty with `--all`."""
     dial: Dial
     qmp: Path | None
     interval: float | None
-    """Seconds; None for one copy."""
+    """Seconds between syncs, or None to create a single recovery point."""
     keep: int
     state_dir: Path
     as_json: bool
@@ -81,9 +84,9 @@ class ProtectOptions:
     compare_all: bool = False
     without_tpm: bool = False
     excludes: Sequence[str] = ()
-    """Patterns of what is left out: disks of one machine, or machines and `NAME:DISK` of all."""
+    """Patterns to exclude: disks for a single VM, or VMs and `NAME:DISK` with `--all`."""
     tls: Path | None = None
-    """The folder with this host's certificate, which is renewed meanwhile."""
+    """The directory with this host's certificate, which is renewed while the command runs."""
 
 
 def run(options: ProtectOptions) -> int:
@@ -105,14 +108,17 @@ def create_state_dir(directory: Path) -> None:
 
 
 def digest_file_for(options: ProtectOptions, vm: str) -> Path:
-    """PointsError for a name that no copy can have."""
+    """Return the path of the VM's block digest file. Raise PointsError for an invalid VM name."""
     return state_directory.digest_file(options.state_dir, vm, options.request.peer)
 
 
 def socket_digest_file(digest_file: Path, socket: Path) -> Path:
-    """That of the machine behind a socket: another one may have its name."""
+    """Return the digest file of the VM behind a QMP socket. A VM behind another socket may have the same
+    name.
+    """
     socket_file = digest_file.with_name(f"{digest_file.name}@{blake3(bytes(socket.absolute())).hexdigest(4)}")
-    # A released version has one for all of a name. It counts only where the machine has its mark.
+    # An earlier release kept one file for all VMs with the same name. Its digests are used only if the VM has
+    # the matching checkpoint.
     with suppress(OSError):
         os.link(digest_file, socket_file)
     return socket_file
@@ -139,14 +145,17 @@ async def _protect(options: ProtectOptions, digest_file: Path) -> int:
 async def watch(
     work: Awaitable[object], options: ProtectOptions, running: Callable[[], Sequence[Protector]]
 ) -> None:
-    """Wait for its end. Meanwhile the receiver renews the certificate of this host, and it is shown how far
-    those copies are that are `running`. One of HINDRANCES."""
+    """Wait for `work`, while renewing this host's certificate and showing the progress of the `running`
+    syncs.
+
+    Raises any of the `SYNC_ERRORS` that `work` raises.
+    """
 
     def progress() -> Iterator[Progress]:
         return (current for each in running() if (current := each.progress()))
 
     def periodic_lines() -> str:
-        # For logs: the first copy of a large machine may take a day.
+        # These lines are for logs, because the initial sync of a large VM may take a day.
         long_running = [each for each in progress() if each.elapsed >= PROGRESS_INTERVAL_SECONDS]
         due = [
             each
@@ -164,7 +173,9 @@ async def watch(
 
 
 async def _sync_once(protector: Protector) -> None:
-    """A service may copy the machine just now, and is soon done."""
+    """Create one recovery point. Retry while the VM is busy, because a service's sync usually finishes
+    soon.
+    """
     for _ in range(BUSY_RETRIES):
         with suppress(VmBusyError):
             await protector.sync()
@@ -180,7 +191,7 @@ def final_exit_code(work: asyncio.Future[Any], options: ProtectOptions) -> int:
 
 
 def create_protector(options: ProtectOptions, digest_file: Path, reporter: ProtectReporter) -> Protector:
-    """That of the machine by whose name `options` call the copies."""
+    """Return the protector of the VM that `options.request` names."""
     interval = options.interval or options.once_interval
     return Protector(
         _create_disk_source(options, FinalPoint(digest_file, force=options.compare_all)),
@@ -204,6 +215,7 @@ def create_protector(options: ProtectOptions, digest_file: Path, reporter: Prote
 
 
 def _create_disk_source(options: ProtectOptions, final: FinalPoint) -> ReplicationSource:
+    """Return the VM's adapter for its hypervisor: plain QEMU, Proxmox VE or libvirt."""
     vm, receiver = options.request.name, options.request.peer
     key = state_directory.bitmap_key(vm, receiver)
     if options.qmp is not None:
@@ -221,7 +233,7 @@ def _create_disk_source(options: ProtectOptions, final: FinalPoint) -> Replicati
 
 
 class ProtectReporter:
-    """Says what happens, and of what stays as it is only that it began."""
+    """Prints the replication events of one VM. A persistent condition is reported only when it begins."""
 
     def __init__(self, vm: str, *, as_json: bool) -> None:
         self._vm = vm
@@ -293,14 +305,14 @@ class ProtectReporter:
 
 
 def exit_code_for(error: Exception) -> int:
-    """That of one of HINDRANCES."""
+    """Return the exit code for one of the `SYNC_ERRORS`."""
     if isinstance(error, DwcpError):
         return exit_codes.for_error(error)
     return exit_codes.BAD_INPUT if isinstance(error, PermanentError) else exit_codes.UNREACHABLE
 
 
 def diverged_message(reason: str) -> str:
-    """What to do where the receiver says why a copy is not the newest there."""
+    """Return the receiver's reason for storing a recovery point as diverged, with advice on what to do."""
     return (
         f"{reason}, so the writes of this instance will be lost. Shut down this instance and stop replicating "
         "it. To keep this instance instead, stop the other one and send DELETE to /v1/vms/NAME/takeover in "
@@ -309,6 +321,7 @@ def diverged_message(reason: str) -> str:
 
 
 def _sync_notices(view: PointInTimeView, memory: DigestCache) -> Iterator[str]:
+    """Yield the notices that apply to this sync only."""
     tracked = [each for each in view.disks if each.supports_bitmaps]
     changes_unknown = [each.name for each in tracked if each.dirty_context is None]
     is_offline = view.check_unchanged is not None
@@ -329,7 +342,7 @@ def _sync_notices(view: PointInTimeView, memory: DigestCache) -> Iterator[str]:
 
 
 def _persistent_notices(view: PointInTimeView) -> Iterator[str]:
-    """What holds for each of its copies."""
+    """Yield the notices that apply to every recovery point of the VM."""
     replicated = frozenset(each.name for each in view.disks)
     if excluded := unreplicated_disks(view.hypervisor, view.definition, replicated):
         yield f"excluding disk{'s' * (len(excluded) > 1)} {', '.join(excluded)}"
@@ -360,8 +373,10 @@ def _persistent_notices(view: PointInTimeView) -> Iterator[str]:
 
 @contextmanager
 def registered_as_protected(vm: str, receiver: str, state_dir: Path) -> Iterator[None]:
-    """During the block other runs know that this one copies the machine, and it says once which machines
-    nobody copies."""
+    """Register that this process replicates the VM, so that other `dwcp protect` processes can see it.
+
+    After a delay, warn once about running VMs that no process replicates.
+    """
     with ExitStack() as stack:
         with suppress(OSError):
             stack.enter_context(claim_vm(vm, receiver, by_name=True))
@@ -383,7 +398,7 @@ async def _warn_about_unprotected(receiver: str, state_dir: Path) -> None:
 
 
 def find_unprotected(names: Sequence[str], protected: Collection[str], state_dir: Path) -> list[str]:
-    """Those that no run copies now, and none has copied of late with this folder."""
+    """Return the VMs that no process replicates now, and that have no recent sync in this state directory."""
     return [each for each in names if each not in protected and not _synced_recently(each, state_dir)]
 
 

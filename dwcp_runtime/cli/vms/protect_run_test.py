@@ -9,11 +9,11 @@ from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, Poin
 
 @pytest.fixture
 def start_sync(capsys):
-    """What is said of a machine when a copy of it begins."""
+    """Return a function that reports the start of a sync and returns what was printed."""
     reporter = ProtectReporter("web-1", as_json=False)
 
     def start(*, first=False, not_frozen_reason=None, firmware_state=None, **disks):
-        """Disks that are as usual but for what is told of them."""
+        """Report a sync of `disks`, each given as the fields that differ from the defaults."""
         defaults = {"connections": (), "dirty_context": "changes"}
         view = PointInTimeView(
             timestamp=datetime.now(UTC),

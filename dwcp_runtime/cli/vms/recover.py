@@ -1,4 +1,7 @@
-"""`dwcp recover`: starts all machines of which a region has copies."""
+"""`dwcp recover`: fail over by starting all VMs from a region's recovery points on this host.
+
+This module defines the options and the systemd units for `--drill`. `recover_run.py` executes the command.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_error
 from dwcp_runtime.cli.vms import drill
 
 _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
-"""Where libvirt and the guards around it let a machine read."""
+"""A directory that libvirt and the security policies around it allow a VM to read."""
 
 _SERVICE: Final = """\
 [Unit]

@@ -35,7 +35,7 @@ def add_point(host, minute, name="web", **fields):
 
 
 async def cache_checksums(host, point):
-    """Leave the checksums in the store, as an earlier drill does."""
+    """Make the replica store cache the checksums, as an earlier drill would."""
     path = f"/v1/vms/web/points/{point.name}/SHA256SUMS-qcow2.txt"
     assert (await host.api.request(path, token=ADMIN.token))[0] == 200
 

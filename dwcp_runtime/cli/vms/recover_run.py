@@ -1,4 +1,7 @@
-"""Runs `dwcp recover` with what its command line asks for."""
+"""Execute `dwcp recover`: select the recovery points, start the VMs in boot order, and print the results.
+
+The same code runs a real failover, a test failover (`--drill`) and a dry run.
+"""
 
 from __future__ import annotations
 
@@ -53,10 +56,10 @@ class RecoverOptions:
     strict: bool
     dry_run: bool
     scratch: Path | None
-    """For the disks of a drill; None: the machines are started to stay."""
+    """The directory for the disks of a test failover, or None for a real failover."""
     as_json: bool
     needs_confirmation: bool
-    """Whether somebody at this terminal has yet to say that the old machines are off."""
+    """Whether the user still has to confirm at the terminal that the source VMs are off."""
 
 
 def run(options: RecoverOptions) -> int:
@@ -75,13 +78,17 @@ def run(options: RecoverOptions) -> int:
 
 
 def _host_problem(images: Path) -> str | None:
-    """Why no machine can be started here by libvirt. OSError."""
+    """Return why libvirt cannot start VMs on this host, or None.
+
+    Raises:
+        OSError: The `images` directory cannot be created.
+    """
     if shutil.which(PROGRAM) is None:
         return (
             f"{PROGRAM} is not installed; run this command on the host that will run the VMs (Debian "
             "packages: libvirt-daemon-system and libvirt-clients)"
         )
-    # A new host may not have libvirt's own yet.
+    # On a new host, libvirt's default directory may not exist yet.
     images.mkdir(mode=0o711, parents=True, exist_ok=True)
     if not os.access(images, os.W_OK):
         return f"cannot write to {images}; run this command as root, or pass another directory with --folder"
@@ -100,7 +107,7 @@ async def _fetch_selections(options: RecoverOptions) -> list[Selection]:
 
 
 async def _select_points(region: RegionClient, options: RecoverOptions) -> list[Selection]:
-    """MachineError where there are none."""
+    """Select a recovery point for each requested VM. Raise `VmError` if no VM matches."""
     slots = asyncio.Semaphore(MAX_CONCURRENT_CHECKS)
 
     async def select_point(vm: Machine) -> Selection:
@@ -114,7 +121,7 @@ async def _select_points(region: RegionClient, options: RecoverOptions) -> list[
 
 
 def _confirm_sources_off(selections: Sequence[Selection], settings: Wanted) -> bool:
-    """Whether somebody says that the old ones are off."""
+    """Print the plan, and return whether the user confirms that the source VMs are off."""
     console.err("\n".join(plan_table(selections, settings)))
     console.err(
         "\nThe source VMs must be shut down, or cut off from power and network. Two running instances of a "
@@ -126,7 +133,7 @@ def _confirm_sources_off(selections: Sequence[Selection], settings: Wanted) -> b
 
 
 async def recover(options: RecoverOptions) -> int:
-    """The exit code."""
+    """Run the failover while showing its progress, and return the exit code."""
     failover = _Failover(options)
     work = asyncio.ensure_future(failover.run_and_report())
     await watched_transfer.watch(
@@ -136,16 +143,18 @@ async def recover(options: RecoverOptions) -> int:
 
 
 class _Failover:
+    """One run of `dwcp recover`, with the state that its progress line shows."""
+
     def __init__(self, options: RecoverOptions) -> None:
         self._options = options
         self._started = time.monotonic()
         self._activities: dict[str, str] = {}
-        """What is done now with each machine."""
+        """The current activity of each VM, by name."""
         self._total = 0
         self._finished = 0
 
     async def run_and_report(self) -> int:
-        """Do it, and print the outcome."""
+        """Run the failover, print the results, and return the exit code."""
         try:
             return await self._run()
         except VmError as error:
@@ -157,7 +166,7 @@ class _Failover:
             selections = await _select_points(region, options)
             self._total = len(selections)
             if options.scratch is None:
-                # What is wrong with libvirt is wrong for all of them.
+                # A libvirt failure affects all VMs, so report it once.
                 try:
                     await hypervisor.list_domains()
                 except FAILOVER_ERRORS as error:
@@ -183,8 +192,10 @@ class _Failover:
     async def _start_all(
         self, selections: Sequence[Selection], create_job: Callable[[Selection], VmFailover | DrillVm]
     ) -> list[FailoverResult]:
-        """Start group after group as soon as it has its disks, which come several at a time. A machine that
-        fails holds up no other one, unless `strict`: then the groups behind its own wait."""
+        """Fetch the disks of several VMs at a time, and start the VMs group by group as their disks arrive.
+
+        A VM that fails does not block the others. With `strict`, the groups after its own are not started.
+        """
         slots = asyncio.Semaphore(self._options.parallelism)
 
         async def fetch(job: VmFailover | DrillVm) -> None:
@@ -205,7 +216,7 @@ class _Failover:
             self._report_attempt(attempt)
             return attempt
 
-        # Whoever asks first for a slot gets it first.
+        # Slots are granted in request order, so the disks are fetched in boot order.
         all_groups = [
             [(job := create_job(each), asyncio.create_task(fetch(job))) for each in group]
             for group in _in_boot_order(selections)
@@ -307,7 +318,7 @@ class _Failover:
 
 
 def abbreviate_names(names: Sequence[str]) -> str:
-    """Those for whom something is missing."""
+    """Join VM names. If there are more than five, list four and count the rest."""
     return ", ".join(names) if len(names) <= 5 else f"{', '.join(names[:4])} and {len(names) - 4} more"
 
 
@@ -344,7 +355,7 @@ def _in_boot_order(selections: Iterable[Selection]) -> list[list[Selection]]:
 
 
 def plan_table(selections: Iterable[Selection], settings: Wanted) -> list[str]:
-    """What is about to be started, in order."""
+    """Return a table of the VMs that are about to start, in boot order."""
     rows = [
         (
             str(each.vm.group),

@@ -30,7 +30,7 @@ ORDER = Recovery(order=(RecoveryGroup(machines=("db-*",)),))
 
 
 class Host:
-    """One with libvirt, and the region whose machines it is to run."""
+    """A host with a fake libvirt, and the region whose VMs fail over to it."""
 
     def __init__(self, directory, api, store, capsys):
         self._capsys = capsys
@@ -74,12 +74,12 @@ class Host:
         )
 
     async def recover(self, **options):
-        """Exit code, and what it tells programs."""
+        """Run the failover, and return its exit code and its `--json` result."""
         code = await recover(replace(self.options, **options))
         return code, json.loads(self._capsys.readouterr().out)
 
     async def recover_in_subprocess(self):
-        """The same as a process of its own."""
+        """Run the failover in a process of its own, which the fake libvirt may kill."""
         command = [sys.executable, "-m", "dwcp_runtime.cli.dwcp", "recover", *self.argv, "--old-side-is-off"]
         process = await asyncio.create_subprocess_exec(
             *("sh", "-c", 'echo $$ > "$FAKE_LIBVIRT/pid"; exec "$@"', "sh", *command),
@@ -175,7 +175,7 @@ async def test_failover_refuses_vm_running_elsewhere_and_ignores_stale_disks_aft
     code, result = await host.recover()
     assert (code, host.started) == (exit_codes.PARTIAL, ["web"])
     assert "failed this VM over to another host at " in result["machines"][0]["error"]
-    # It went home, and what is here is as it was before.
+    # The VM has failed back, and this host still has the disks from the first failover.
     shutil.move(host.libvirt / "web.gone", host.libvirt / "web.xml")
     await host.api.request("/v1/vms/web/takeover", "DELETE", ADMIN.token)
     host.add_point("web", minute=5)
