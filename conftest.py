@@ -1,4 +1,6 @@
-"""How tests run: coroutines, those over properties, and samples of those that take long."""
+"""Pytest configuration for the whole repository: async tests, Hypothesis profiles and sampling of long
+tests.
+"""
 
 import asyncio
 import gc
@@ -16,15 +18,15 @@ from hypothesis import HealthCheck, settings
 from tests import sample
 from tools.build import NO_BUILD
 
-# No test builds a tool or downloads a package: the Makefile does both before pytest starts. A test that tries
-# fails at once, on every machine, instead of passing only where the caches are warm.
+# Tests never build tools or download packages: the Makefile does both before pytest starts. A test that tries
+# fails immediately on every computer, instead of passing only where the caches are warm.
 os.environ.update(
     {NO_BUILD: "1", "GOPROXY": "off", "PIP_NO_INDEX": "1", "UV_OFFLINE": "1", "npm_config_offline": "true"}
 )
 
-# A test that passes on an idle machine must pass on a busy one: no example is failed for the time it took.
-# CI tries the same examples every time, so that a merge depends on nothing but the change; a run by hand
-# looks for new ones.
+# A test that passes on an idle computer must also pass on a busy one, so Hypothesis has no deadlines. CI
+# always tries the same examples, so that a merge depends only on the change. A local run searches for new
+# ones.
 settings.register_profile(
     "patient",
     deadline=None,
@@ -34,15 +36,15 @@ settings.register_profile(
 settings.load_profile("patient")
 settings.register_profile("brief", settings.get_profile("patient"), max_examples=10)
 
-# A shell gives its background jobs an ignored SIGINT, which processes hand down: tests that interrupt one of
-# their own would wait for ever.
+# A shell starts background jobs with SIGINT ignored, and child processes inherit that. Tests that interrupt a
+# child process would then wait forever.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 @pytest.fixture(autouse=True)
 def _restore_umask() -> Iterator[None]:
-    """A command that runs inside of a test may close its files to others; those of later tests stay open."""
+    """Restore the umask after each test, because a command that runs in-process may restrict it."""
     before = os.umask(0o022)
     os.umask(before)
     yield
@@ -50,18 +52,20 @@ def _restore_umask() -> Iterator[None]:
 
 
 def pytest_collection_finish() -> None:
-    """What all tests share is no garbage. Many ask for a collection, to find failures that nobody saw: it
-    need not look through all modules and tests each time."""
+    """Exclude the collected modules and tests from garbage collection.
+
+    Many tests call `gc.collect()` to surface unobserved exceptions. Freezing keeps those calls fast.
+    """
     gc.collect()
     gc.freeze()
 
 
 ASYNC_TEST_TIMEOUT_SECONDS = 240.0
-"""Far more than a test takes that is a coroutine: one that hangs shall fail."""
+"""Far longer than any async test takes, so that only a test that hangs reaches it."""
 
 
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
-    """Run a test that is a coroutine under the event loop of agents, within the contexts of its fixtures."""
+    """Run an async test under uvloop, as the agents run, inside its async context manager fixtures."""
     test = pyfuncitem.obj
     if not inspect.iscoroutinefunction(test):
         return None
@@ -80,11 +84,11 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 DEBIAN_PACKAGES = {"qemu-img": "qemu-utils", "qemu-nbd": "qemu-utils", "systemd-analyze": "systemd"}
-"""Debian's, of programs that are called otherwise."""
+"""The Debian package of each program whose package has a different name."""
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Leave out what compares us with a program that isn't here. pytest names it at the end."""
+    """Skip a test whose `needs` marker names a program that is not installed. The summary lists the skips."""
     needed = {str(program) for mark in item.iter_markers("needs") for program in mark.args}
     if missing := sorted(program for program in needed if shutil.which(program) is None):
         packages = " ".join(DEBIAN_PACKAGES.get(program, program) for program in missing)
@@ -92,7 +96,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """`--sample SECONDS`."""
+    """Add the option `--sample SECONDS`."""
     parser.addoption(
         "--sample",
         type=float,
@@ -102,13 +106,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_report_header(config: pytest.Config) -> str | None:
-    """How to draw a sample again. Workers, which draw each on their own, have the seed from here."""
+    """Report how to reproduce the sample. This also sets the seed that the xdist workers inherit."""
     budget_seconds = config.getoption("--sample")
     return None if budget_seconds is None else f"long tests: {sample.describe(budget_seconds)}"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Mark what needs built tools, and leave what was drawn."""
+    """Mark the tests that need built tools. With `--sample`, deselect the tests outside the sample."""
     for item in items:
         if "tools" in getattr(item, "fixturenames", ()):
             item.add_marker("tools")

@@ -1,3 +1,5 @@
+"""Follow `docs/development/add-a-component.md` in a copy of the repository, and check the result."""
+
 import re
 import shutil
 import sys

@@ -1,7 +1,7 @@
-"""Each alert fires on what it is for and rests on what it isn't, by Prometheus' own evaluation.
+"""Evaluate each alert rule with the Prometheus engine, on series that must fire it and series that must not.
 
-A small program over its engine is built in seconds; promtool takes minutes and is asked in the tests that
-take long.
+The quick variant uses a small program around the engine, which builds in seconds. promtool takes minutes to
+build, so only the long tests use it.
 """
 
 import json
@@ -43,8 +43,11 @@ MEMBER, STORE = "data-novacron-consensus-0", "data-novacron-dwcp-store-0"
 
 @dataclass(frozen=True)
 class Case:
-    """Series in promtool's notation, one value a minute, and how many instances of the alert then fire at
-    `minute`. `_` is a missing value: `0+60x40` starts at 0 and grows by 60 forty times."""
+    """Input series, and the number of alert instances that must be firing at `minute`.
+
+    The series are in promtool's notation, with one value per minute. `_` is a missing value, and `0+60x40`
+    starts at 0 and grows by 60 forty times.
+    """
 
     description: str
     series: dict[str, str]
@@ -56,7 +59,7 @@ fires, does_not_fire = Case, partial(Case, firing=0)
 
 
 def buckets(metric: str, job: str, **rates: int) -> dict[str, str]:
-    """A histogram's series: `le_0_5=50` are 50 more values a minute of at most 0.5."""
+    """Return a histogram's series. `le_0_5=50` adds 50 observations of at most 0.5 per minute."""
     bounds = {key.removeprefix("le_").replace("_", "."): rate for key, rate in rates.items()}
     return {
         f'{metric}_bucket{{{job}, le="{"+Inf" if bound == "inf" else bound}"}}': f"0+{rate}x40"
@@ -72,7 +75,7 @@ def requests(good: int, bad: int) -> dict[str, str]:
 
 
 def series_of(metric: str, labels: str, *values: str, by: str = "pod") -> dict[str, str]:
-    """One series for each value, told apart by a label."""
+    """Return one series per value, distinguished by the label `by`."""
     return {f'{metric}{{{labels}, {by}="{number}"}}': value for number, value in enumerate(values)}
 
 
@@ -85,14 +88,14 @@ nodes = partial(series_of, "kube_node_status_condition", 'condition="Ready", sta
 
 
 def certificates(*days: int, component: str = "consensus") -> dict[str, str]:
-    """Of members or agents, that end so many days after the test's beginning."""
+    """Return the series of member or agent certificates that expire `days` after the start of the test."""
     job = {"consensus": CONSENSUS, "dwcp": DWCP}[component]
     expiries = constant(*(day * 86400 for day in days))
     return series_of(f"novacron_{component}_certificate_end_timestamp_seconds", job, *expiries)
 
 
 def token_expiries(**days: int) -> dict[str, str]:
-    """Of tokens that end so many days after the test's beginning, as two pods tell it."""
+    """Return the series of tokens that expire `days` after the start of the test, as two pods export them."""
     return {
         f'novacron_api_token_end_timestamp_seconds{{{API}, pod="{pod}", name="{name}"}}': f"{day * 86400}x40"
         for pod in range(2)
@@ -104,7 +107,7 @@ VM_DRILL_DUE = f"novacron_dwcp_vm_drill_due_timestamp_seconds{{{DWCP}}}"
 
 
 def replication_due(vm: str) -> str:
-    """The series that says when a machine's newest copy is older than asked."""
+    """Return the name of the series with the time at which a VM's next recovery point is overdue."""
     return f'novacron_dwcp_vm_copy_due_timestamp_seconds{{{DWCP}, vm="{vm}"}}'
 
 
@@ -144,7 +147,7 @@ def region(ready: str, degraded: str) -> dict[str, str]:
 
 
 def voters(unreachable: str) -> dict[str, str]:
-    """What each of three members says of one that is away, and of the others."""
+    """Return each of three members' counts of reachable and unreachable voters."""
     return {
         f'novacron_consensus_members{{{CONSENSUS}, pod="{pod}", role="voter", reachable="{flag}"}}': values
         for pod in range(3)
@@ -157,7 +160,7 @@ def unscheduled(pod: str) -> dict[str, str]:
 
 
 def memory(used: int, limit: int, cache: int | None = None) -> dict[str, str]:
-    """cache: how much of what is used are cached files, where the kubelet tells that."""
+    """Return a container's memory series. `cache` is the part of `used` that is file cache, if exported."""
     cached = {} if cache is None else {f"container_memory_total_active_file_bytes{{{POD}}}": f"{cache}x40"}
     return {
         **cached,
@@ -182,18 +185,20 @@ def volume(free: int, capacity: int, pvc: str = MEMBER) -> dict[str, str]:
 
 
 def by_schedule(metric: str, **values: str) -> dict[str, str]:
-    """What Velero says of the last backup of each schedule."""
+    """Return a Velero metric about the last backup of each schedule."""
     return {f'velero_backup_last_{metric}{{schedule="{SCHEDULES[name]}"}}': values[name] for name in values}
 
 
 def last_backups(**at: str) -> dict[str, str]:
-    """When one of each schedule last succeeded. Velero counts the failures of all from its start on."""
+    """Return the time of each schedule's last success, and the failure counters that Velero always
+    exports.
+    """
     counted = {f'velero_backup_failure_total{{schedule="{SCHEDULES[name]}"}}': "0x2500" for name in at}
     return by_schedule("successful_timestamp", **at) | counted
 
 
 def failed_backups(schedule: str, partial_failures: str, last_success: str) -> dict[str, str]:
-    """What Velero says of a schedule, of which it also says that the last backup succeeded."""
+    """Return the series of a schedule with partial failures, for which Velero still reports success."""
     label = f'{{schedule="{SCHEDULES[schedule]}"}}'
     return {
         f"velero_backup_failure_total{label}": "0x200",
@@ -247,7 +252,7 @@ LAST_TERMINATION = f"kube_pod_container_status_last_terminated_reason{{{POD}, "
 
 
 def snapshots(*taken: str | None) -> dict[str, str]:
-    """When each member took its last one; None: never."""
+    """Return the time of each member's last snapshot. None means that the member never took one."""
     series = series_of("novacron_consensus_last_snapshot_timestamp_seconds", CONSENSUS, *map(str, taken))
     return leaders(*["1x400"] * len(taken)) | {name: at for name, at in series.items() if at != "None"}
 
@@ -612,7 +617,7 @@ CASES = {
     ],
 )
 def program(request: pytest.FixtureRequest) -> Path:
-    """What evaluates rules. $NOVACRON_PROMTOOL is taken for promtool."""
+    """The program that evaluates rules. `$NOVACRON_PROMTOOL` overrides the path of promtool."""
     name: str = request.param
     override = os.environ.get("NOVACRON_PROMTOOL") if name == "promtool" else None
     path = Path(override or ROOT / ".novacron" / "bin" / name)
@@ -623,7 +628,7 @@ def program(request: pytest.FixtureRequest) -> Path:
 
 @pytest.fixture(scope="session")
 def rules(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The region's rules as the file that Prometheus reads: a PrometheusRule's spec is one."""
+    """The region's rule file. The spec of a PrometheusRule has the format that Prometheus reads."""
     path = tmp_path_factory.mktemp("rules") / "rules.json"
     (rule,) = (obj for obj in monitoring.manifests(REGION) if obj["kind"] == "PrometheusRule")
     path.write_text(json.dumps(rule["spec"]), encoding="utf-8")
@@ -639,13 +644,13 @@ def expected(alert: str, firing: int) -> list[dict[str, Any]]:
 def evaluate(
     program: Path, directory: Path, rules: Path, alert: str, case: Case, samples: list[dict[str, Any]]
 ) -> subprocess.CompletedProcess[str]:
-    """Nothing may fire at first, and `samples` must at the minute of the case."""
+    """Run a rule test that expects no alerts at minute 0, and `samples` at the minute of the case."""
     spec = json.loads(rules.read_text(encoding="utf-8"))
     for group in spec["groups"]:
-        # None looks at another one, and all of them take their time.
+        # The rules are independent, and evaluating all of them is slow.
         group["rules"] = [rule for rule in group["rules"] if rule["alert"] == alert]
     (directory / "rule.json").write_text(json.dumps(spec), encoding="utf-8")
-    # One that lacks a label of which its text speaks would leave a gap there, so it doesn't count.
+    # An alert that lacks a label used in its annotations would have a gap in its text, so it does not count.
     (rule,) = (rule for group in spec["groups"] for rule in group["rules"])
     used_labels = sorted(set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))))
     matchers = [f'alertname="{alert}"', 'alertstate="firing"', *(f'{label}!=""' for label in used_labels)]

@@ -1,4 +1,4 @@
-"""What Argo CD makes of Applications and of our own kinds, by its own interpreter of Lua."""
+"""Run the health checks for Applications and NovaCron's custom resources in Argo CD's Lua interpreter."""
 
 import json
 import subprocess
@@ -27,7 +27,7 @@ def health(script: str, **resource: Any) -> dict[str, str]:
 
 
 def region(observed: int | None = 2, **conditions: str) -> dict[str, str]:
-    """The health of a region of generation 2; conditions: their status by their type."""
+    """Return the health of a region at generation 2. `conditions` maps condition types to their status."""
     status = {
         "observedGeneration": observed,
         "conditions": [
@@ -62,7 +62,10 @@ def test_region_is_progressing_until_the_operator_observes_its_generation() -> N
 
 
 def application(*, target=NEW, compared=NEW, sync="Synced", app_health="Healthy", phase="Succeeded", since=0):
-    """The health of an Application; `phase` is that of its last sync. It has been so for `since` seconds."""
+    """Return the health of an Application that has been in this state for `since` seconds.
+
+    `phase` is the phase of its last sync.
+    """
     started_at = (datetime.now(UTC) - timedelta(seconds=since)).strftime("%Y-%m-%dT%H:%M:%SZ")
     status = {
         "health": {"status": app_health, "lastTransitionTime": started_at},

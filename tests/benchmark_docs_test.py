@@ -1,3 +1,5 @@
+"""The benchmark numbers in the README and on the performance page match the stored results."""
+
 import re
 from pathlib import Path
 

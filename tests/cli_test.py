@@ -1,4 +1,4 @@
-"""The command in odd circumstances: it never ends in a traceback, and its exit code tells the truth."""
+"""In unusual circumstances, `novacron` still reports errors cleanly and returns an accurate exit code."""
 
 import json
 import shlex
@@ -19,7 +19,7 @@ def repository(tmp_path_factory):
 
 
 def shell(repository, line, **environment):
-    """Run a line of sh in which $novacron is the command."""
+    """Run a line of `sh` in which `$novacron` is the command."""
     return run_program(
         "sh", "-c", line.replace("$novacron", shlex.join(NOVACRON)), cwd=repository.root, **environment
     )

@@ -1,6 +1,6 @@
-"""Each client in `docs/concepts/security-model.md` is refused everything beyond its own permissions.
+"""Each client in `docs/concepts/security-model.md` is denied everything beyond its own permissions.
 
-Who plays a client and what it may do is here by the table's own keys: whoever adds one there adds it here.
+The credentials and checks here use the keys of that table. When you add a client there, add it here too.
 """
 
 import json
@@ -39,10 +39,10 @@ FILE: Final = "sent/peer/ca.crt"
 
 @dataclass(frozen=True, kw_only=True)
 class Credentials:
-    """What somebody has who took a client over."""
+    """The credentials that an attacker would obtain by compromising a client."""
 
     certificate: str | None = None
-    """The folder of it."""
+    """The name of the certificate's directory."""
     token: str = ""
 
     def request(self, endpoint: Endpoint, method: str, path: str, body: str = "") -> int:
@@ -50,7 +50,7 @@ class Credentials:
 
 
 def create_credentials(token_dir: Path) -> Mapping[str, Credentials]:
-    """`folder`: the API's tokens."""
+    """Return each client's credentials, and write the API tokens to `token_dir`."""
     issued = {role.value: tokens.issue_token(role.value, role) for role in tokens.Role}
     for name, token in issued.items():
         (token_dir / name).write_text(token.line)
@@ -119,7 +119,7 @@ REFUSED: Final[Mapping[object, Callable[[Endpoint, Credentials, str], None]]] = 
     STORE: assert_cannot_send_files,
     STORE_ADMIN: assert_no_admin_access,
 }
-"""What a port gives to a client that has no business there."""
+"""The check for each port that applies to clients without permissions on it."""
 
 
 def assert_only_recovery_points(endpoint: Endpoint, client: Credentials, lease: str) -> None:
@@ -184,10 +184,10 @@ ALLOWED: Final[Mapping[object, Callable[[Endpoint, Credentials, str], None]]] = 
     ("admin", API): assert_read_write,
     ("start", API): assert_one_recovery_point,
 }
-"""What a client does where it may do something, and what it may not do there."""
+"""The check for each permitted client and port. It also verifies the limits of that permission."""
 
 TESTED_PORTS: Final = tuple(endpoint for endpoint in AUTHENTICATED_ENDPOINTS if endpoint in REFUSED)
-"""PostgreSQL and Redis run in tests of their own."""
+"""PostgreSQL and Redis have their own tests."""
 
 
 def test_every_client_and_authenticated_port_is_covered(tmp_path: Path) -> None:

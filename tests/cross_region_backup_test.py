@@ -1,3 +1,5 @@
+"""Each production region knows the cross-region backup buckets of the other regions."""
+
 from pathlib import Path
 
 from charts_py.contract.settings.environment import Environment

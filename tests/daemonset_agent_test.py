@@ -1,4 +1,6 @@
-"""What the tree starts are agents: the generated containers' own words, and real processes."""
+"""Run the node agent as a real process, with the arguments, environment and mounts of the generated
+manifests.
+"""
 
 import json
 import os
@@ -45,7 +47,7 @@ ENTRY_POINT = (
     "from dwcp_runtime.cli.runtime import main\n"
     "main()\n"
 )
-"""The image's entry point, where the paths of the mounts and the ports lead elsewhere."""
+"""The image's entry point, patched to use the test's mount directories and ports."""
 
 
 def manifest(region: str, kind: str, name: str) -> dict[str, Any]:
@@ -68,7 +70,7 @@ def config(region: str) -> str:
 
 
 def certificate_names(region: str) -> list[str]:
-    """As the Certificate says; where the operator issues, it takes the agent's name."""
+    """Return the DNS names in the Certificate, or the agent's name where the operator issues certificates."""
     if region.startswith("example/"):
         return [agent_name(*region.split("/"))]
     dns_names: list[str] = manifest(region, "Certificate", f"{names.DWCP}-tls")["spec"]["dnsNames"]
@@ -76,7 +78,7 @@ def certificate_names(region: str) -> list[str]:
 
 
 class Container:
-    """The generated container as a process, its mounts below a folder."""
+    """The generated container as a local process, with its mounts in subdirectories of `directory`."""
 
     def __init__(
         self, region: str, directory: Path, ca: trustme.CA, workload: tuple[str, str] = AGENT
@@ -89,7 +91,7 @@ class Container:
             mount_dir = directory / mount["name"]
             mount_dir.mkdir()
             self.mounts[mount["mountPath"]] = str(mount_dir)
-            volume = volumes.get(mount["name"], {})  # claims have none
+            volume = volumes.get(mount["name"], {})  # PVC templates have no entry in `volumes`
             if "configMap" in volume:
                 config_map = manifest(region, "ConfigMap", volume["configMap"]["name"])
                 for name, text in config_map["data"].items():
@@ -106,14 +108,14 @@ class Container:
         }
 
     def environment(self) -> dict[str, str]:
-        """Exactly what the container gets, and where the image would find Python's modules."""
+        """Return exactly the container's environment, plus the path of the Python modules."""
         variables = {"PYTHONPATH": str(ROOT)}
         for entry in self.spec["env"]:
             variables[entry["name"]] = self.host_path(entry.get("value", "from the pod"))
         return variables
 
     def host_path(self, value: str) -> str:
-        """A path of the container as one of this machine."""
+        """Translate a path in the container to the path on this computer."""
         for path, mount_dir in self.mounts.items():
             if value.startswith(f"{path}/"):
                 return mount_dir + value.removeprefix(path)
@@ -136,7 +138,9 @@ class Container:
             process.communicate()
 
     def probe(self, name: str) -> int:
-        """The status of one of the pod's probes, as the kubelet asks; 0 while nobody answers."""
+        """Run one of the pod's probes as the kubelet does. Return the HTTP status, or 0 without a
+        response.
+        """
         http_get = self.spec[name]["httpGet"]
         url = f"http://127.0.0.1:{self.ports[http_get['port']]}{http_get['path']}"
         try:
@@ -149,7 +153,7 @@ class Container:
 
 
 def wait_until_serving(process: subprocess.Popen[str]) -> list[str]:
-    """What the agent logged until it serves."""
+    """Wait until the agent is serving, and return the events that it has logged."""
     assert process.stderr is not None
     events = []
     for line in process.stderr:

@@ -36,7 +36,7 @@ def checked(defaults, region=""):
 
 
 def generated(defaults, region=""):
-    """PostgreSQL's parameters and the lines of the Redis configuration."""
+    """Return the PostgreSQL parameters and the lines of the Redis configuration."""
     source = checked(defaults, region)
     assert isinstance(source, FleetSource), source
     (loaded_region,) = source.environment.regions

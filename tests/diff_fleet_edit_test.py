@@ -1,4 +1,4 @@
-"""`novacron diff` as the reviewer of an edited fleet file reads it."""
+"""What `novacron diff` shows to the reviewer of an edited fleet file."""
 
 import json
 import shutil

@@ -1,3 +1,5 @@
+"""An edit of a fleet file changes only the generated files that depend on it."""
+
 from pathlib import Path
 
 import pytest
@@ -29,7 +31,7 @@ FEDERATION_FILES = {
         ("FederatedHPA.autoscaling.karmada.io", "-hpa"),
     )
 }
-"""How a federation spreads the API's pods, and how many there are. Its first region has both."""
+"""The files that distribute and scale a federation's API pods. They are all in its first region."""
 
 
 @pytest.fixture
@@ -96,7 +98,7 @@ def test_new_region_changes_only_region_lists_and_restarts_no_other_pods(reposit
 
 
 def pod_templates(repository):
-    """Of each object that has one, by path: a pod restarts when its template changes, and not otherwise."""
+    """Return the pod templates by path. A pod restarts only when its template changes."""
     templates = {}
     for path, content in repository.generated_files().items():
         if path.startswith("generated/") and b"template:" in content:

@@ -1,4 +1,4 @@
-"""What people type by a page: the commands for a cluster, and the rights that these need."""
+"""Parse the commands in the docs, and derive the RBAC permissions that kubectl and velero commands need."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _KINDS: Final = {
     "redis.redis.opstreelabs.in": "redisclusters",
     names.API_GROUP: "novacronregions",
 }
-"""By API group."""
+"""Resource names by API group."""
 
 _SHORT_NAMES: Final = {
     "deploy": "deployments",
@@ -43,7 +43,7 @@ _SHORT_NAMES: Final = {
     "vpa": "verticalpodautoscalers",
 }
 _CLUSTER_SCOPED: Final = ("nodes", "namespaces", "persistentvolumes")
-"""Kinds that are in no namespace."""
+"""Resources that have no namespace."""
 
 _OPTIONS_WITH_VALUE: Final = (
     "--context",
@@ -60,19 +60,23 @@ _OPTIONS_WITH_VALUE: Final = (
 
 @dataclass(frozen=True, kw_only=True)
 class Permission:
+    """One RBAC verb on one resource."""
+
     group: str
     resource: str
-    """With its subresource."""
+    """Includes the subresource, if any."""
     verb: str
     namespace: str
-    """Empty for what is in none."""
+    """Empty for a cluster-scoped resource."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Command:
+    """A command that a page tells the reader to run."""
+
     argv: tuple[str, ...]
     offset: int
-    """Where in the page its code begins."""
+    """The offset in the page at which the command's code block or span starts."""
 
     @property
     def text(self) -> str:
@@ -83,7 +87,9 @@ class Command:
         return self._value("--context" if self.argv[0] == "kubectl" else "--kubecontext")
 
     def permissions(self) -> Iterator[Permission]:
-        """Raises KeyError for what isn't known here."""
+        """Yield the permissions that the command needs. Raises KeyError for an unknown command or
+        resource.
+        """
         program, *arguments = self.argv
         arguments = arguments[: arguments.index("--")] if "--" in arguments else arguments
         args = [
@@ -100,7 +106,7 @@ class Command:
 
 
 def parse_commands(page: str, programs: tuple[str, ...] = PROGRAMS) -> Iterator[Command]:
-    """Every command of these programs in a page's examples and between its words."""
+    """Yield every command of these programs in a page's shell blocks and inline code."""
     for match in re.finditer(
         r"^ *```bash\n(.*?)^ *```$|(?<!`)`([^`\n]+)`(?!`)", page, re.MULTILINE | re.DOTALL
     ):
@@ -126,7 +132,10 @@ def _commands(line: str, programs: tuple[str, ...]) -> Iterator[tuple[str, ...]]
 
 
 def _permission(word: str, verb: str, namespace: str, subresource: str = "") -> Permission:
-    """Of `pod`, `cluster.postgresql.cnpg.io` or `deployment/novacron-api`. A variable is a pod."""
+    """Return the permission for `pod`, `cluster.postgresql.cnpg.io` or `deployment/novacron-api`.
+
+    A shell variable is assumed to name a pod.
+    """
     word = "pod" if word.startswith("$") else word
     name, _, group = word.partition("/")[0].partition(".")
     spellings = {name, f"{name}s", _SHORT_NAMES.get(name, "")}

@@ -1,4 +1,4 @@
-"""The shell examples of the README and the pages, typed as a newcomer would, in one shell."""
+"""Extract the shell examples from the README and the docs, and run them in one shell as a reader would."""
 
 from __future__ import annotations
 
@@ -21,16 +21,19 @@ _BLOCK: Final = re.compile(
     r"^( *)```bash\n(.*?)^\1```$(?:\n\n\1```\n(.*?)^\1```$)?", re.MULTILINE | re.DOTALL
 )
 _VARIABLE_OUTPUT: Final = re.compile(r"\.\.\.|\b[0-9a-f]{16}\b|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d+(?=[,}])")
-"""What is another one each time: what a page leaves out, an id, a time, a number in JSON."""
+"""Output that differs between runs: an ellipsis in the docs, an ID, a timestamp or a number in JSON."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Example:
+    """A shell block of a page, and the output block that follows it."""
+
     text: str
     shown: str = ""
-    """What the page says that it prints."""
+    """The output that the page shows."""
 
     def matches_output(self, output: str) -> bool:
+        """Return whether `output` has every line that the page shows, ignoring the variable parts."""
         lines = [".*".join(map(re.escape, _VARIABLE_OUTPUT.split(line))) for line in self.shown.splitlines()]
         return all(re.search(line, output) for line in lines)
 
@@ -46,21 +49,22 @@ def every_example(page: str) -> list[Example]:
 
 
 def examples(page: str, substring: str) -> list[str]:
-    """The text of those that have these words."""
+    """Return the text of the page's examples that contain `substring`."""
     return [example.text for example in every_example(page) if substring in example.text]
 
 
 def activated_environment() -> dict[str, str]:
-    """The environment of a shell in which `. .venv/bin/activate` was typed."""
+    """Return the environment of a shell after `. .venv/bin/activate`."""
     path = f"{ROOT / '.venv/bin'}:{os.environ['PATH']}"
     return {**os.environ, "PYTHONPATH": str(ROOT), "PATH": path}
 
 
 def run_examples(steps: Iterable[Example], directory: Path) -> str:
-    """Type them one after the other in `folder`, and end what they have started. All that they print.
+    """Run the examples in order in `directory`, stop their background jobs, and return all output.
 
-    `folder` gets the tools of the checkout. The ports of pages are fixed, so the shell has a network of its
-    own; where none can be had, one runs at a time. No process may be left behind.
+    `directory` gets links to the checkout's tools. The examples use fixed ports, so the shell runs in its own
+    network namespace. Where that is unavailable, a lock lets only one shell run at a time. The test fails if
+    a process is left behind.
     """
     (directory / ".novacron").mkdir()
     (directory / ".novacron/bin").symlink_to(ROOT / ".novacron/bin")
@@ -111,7 +115,7 @@ def _run_example(example: Example, shell: subprocess.Popen[str], directory: Path
 
 @cache
 def _network_namespace_prefix() -> tuple[str, ...]:
-    """What begins a command that shall have one; nothing where the system gives none."""
+    """Return the command prefix that creates a network namespace, or nothing if the system forbids it."""
     setup = ("sh", "-c", 'ip link set lo up && exec "$@"', "sh")
     command = ("unshare", "--user", "--map-root-user", "--net", *setup)
     try:

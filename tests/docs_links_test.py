@@ -1,3 +1,5 @@
+"""Check the relative links and anchors in all Markdown files, and that no example leaks a token."""
+
 import os
 import re
 from collections.abc import Iterator
@@ -20,7 +22,7 @@ def pages() -> Iterator[Path]:
 
 @cache
 def anchors(page: Path) -> frozenset[str]:
-    """Those that GitHub gives to the page's headings."""
+    """Return the anchors that GitHub generates for the page's headings."""
     text = re.sub(r"^```.*?^```", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
     slugs: set[str] = set()
     for heading in re.findall(r"^#+ +(.+?) *$", text, re.MULTILINE):
@@ -34,7 +36,7 @@ def anchors(page: Path) -> frozenset[str]:
 
 
 def problem(page: Path, link: str) -> str | None:
-    """Why a link of `page` leads nowhere; None where it leads somewhere, or out of the repository."""
+    """Return why a link in `page` is broken, or None if it resolves or is external."""
     if re.match(r"[a-z]+:", link):
         return None
     path, _, anchor = link.partition("#")
@@ -54,7 +56,7 @@ def test_every_relative_link_resolves(page: Path):
 
 @pytest.mark.parametrize("page", list(pages()), ids=lambda page: page.relative_to(ROOT).as_posix())
 def test_no_example_passes_a_token_on_the_command_line(page: Path):
-    """They see the options of its programs."""
+    """Every user of a computer can see the arguments of its processes."""
     assert re.findall(r"(?:-H|--header|-u|--user) *[\"'](?:Authorization|\$).*", page.read_text()) == []
 
 

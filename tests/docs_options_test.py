@@ -1,4 +1,4 @@
-"""Pages have no tables of options. They send people to `--help`, which has what they type."""
+"""Every option that the docs use appears in the command's `--help`, to which the docs refer readers."""
 
 import contextlib
 import io
@@ -23,7 +23,7 @@ def help_of(*argv: str) -> str:
 
 
 def unknown_options(command: Command) -> set[str]:
-    """The options that the help of a command doesn't have."""
+    """Return the options of `command` that its help does not list."""
     known = command.argv[:1]
     for word in command.argv[1:]:
         # The help lists a subcommand as "name" or "name (alias)".
@@ -37,7 +37,7 @@ def unknown_options(command: Command) -> set[str]:
 
 @pytest.mark.slow
 def test_every_option_in_the_docs_is_in_the_help_of_its_command():
-    """Other programs are read, too: some have a namespace `novacron`."""
+    """Other programs are parsed too, so that their argument `novacron` is not mistaken for a command."""
     problems = [
         (page.name, command.text, missing)
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))

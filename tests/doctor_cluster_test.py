@@ -1,4 +1,4 @@
-"""`novacron doctor --cluster`, by the real kubectl, of a Kubernetes API that is made up."""
+"""`novacron doctor --cluster` with the real kubectl and a fake Kubernetes API server."""
 
 import json
 import os
@@ -33,18 +33,18 @@ def failure(code: int, reason: str) -> tuple[int, dict[str, Any]]:
 
 
 class FakeCluster(ThreadingHTTPServer):
-    """It has everything, but for the paths that it `refuses`. Its pods run at once."""
+    """An API server that has every resource except the paths in `failures`. Its pods start immediately."""
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.failures = {CILIUM_PATH: MISSING}
         self.objects: dict[str, dict[str, Any]] = {}
-        """What clients have made in it, by path."""
+        """The objects that clients have created and not deleted, by path."""
         self.created_paths: list[str] = []
-        """The paths of all that they ever made."""
+        """The paths of all objects that clients have ever created."""
         self.enforces_policies = True
         self.waiting: dict[str, str] | None = None
-        """Why its pods don't run."""
+        """If set, the `waiting` state that keeps the pods from running."""
 
     def create(self, path: str, manifest: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         object_path = f"{path}/{manifest['metadata']['name']}"
@@ -55,13 +55,13 @@ class FakeCluster(ThreadingHTTPServer):
         return 201, manifest
 
     def delete(self, path: str) -> tuple[int, dict[str, Any]]:
-        """With all that is below it."""
+        """Delete an object and everything under its path."""
         suffix = path[path.index("/namespaces/") :]
         self.objects = {each: manifest for each, manifest in self.objects.items() if suffix not in each}
         return 200, {"kind": "Status", "apiVersion": "v1", "status": "Success"}
 
     def pod(self, name: str) -> dict[str, Any]:
-        """As the kubelet would describe it."""
+        """Return a pod with the status that the kubelet would report."""
         if self.waiting is not None:
             return {"status": {"containerStatuses": [{"state": {"waiting": self.waiting}}]}}
         isolated = self.enforces_policies and any("networkpolicies" in each for each in self.objects)
@@ -89,7 +89,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = b""
-        # kubectl doesn't know how long its standard input is.
+        # kubectl uses chunked encoding, because it does not know the length of its standard input.
         while size := int(self.rfile.readline(), 16):
             body += self.rfile.read(size)
             self.rfile.readline()
@@ -109,7 +109,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(data)
 
     def log_message(self, format: str, *arguments: object) -> None:
-        """Nobody reads it."""
+        """Suppress the request log."""
 
 
 @pytest.fixture
@@ -139,7 +139,7 @@ def doctor(kubeconfig: Path, *argv: str, path: str = PATH) -> subprocess.Complet
 
 
 def start_doctor(kubeconfig: Path, *argv: str, path: str = PATH) -> subprocess.Popen[str]:
-    """It runs in a folder that has the fleet and no tools of its own."""
+    """Start the command in a directory that has the fleet but no built tools."""
     directory = kubeconfig.parent
     if not (directory / "fleet").exists():
         (directory / "fleet").symlink_to(ROOT / "fleet")
@@ -212,7 +212,7 @@ def test_missing_kubectl_is_reported_as_a_missing_tool(kubeconfig: Path) -> None
 
 
 def run_policy_probe(kubeconfig: Path) -> tuple[int, dict[str, Any]]:
-    """The exit code, and what the report says of network policies."""
+    """Run the network policy probe, and return the exit code and the result of that check."""
     result = doctor(kubeconfig, "eu-west-1", "--json", OPTION)
     checks = {each["name"]: each for each in json.loads(result.stdout)}
     return result.returncode, checks["network policies"]

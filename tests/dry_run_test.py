@@ -1,4 +1,6 @@
-"""`novacron dry-run` against a real API server: what no check of ours finds, and that nothing changes."""
+"""`novacron dry-run` against a real API server: it finds what offline validation misses, and changes
+nothing.
+"""
 
 import json
 import sys
@@ -126,7 +128,7 @@ def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
 def test_unknown_field_is_reported_unless_the_change_also_updates_its_crd(
     tmp_path: Path, cluster: ControlPlane
 ):
-    """In a cluster that runs the region already, one of whose kinds gets a new field."""
+    """The cluster already has the region's CRDs and admission policies, and one kind gets a new field."""
     repository = Repository.copy(tmp_path, only="example")
     files = sorted((tmp_path / "generated/example/local").rglob("*.yaml"))
     for prefix in ("Namespace_", "CustomResourceDefinition", "ValidatingAdmissionPolicy"):

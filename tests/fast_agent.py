@@ -1,5 +1,4 @@
-"""`dwcp-runtime` whose consensus agent looks at its group ten times as often: a program for tests, which wait
-for what it does."""
+"""Run `dwcp-runtime` with the consensus agent's intervals divided by ten, so that tests wait less."""
 
 from dwcp_runtime.cli import runtime
 from dwcp_runtime.consensus import agent, cluster_recorder, observe

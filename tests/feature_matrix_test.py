@@ -1,4 +1,4 @@
-"""Users combine settings that no fleet file here combines: any two of them must go together."""
+"""Any two fleet settings can be combined, including pairs that no fleet file in this repository uses."""
 
 import functools
 import itertools
@@ -69,7 +69,7 @@ SETTINGS: Final[Mapping[str, tuple[Any, ...]]] = {
     "argocd.namespace": (None, "gitops"),
     "argocd.project": (None, "platform"),
 }
-"""What users turn in a fleet file, by its path there, and what to; None is left out."""
+"""The values to test for each setting, by its path in the fleet file. None omits the setting."""
 
 FACTORS: Final[Mapping[str, tuple[Any, ...]]] = {
     **SETTINGS,
@@ -80,13 +80,13 @@ FACTORS: Final[Mapping[str, tuple[Any, ...]]] = {
     "nodes": ("none", "room", "groups"),
     "regions": (1, 2, 5),
 }
-"""With what takes more than one value of the file. The first value is always the plain one."""
+"""`SETTINGS`, plus features that involve several settings. The first value is always the baseline."""
 
 ENVIRONMENT: Final = "lab"
 
 
 def pairwise() -> Iterator[Choices]:
-    """Few choices in which every two values of two factors meet. Always the same ones."""
+    """Yield a small, deterministic set of choices that covers every pair of values of any two factors."""
     rng = random.Random(0)
 
     def pairs(row: Mapping[str, int]) -> set[Any]:
@@ -109,7 +109,7 @@ def pairwise() -> Iterator[Choices]:
 
 
 def single() -> Iterator[Choices]:
-    """Each value alone, everything else plain."""
+    """Yield each value on its own, with all other factors at their baseline."""
     baseline = {name: values[0] for name, values in FACTORS.items()}
     for name, values in FACTORS.items():
         for value in values[1:]:
@@ -117,7 +117,7 @@ def single() -> Iterator[Choices]:
 
 
 def fleet(choices: Choices) -> dict[str, Any]:
-    """The fleet file that says so, but for what can't go together."""
+    """Return the fleet file for `choices`, adjusted where two settings are incompatible."""
     settings = {name: choices[name] for name in SETTINGS}
     if settings["defaults.api.strategy"] != "rolling":
         settings["defaults.monitoring.prometheus"] = True
@@ -139,7 +139,7 @@ def fleet(choices: Choices) -> dict[str, Any]:
 
 
 def region(choices: Choices, position: int) -> dict[str, Any]:
-    """One entry of `regions`: what can't be the same in two of them."""
+    """Return one entry of `regions`, with the settings that must differ between regions."""
     name = f"lab-{position}"
     network = dict(choices["cidrs"])
     if choices["endpoint"]:
@@ -155,7 +155,7 @@ def region(choices: Choices, position: int) -> dict[str, Any]:
 
 
 def node_settings(choices: Choices) -> dict[str, Any]:
-    """Who scales the cluster's nodes: on AWS one of two autoscalers, elsewhere nobody of ours."""
+    """Return the node settings: one of the two autoscalers on AWS, and only spare pods elsewhere."""
     if choices["nodes"] == "room" or choices["defaults.provider"] != "aws":
         return {"sparePods": 3}
     max_nodes = choices["defaults.agent.maxNodes"]
@@ -169,20 +169,20 @@ def node_settings(choices: Choices) -> dict[str, Any]:
 
 
 def bucket(choices: Choices, name: str) -> dict[str, str]:
-    """A bucket as the provider wants it."""
+    """Return a bucket with the fields that the provider requires."""
     account = {"account": "novacron1"} if choices["defaults.provider"] == "azure" else {}
     return {"name": name, "region": "eu-west-1", **account}
 
 
 def load_environments(directory: Path, choices: Choices) -> tuple[Environment, ...]:
-    """The environment, read as users' files are: JSON is YAML."""
+    """Write the fleet file as JSON, which is valid YAML, and load it like a user's file."""
     file = directory / f"{ENVIRONMENT}.yaml"
     file.write_text(json.dumps(fleet(choices)))
     return read_fleet([file])
 
 
 def manifests_by_layer(region: Region) -> dict[str, list[Manifest]]:
-    """All objects of a region, by part."""
+    """Return all objects of a region, by layer."""
     return {
         layer: [manifest for manifests in components.values() for manifest in manifests]
         for layer, components in region_layers.manifests(region).items()
@@ -190,7 +190,7 @@ def manifests_by_layer(region: Region) -> dict[str, list[Manifest]]:
 
 
 def describe(choices: Choices) -> str:
-    """What a failure shows: the choices that aren't plain."""
+    """Return the test ID: the choices that differ from the baseline."""
     return ", ".join(f"{name}={value}" for name, value in choices.items() if value != FACTORS[name][0])
 
 
@@ -203,7 +203,7 @@ IMMEDIATELY_HEALTHY_KINDS: Final = {
     *("MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding"),
     *("ConfigMap", "NetworkPolicy", "OverridePolicy", "FederatedHPA"),
 }
-"""Kinds that Argo CD finds well as soon as they are there."""
+"""Kinds that Argo CD considers healthy as soon as they exist."""
 
 
 @pytest.mark.parametrize("choices", CASES, ids=describe)

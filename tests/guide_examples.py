@@ -19,7 +19,7 @@ RUN_BY: Final = {
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
     "velero backup create try": "tests/recovery/scenario.py",
 }
-"""By the words of an example, the file that has the same words and runs it."""
+"""The file that contains and runs each example, by a substring of the example."""
 
 NEEDS_A_CLOUD: Final = {
     "velero install": "a bucket, and pods for its server",
@@ -32,14 +32,15 @@ NEEDS_A_CLOUD: Final = {
     "argocd cluster rm": "a second cluster, in the place of a lost one",
     "cronjob/novacron-drill": "backups in a bucket",
 }
-"""By the words of an example, what it can't be run without."""
+"""What each untested example requires, by a substring of the example."""
 
 
 def example(substring: str) -> str:
+    """Return the only example that contains `substring`."""
     (script,) = every_example(substring)
     return script
 
 
 def every_example(substring: str = "") -> list[str]:
-    """The examples of all these pages that have these words."""
+    """Return the examples of all these guides that contain `substring`."""
     return [script for page in PAGES for script in examples(page, substring)]

@@ -1,3 +1,5 @@
+"""`novacron package helm`, and the resulting chart as the real Helm renders it."""
+
 import pytest
 import yaml
 
@@ -11,7 +13,7 @@ HELM = ROOT / ".novacron" / "bin" / "helm"
 
 @pytest.fixture
 def repository(tmp_path, monkeypatch):
-    """The current directory, as after `novacron synth`."""
+    """A copy of the repository as the working directory, in the state after `novacron synth`."""
     repository = Repository.copy(tmp_path / "repository")
     record_up_to_date(repository.root)
     monkeypatch.chdir(repository.root)
@@ -42,7 +44,7 @@ def package(*argv):
 
 @pytest.mark.slow
 def test_federated_regions_are_skipped_by_default_and_refused_by_name(chart, tmp_path, capsys):
-    """Their API comes from Karmada."""
+    """Karmada deploys their API."""
     assert (chart / "regions/production/us-east-1").is_dir()
     assert not (chart / "regions/production/eu-west-1").exists()
     capsys.readouterr()

@@ -1,4 +1,4 @@
-"""`novacron` inside the process of the tests, where Python and Node start once for all runs."""
+"""Run `novacron` inside the test process, so that Python and Node.js start only once for all runs."""
 
 import contextlib
 import io
@@ -20,7 +20,7 @@ def novacron(repository: Repository, *argv: str) -> subprocess.CompletedProcess[
 
 
 def novacron_output(repository: Repository, *argv: str, code: int = 0) -> str:
-    """What a run says that ends with `code`."""
+    """Run the command, assert that it exits with `code`, and return its standard output."""
     result = novacron(repository, *argv)
     assert result.returncode == code, result.stdout + result.stderr
     return result.stdout

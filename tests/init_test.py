@@ -1,4 +1,4 @@
-"""A fleet in a repository of one's own, begun by `novacron init`, at the top of Git's or below it."""
+"""A fleet repository created by `novacron init`, at the root of a Git repository or in a subdirectory."""
 
 import json
 import re
@@ -18,7 +18,7 @@ def repository(tmp_path):
 
 
 def argocd_source_paths(fleet):
-    """Every folder that Argo CD is told to deliver, also by the parameters of generators and programs."""
+    """Return every directory that Argo CD syncs, including those in generator and Jsonnet parameters."""
     return {
         path
         for name, content in fleet.generated_files().items()
@@ -28,7 +28,7 @@ def argocd_source_paths(fleet):
 
 
 def test_new_repository_synthesizes_without_manual_edits(repository):
-    """Each file says where it comes from, and which command makes it: not every repository has a Makefile."""
+    """Each file's header names its source and `novacron synth`, because a repository may have no Makefile."""
     output = novacron_output(repository, "init")
     assert f"created  {FLEET}" in output
     assert "  novacron synth" in output

@@ -1,4 +1,4 @@
-"""The region that tests begin with."""
+"""The default region for tests."""
 
 from typing import Any
 
@@ -6,7 +6,7 @@ from charts_py.contract.region import Region
 
 
 def lab(**settings: Any) -> Region:
-    """A small region with every default but `settings`."""
+    """Return a small region that has default values for everything except `settings`."""
     return Region(
         **{"environment": "lab", "name": "lab-1", "cluster": "lab-1", "version": "3.0.0", **settings}
     )

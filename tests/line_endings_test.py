@@ -1,4 +1,6 @@
-"""Git as Windows sets it up must leave the tree as it is: every run compares it byte by byte."""
+"""Git with `core.autocrlf`, as on Windows, must not change generated files, which are compared byte for
+byte.
+"""
 
 import pytest
 

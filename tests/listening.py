@@ -1,4 +1,4 @@
-"""On which addresses a process listens, for the tests of what others reach."""
+"""List the TCP addresses on which a process listens. Run as `python -m tests.listening PID`."""
 
 import ipaddress
 import sys
@@ -9,7 +9,7 @@ _STATE_LISTEN = "0A"
 
 
 def listening_addresses(pid: int) -> set[str]:
-    """The addresses, each with its port: `127.0.0.1:8080`, `0.0.0.0:8081` or `:::8081`."""
+    """Return the addresses with their ports, such as `127.0.0.1:8080`, `0.0.0.0:8081` or `:::8081`."""
     links = (link.readlink() for link in Path(f"/proc/{pid}/fd").iterdir() if link.is_symlink())
     sockets = {str(target).removeprefix("socket:[").removesuffix("]") for target in links}
     addresses = set()
@@ -23,7 +23,7 @@ def listening_addresses(pid: int) -> set[str]:
 
 
 def _address(text: str) -> str:
-    """The kernel writes words of four bytes in the order of this machine."""
+    """Decode an address, which the kernel prints as 32-bit words in host byte order."""
     chunks = [text[start : start + 8] for start in range(0, len(text), 8)]
     packed = b"".join(int(chunk, 16).to_bytes(4, sys.byteorder) for chunk in chunks)
     return str(ipaddress.ip_address(packed))

@@ -1,3 +1,5 @@
+"""The committed jsii archive matches its TypeScript source."""
+
 import runpy
 import sys
 import tarfile

@@ -1,4 +1,7 @@
-"""The contract says who asks whom for what, and policies refuse the rest: so it must be what programs ask."""
+"""The programs send exactly the HTTP requests that the contract lists in `FLOWS`.
+
+The generated policies deny all other requests, so the list must match what the programs do.
+"""
 
 import asyncio
 import ssl
@@ -40,14 +43,14 @@ HOST = "127.0.0.1"
 
 
 class RequestRecorder:
-    """What a port was asked. It answers everything with an empty object."""
+    """A server that records requests. It responds with an empty JSON object, or proxies to `upstream`."""
 
     def __init__(self, upstream: str | None = None, *, drop_path: str | None = None) -> None:
         self.requests: set[tuple[str, str]] = set()
         self._upstream = upstream
-        """What answers in its place."""
+        """The URL of the server that handles the requests, if any."""
         self._drop_path = drop_path
-        """The first answer of this path never arrives."""
+        """The first response for this path is dropped."""
         self.port = 0
 
     @asynccontextmanager
@@ -87,7 +90,7 @@ def declared_requests(source: Workload, target: Workload) -> tuple[AllowedReques
 
 
 def assert_matches_contract(recorder: RequestRecorder, declared: tuple[AllowedRequest, ...]) -> None:
-    """Everything that was asked is in the contract, and everything in the contract was asked."""
+    """Assert that every request is in the contract, and that every entry of the contract was requested."""
     allowed = {(method, ask.path) for ask in declared for method in ask.methods}
     used = {
         request: {each for each in allowed if each[0] == request[0] and fnmatchcase(request[1], each[1])}
@@ -102,7 +105,7 @@ def test_api_requests_to_agents_and_consensus_match_the_contract(etcd: Etcd) -> 
     async def scenario() -> None:
         async with (
             serving(etcd.client_url) as real,
-            # Whoever doesn't hear whether his key was made asks what the lease has.
+            # A client that loses the response to its transaction then reads the keys of its lease.
             RequestRecorder(real.base, drop_path=http_paths.CONSENSUS_TRANSACTIONS).listening() as member,
             RequestRecorder().listening() as agent,
             RequestRecorder().listening() as store,
@@ -115,7 +118,7 @@ def test_api_requests_to_agents_and_consensus_match_the_contract(etcd: Etcd) -> 
             asker = StatusCollector(places)
             await asker.collect()
             await asker.close()
-            # One of them does the orders and the other waits, until the first has kept its lease once.
+            # One server runs the jobs and the other stands by. Wait until the first has renewed its lease.
             async with (
                 running_api(store.port, member=member.port),
                 running_api(store.port, member=member.port) as api,

@@ -1,3 +1,7 @@
+"""Every shell example in the operations guides is run by a test, or is listed with the reason why it is
+not.
+"""
+
 import pytest
 
 from tests.doc_examples import activated_environment

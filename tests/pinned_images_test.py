@@ -1,3 +1,5 @@
+"""A region with `imagePolicy` passes validation only if all of its container images are pinned by digest."""
+
 import pytest
 
 from tests.repository import Repository

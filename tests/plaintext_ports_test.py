@@ -1,3 +1,5 @@
+"""Programs that run without TLS listen only on loopback by default."""
+
 import pytest
 
 from charts_py.contract.processes import commands

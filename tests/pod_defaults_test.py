@@ -1,4 +1,4 @@
-"""What a fleet adds to pods reaches all of them, also those that operators make."""
+"""Fleet-wide pod and image settings reach every pod, including pods that third-party operators create."""
 
 from dataclasses import replace
 
@@ -15,7 +15,7 @@ REGIONS = [region for each in read_fleet(ROOT / "fleet") for region in each.regi
 
 
 def images_in(value):
-    """Every image that an object names, at whatever place."""
+    """Return every container image that an object names, at any depth."""
     if isinstance(value, dict):
         images = [
             each for key, each in value.items() if key in ("image", "imageName") and isinstance(each, str)
@@ -31,7 +31,7 @@ def with_defaults(region, **settings):
 
 
 def workloads_of(region):
-    """All objects that bring pods, each with the account that its pods have."""
+    """Return each object that results in pods, paired with the ServiceAccount that it names, or None."""
     objects = [
         each
         for components in region_layers.manifests(region).values()

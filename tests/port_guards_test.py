@@ -1,6 +1,6 @@
-"""The table of ports in `docs/concepts/security-model.md`, held to what the region's programs answer.
+"""Check the table of ports in `docs/concepts/security-model.md` against the running programs.
 
-Each text of the table has its proof here: whoever changes one changes the other.
+Each access requirement in the table has a check here. When you change one, change the other.
 """
 
 import http.client
@@ -38,11 +38,11 @@ from tests.repository import ROOT, run_program
 REGION: Final = "production/us-east-1"
 HOST: Final = "kvm-1.example"
 STORE_TOKEN: Final = "0123456789abcdef" * 4
-"""As `Container` has it."""
+"""The token that `Container` writes."""
 TIMEOUT_SECONDS: Final = 60.0
 
 ADMIN_PORTS: Final = frozenset({ports.DWCP_ADMIN})
-"""Whom it takes orders from depends on where they come from: `node_agent/admin_test.py` holds these rows."""
+"""Access to these ports depends on the client's address. `node_agent/admin_test.py` checks their rows."""
 
 ROWS: Final = [
     (app, port)
@@ -54,7 +54,7 @@ ROWS: Final = [
 
 @dataclass(frozen=True, kw_only=True)
 class Endpoint:
-    """A port of a program that runs, and the certificates of whoever knocks."""
+    """A port of a running program. `keys` has a certificate directory for each client identity."""
 
     app: str
     host: str
@@ -64,7 +64,7 @@ class Endpoint:
     def get(
         self, path: str, method: str = "GET", *, identity: str | None = None, token: str = "", body: str = ""
     ) -> tuple[int, str]:
-        """Status and body, for whoever has the certificate in this folder, or for somebody without any."""
+        """Return the status and body of a request with the certificate of `identity`, or without TLS."""
         connection = (
             http.client.HTTPSConnection(self.host, self.port, timeout=10, context=self._context(identity))
             if identity
@@ -86,19 +86,19 @@ class Endpoint:
         return context
 
     def accepts_tls(self, identity: str | None) -> bool:
-        """Whether a TLS connection with the certificate in this folder stays open; without one for None."""
+        """Return whether the port accepts a TLS client with the certificate of `identity`, or without one."""
         context = self._context(identity)
         with socket.create_connection((self.host, self.port), timeout=10) as connection:
             try:
                 with context.wrap_socket(connection) as wrapped:
-                    # TLS 1.3 tells a client only now that it is refused.
+                    # In TLS 1.3, the client learns of a rejection only after the handshake.
                     wrapped.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
                     return wrapped.recv(1) != b""
             except (ssl.SSLError, ConnectionError):
                 return False
 
     def send_file(self, identity: str) -> tuple[int, str]:
-        """How `dwcp send` ends with the certificate in this folder, and what it says."""
+        """Run `dwcp send` with the certificate of `identity`, and return its exit code and standard error."""
         argv = ["send", str(self.keys / "region" / "ca.crt"), f"{self.host}:{self.port}/sent/{identity}"]
         argv += [
             "--tls",
@@ -176,7 +176,7 @@ CHECKS: Final[Mapping[str, Callable[[Endpoint], None]]] = {
     "client certificate that names a configured region": check_region_certificate,
     PORT_GUARDS[names.CONSENSUS][ports.CONSENSUS_HTTP].authentication: check_key_certificate,
 }
-"""By what a port asks for. Where that is nothing, by what it shows as well."""
+"""The check for each access requirement. For open ports, the key also says what the port exposes."""
 
 
 def check_for(app: str, port: Port) -> Callable[[Endpoint], None]:
@@ -201,7 +201,7 @@ def test_each_port_enforces_its_documented_access_requirement(tmp_path: Path) ->
 
 @contextmanager
 def running_programs(root: Path) -> Iterator[Mapping[tuple[str, Port], Endpoint]]:
-    """Every program, started as the tree does it but for addresses and folders."""
+    """Start every program as the manifests do, except for addresses and directories."""
     ca, keys = trustme.CA(), root / "keys"
     (peer, *_) = load(AgentConfig, yaml.safe_load(config(REGION))).peers
     peer_name = agent_name(REGION.partition("/")[0], peer.region)

@@ -1,3 +1,5 @@
+"""A real PostgreSQL server accepts the generated parameters."""
+
 import os
 import pwd
 import shutil
@@ -16,7 +18,7 @@ Program = Callable[..., str]
 
 @pytest.fixture
 def data() -> Iterator[Path]:
-    """A folder of the user who runs the server: outside of pytest's own, which only its user may enter."""
+    """A directory owned by the server's user. It is outside pytest's, which only pytest's user can enter."""
     with tempfile.TemporaryDirectory(prefix="novacron-postgresql-") as directory:
         if os.getuid() == 0:
             shutil.chown(directory, "postgres")
@@ -25,7 +27,7 @@ def data() -> Iterator[Path]:
 
 @pytest.fixture
 def program() -> Program:
-    """Runs one of PostgreSQL's programs. Its server refuses to be root."""
+    """A function that runs a PostgreSQL program. The server refuses to run as root."""
     bin_dirs = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(path.parent.name))
     if not bin_dirs:
         pytest.skip("PostgreSQL is not installed: apt-get install postgresql")

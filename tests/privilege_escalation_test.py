@@ -1,3 +1,5 @@
+"""No combination of settings lets viewers or operators gain permissions beyond their RBAC roles."""
+
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

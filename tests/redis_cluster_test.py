@@ -1,3 +1,5 @@
+"""Run six real Redis servers with the generated configuration and TLS settings."""
+
 import ssl
 import time
 from collections.abc import Callable, Iterator
@@ -45,24 +47,24 @@ tls-port {port}
 dir {directory}
 include {tls}/redis-additional.conf
 """
-"""What the operator's image writes for such a server, with addresses and folders of this machine."""
+"""The configuration that the Redis operator's image writes, with this test's addresses and directories."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster:
-    """The servers by their addresses, and the folder that stands for the Secret and the ConfigMap."""
+    """The servers by address, and the directory that stands in for the Secret and the ConfigMap."""
 
     servers: dict[str, Process]
     tls: Path
     ca: certificate_issuer.KeyPair
 
     def cli(self, host: str, *command: str) -> str:
-        """What a server answers, as its own redis-cli tells it."""
+        """Run `redis-cli` against a server, and return its output."""
         argv = ["redis-cli", "-h", host, "-p", str(PORT), "--tls", "--cacert", f"{self.tls}/ca.crt"]
         return run_program(*argv, "-a", "secret", "--no-auth-warning", *command).stdout.strip()
 
     def masters(self, host: str) -> set[str]:
-        """Addresses of the masters that serve keys, as `host` sees them."""
+        """Return the addresses of the masters that serve slots, as `host` sees them."""
         rows = [line.split() for line in self.cli(host, "cluster", "nodes").splitlines()]
         return {
             row[1].partition(":")[0]

@@ -1,3 +1,5 @@
+"""`novacron release`: set the version and the image digests in fleet files."""
+
 import json
 
 import pytest
@@ -14,7 +16,7 @@ ALL_DIGESTS = [word for image in IMAGES for word in ("--digest", f"{image}={DIGE
 
 @pytest.fixture
 def repository(tmp_path):
-    """Two environments, saved by an editor of Windows."""
+    """Two environments, saved with a BOM and CRLF as a Windows editor does."""
     (tmp_path / "fleet").mkdir()
     for name in ("lab", "shop"):
         text = "\ufeff" + FLEET.replace("{name}", name)
@@ -27,12 +29,12 @@ def files(repository):
 
 
 def regions(repository):
-    """The region of each environment."""
+    """Return the region of each environment."""
     return {each.name: each.regions[0] for each in read_fleet(repository.root / "fleet")}
 
 
 def refused(repository, *argv):
-    """What `novacron release` says when it changes nothing."""
+    """Run `novacron release`, assert that it fails without changing a file, and return standard error."""
     before = files(repository)
     result = repository.novacron("release", *argv)
     assert result.returncode == exit_codes.BAD_INPUT

@@ -1,4 +1,4 @@
-"""A copy of this repository for a test that runs the real command in it."""
+"""Run programs in tests, and run the real `novacron` command in a copy of this repository."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ GIT_ENVIRONMENT = {
     "GIT_CONFIG_GLOBAL": os.devnull,
     "GIT_CONFIG_NOSYSTEM": "1",
 }
-"""Neither the user's nor the machine's settings (hooks, signing, another default branch) take part."""
+"""Isolates Git from user and system settings, such as hooks, signing and the default branch."""
 
 
 def run_program(
     *command: str | Path, cwd: Path = ROOT, **environment: str
 ) -> subprocess.CompletedProcess[str]:
-    """A program at its end, which finds the modules of this checkout."""
+    """Run a program to completion with this checkout on its PYTHONPATH, and capture its output."""
     variables = {**os.environ, "PYTHONPATH": str(ROOT), **environment}
     return subprocess.run(command, cwd=cwd, env=variables, capture_output=True, text=True, timeout=600)
 
 
 def program_output(*command: str | Path, cwd: Path = ROOT, **environment: str) -> str:
-    """What a program prints that has to end well."""
+    """Run a program, assert that it succeeds, and return its standard output."""
     result = run_program(*command, cwd=cwd, **environment)
     assert result.returncode == 0, f"{' '.join(map(str, command))}: {result.stdout}{result.stderr}"
     return result.stdout
@@ -41,7 +41,7 @@ def git(directory: Path, *argv: str | Path) -> str:
 
 
 def clone(directory: Path) -> None:
-    """Copy what a clone has, and what is not committed yet. The times of files are kept, for make."""
+    """Copy the tracked and the unignored new files of this checkout, keeping their times for make."""
     listed = git(ROOT, "ls-files", "--cached", "--others", "--exclude-standard", "-z")
     for name in filter(None, listed.split("\0")):
         if (ROOT / name).is_file():
@@ -50,7 +50,7 @@ def clone(directory: Path) -> None:
 
 
 def write_program(path: Path, script: str) -> None:
-    """A script of `sh`, in a folder that is made for it."""
+    """Write an executable `sh` script, creating its directory if necessary."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(f"#!/bin/sh\n{script}\n")
     path.chmod(0o755)
@@ -58,7 +58,7 @@ def write_program(path: Path, script: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Repository:
-    """A folder with fleet/, schemas/, generated/ and argocd/ that `novacron` can be run in."""
+    """A directory with `fleet/`, `schemas/`, `generated/` and `argocd/` in which `novacron` can run."""
 
     root: Path
 
@@ -66,7 +66,11 @@ class Repository:
     def copy(
         cls, directory: Path, *, published: bool = True, only: str | None = None, source: Path = ROOT
     ) -> Repository:
-        """A copy in `folder`; without the published tree if not `published`, or with only one fleet file."""
+        """Copy this repository's fleet to `directory`.
+
+        `generated/` and `argocd/` are copied only if `with_generated` is true. `only` names the one
+        environment whose fleet file is kept.
+        """
         for name in ("fleet", "schemas", *(("generated", "argocd") if published else ())):
             shutil.copytree(source / name, directory / name)
         for file in (directory / "fleet").glob("*.yaml"):
@@ -78,7 +82,7 @@ class Repository:
         return run_program(*NOVACRON, *arguments, cwd=self.root, **environment)
 
     def start_novacron(self, *arguments: str, **environment: str) -> subprocess.Popen[str]:
-        """A run whose lines can be read while it goes on."""
+        """Start `novacron` without waiting, so that the test can read its output while it runs."""
         return subprocess.Popen(
             [*NOVACRON, *arguments],
             cwd=self.root,
@@ -89,7 +93,7 @@ class Repository:
         )
 
     def synth(self) -> None:
-        """`novacron synth`. Raises RuntimeError with what it says if it fails."""
+        """Run `novacron synth`. If it fails, raise RuntimeError with its output."""
         result = self.novacron("synth")
         if result.returncode:
             raise RuntimeError(
@@ -97,7 +101,9 @@ class Repository:
             )
 
     def generated_files(self) -> dict[str, bytes]:
-        """Every published file, indexes too, by its path in the repository."""
+        """Return the content of every generated file, including the indexes, by its path in the
+        repository.
+        """
         return {
             file.relative_to(self.root).as_posix(): file.read_bytes()
             for directory in ("generated", "argocd")
@@ -106,7 +112,7 @@ class Repository:
         }
 
     def change(self, file: str, old: str, new: str) -> None:
-        """Replace the first `old` in a file; it must be there."""
+        """Replace the first occurrence of `old` in a file, which must contain it."""
         path = self.root / file
         text = path.read_text()
         assert old in text, f"{file} has no {old!r}"
@@ -114,5 +120,5 @@ class Repository:
 
 
 def changed_paths(before: dict[str, bytes], after: dict[str, bytes]) -> set[str]:
-    """Paths that came, went or changed."""
+    """Return the paths that were added, removed or modified."""
     return {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}

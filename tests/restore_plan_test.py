@@ -1,3 +1,5 @@
+"""`novacron restore plan`: write the Velero objects and commands that restore a region."""
+
 import json
 
 import pytest
@@ -27,7 +29,7 @@ regions:
 
 @pytest.fixture
 def repository(tmp_path):
-    """A fleet that had a region once, two commits ago."""
+    """A fleet from which a region was removed. The region last existed two commits ago."""
     (tmp_path / "fleet").mkdir()
     file = tmp_path / "fleet/lab.yaml"
     git(tmp_path, "init", "-q")

@@ -1,4 +1,6 @@
-"""Runbooks are read at night. All have one form, say in which cluster, and whose rights a step takes."""
+"""All runbooks have the same structure, and each command names its cluster and any extra permissions it
+needs.
+"""
 
 import re
 from collections.abc import Iterator
@@ -27,14 +29,14 @@ REGION = lab(
 
 
 def granted() -> Iterator[tuple[str, dict[str, list[str]]]]:
-    """Each rule that holds for operators, and the namespace in which it does; "" for all."""
+    """Yield each RBAC rule that applies to operators, with its namespace, or "" for all namespaces."""
     manifests = access.manifests(REGION)
     roles = [binding for binding in manifests if "rules" in binding]
     for binding in manifests:
         if OPERATORS in [subject["name"] for subject in binding.get("subjects", ())]:
             scope = binding["metadata"].get("namespace", "")
             for role in roles:
-                # A Role is of the binding's namespace, and a ClusterRole of none.
+                # A Role must be in the binding's namespace. A ClusterRole has no namespace.
                 if (
                     role["metadata"]["name"] == binding["roleRef"]["name"]
                     and role["metadata"].get("namespace", scope) == scope
@@ -46,7 +48,7 @@ GRANTED = tuple(granted())
 
 
 def operators_may(permission: Permission) -> bool:
-    # Alerts fill in one of ours.
+    # Alerts set this variable to one of NovaCron's namespaces.
     namespace = "novacron" if permission.namespace == "$NAMESPACE" else permission.namespace
     return any(
         scope in ("", namespace)
@@ -58,8 +60,10 @@ def operators_may(permission: Permission) -> bool:
 
 
 def text_read_before(page: str, offset: int) -> str:
-    """What a reader of the code there has read: the page's beginning, and its section up to the end of that
-    paragraph."""
+    """Return what a reader of the code at `offset` has read.
+
+    That is the page's introduction, and the code's section up to the end of its paragraph.
+    """
     beginning = page.partition("\n## ")[0]
     end = re.compile(r"\n\n|\n *- |\Z").search(page, offset)
     assert end
@@ -68,7 +72,7 @@ def text_read_before(page: str, offset: int) -> str:
 
 def problems(page: str) -> Iterator[str]:
     commands = list(parse_commands(page))
-    # The alert's text sets those of the first command, and the page others.
+    # The alert sets the variables of the first command. The page must set all others.
     known = {
         "CLUSTER",
         "RANDOM",

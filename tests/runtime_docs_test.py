@@ -1,4 +1,4 @@
-"""Type the examples of the pages on transfers, agents, consensus and the API. See also `readme.py`."""
+"""Run the examples in the docs on transfers, node agents, consensus and the API. See also `readme.py`."""
 
 import base64
 from pathlib import Path
@@ -33,7 +33,7 @@ NEEDS: Final = {
     "apt-get install": "a running VM",
     "virsh": "libvirt: tests/vm/",
 }
-"""By the words of an example, what it can't be followed without here."""
+"""What each skipped example requires, by a substring of the example."""
 
 
 def runnable_examples(page: str) -> list[Example]:
@@ -51,7 +51,7 @@ FINAL_CHECKS: Final = {
         "until cmp lab/images/disk.img lab/received/disk.img; do sleep 0.2; done\n"
     )
 }
-"""What must come of a page's orders, which don't wait for it."""
+"""Commands that wait for the result of the asynchronous jobs that a page starts."""
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if runnable_examples(page)])
@@ -65,7 +65,7 @@ def test_every_listed_requirement_matches_an_example():
 
 @pytest.mark.skipif(not KUBECTL.exists(), reason="kubectl isn't built; run: python tools/build.py e2e")
 def test_first_token_example_creates_a_secret_that_authenticates_the_token(tmp_path: Path):
-    """The cluster's part is played by a real `kubectl` that sends nothing."""
+    """The real `kubectl` runs with `--dry-run=client`, so no cluster is needed."""
     (script,) = examples("docs/reference/regional-api.md", "--from-file=tokens")
     kubectl = f'kubectl() {{ "{KUBECTL}" "$@" --dry-run=client --output=yaml > secret; }}\n'
     run_examples([Example(text=kubectl + script)], tmp_path)

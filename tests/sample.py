@@ -1,4 +1,4 @@
-"""Which of the tests that take long CI runs: as many as fit into a fixed time, drawn by a seed."""
+"""Select the long tests that CI runs: a seeded random sample that fits in a time budget."""
 
 import argparse
 import os
@@ -7,12 +7,15 @@ import sys
 from collections.abc import Mapping, Sequence
 
 SEED = "SEED"
-"""The variable that draws the same sample again."""
+"""The environment variable that reproduces a sample."""
 
 
 def draw(seconds: Mapping[str, float], budget_seconds: float, seed: int) -> list[str]:
-    """Names that together take at most `within`, by what each takes, in the order of `seconds`. The same seed
-    and names give the same sample, on any machine and however long it really takes."""
+    """Return a random subset of names whose estimated durations total at most `budget_seconds`.
+
+    The result is in the order of `seconds`. The same seed and names give the same sample on any computer,
+    regardless of how long the tests really take.
+    """
     names = sorted(seconds)
     random.Random(seed).shuffle(names)
     selected: set[str] = set()
@@ -23,12 +26,12 @@ def draw(seconds: Mapping[str, float], budget_seconds: float, seed: int) -> list
 
 
 def seed() -> int:
-    """The one that `SEED` names, else a new one, which processes started from here share."""
+    """Return `$SEED`. If it is unset, set it to a new seed, which child processes inherit."""
     return int(os.environ.setdefault(SEED, str(random.randrange(1_000_000))))
 
 
 def describe(budget_seconds: float) -> str:
-    """What a reader needs to have the same sample."""
+    """Return a message that says how to reproduce the sample."""
     return f"a random sample of about {budget_seconds:.0f} s; reproduce it with {SEED}={seed()}"
 
 

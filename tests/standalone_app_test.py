@@ -1,3 +1,5 @@
+"""Run `examples/own_app/main.py`, a standalone cdk8s app that uses NovaCron's constructs."""
+
 import os
 import sys
 
@@ -12,7 +14,7 @@ EXAMPLE = ROOT / "examples" / "own_app" / "main.py"
 @pytest.fixture(scope="module")
 def objects(tmp_path_factory):
     directory = tmp_path_factory.mktemp("own_app")
-    # No Node but the one of the package.
+    # With an empty PATH, only the Node.js from the installed package is available.
     program_output(sys.executable, EXAMPLE, cwd=directory, PATH="/nowhere")
     return list(yaml.safe_load_all((directory / "dist" / "platform.k8s.yaml").read_text(encoding="utf-8")))
 

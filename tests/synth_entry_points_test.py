@@ -1,4 +1,4 @@
-"""Other ways to run the generator. Each runs in a copy of the repository and gives the committed bytes."""
+"""`make synth` and the cdk8s CLI generate the same manifests as `novacron synth`."""
 
 import os
 import shutil
@@ -19,7 +19,7 @@ HELM = Path(shutil.which("helm") or ROOT / ".novacron" / "bin" / "helm")
 
 @pytest.fixture
 def clean_clone(tmp_path):
-    """A clone without what was published."""
+    """A clone without `generated/` and `argocd/`."""
     clone(tmp_path)
     for name in ("generated", "argocd"):
         shutil.rmtree(tmp_path / name)
@@ -70,7 +70,7 @@ def written(fleet, prefix):
 
 @pytest.mark.long(seconds=40)
 def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_path):
-    """With the example app, whose Helm chart needs the real helm."""
+    """This uses the example app, whose Helm chart needs the real helm."""
     for name in ("fleet", "cdk8s.yaml"):
         source = ROOT / ("examples/fleet_app" if name == "fleet" else "") / name
         (shutil.copytree if source.is_dir() else shutil.copy)(source, tmp_path / name)

@@ -1,3 +1,5 @@
+"""Test `novacron synth` end to end, in a copy of this repository's fleet."""
+
 import json
 import os
 import re

@@ -18,7 +18,7 @@ SECOND_REGION = """\
     network: {dwcpEndpoint: "dwcp.us-east-1.example.com:8888"}
     security: {certificates: cert-manager, issuer: {name: novacron-ca}}
 """
-"""A second region, where a row names one."""
+"""A second region, for the rows that refer to one."""
 
 
 def test_production_enables_exactly_the_documented_components():
@@ -36,12 +36,12 @@ def test_production_enables_exactly_the_documented_components():
 
 @pytest.fixture(scope="module")
 def trees(tmp_path_factory):
-    """What a fleet file of `novacron init` makes as it is, as `plain`, and with the lines of each row."""
+    """The manifests of the unmodified starter fleet file, as `plain`, and of one variant for each row."""
     repository = Repository(root=tmp_path_factory.mktemp("fleet"))
     novacron_output(repository, "init", "--environment", "plain", "--region", "eu-west-1")
     plain = (repository.root / "fleet/plain.yaml").read_text()
     for number, (_, lines, _) in enumerate(ROWS):
-        # One Argo CD knows a cluster by its name.
+        # Argo CD identifies clusters by name, so each variant needs its own.
         text = (
             f"{plain.replace('environment: plain', f'environment: row-{number}')}    cluster: of-{number}\n"
         )
@@ -58,7 +58,7 @@ def trees(tmp_path_factory):
 
 
 def files_under(trees, environment, path_prefix):
-    """The files at a place of the table, without the line that says which fleet file they are of."""
+    """Return the files under a path from the table, without the header that names their fleet file."""
     directory = (
         path_prefix
         if path_prefix.startswith("argocd/")

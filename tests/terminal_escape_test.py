@@ -1,4 +1,4 @@
-"""What comes from elsewhere steers no terminal: real programs are given such text wherever they take any."""
+"""Untrusted text cannot inject terminal control sequences into the output of the real programs."""
 
 import json
 import re
@@ -18,7 +18,7 @@ from tests.repository import ROOT, Repository, git, run_program
 from tests.worker import port
 
 SET_TITLE = "\x1b]0;owned\x07"
-"""Gives a terminal's window another title."""
+"""An escape sequence that sets the terminal's window title."""
 
 BIDI_AND_CONTROLS = "\u202egnp.\x9b2J\x7f"
 
@@ -26,7 +26,7 @@ CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\
 
 
 def is_sanitized(output: str, *expected: str) -> bool:
-    """Whether nothing in it steers a terminal, and these words are in it all the same."""
+    """Assert that `output` has no control characters, but still contains each string in `expected`."""
     match = CONTROL_CHARACTERS.search(output)
     assert match is None, output[max(0, match.start() - 80) : match.end() + 20].encode("unicode_escape")
     assert all(each in output for each in expected), output
@@ -39,7 +39,7 @@ def dwcp(*argv: str) -> subprocess.CompletedProcess[str]:
 
 @contextmanager
 def receiver(directory: Path, *argv: str) -> Iterator[tuple[str, list[str]]]:
-    """Where a real one listens, and what it has said, once it has ended."""
+    """Run `dwcp receive`. Yield its address, and a list that gets its output after it has exited."""
     output: list[str] = []
     number = port()
     process = subprocess.Popen(
@@ -88,7 +88,7 @@ def test_control_characters_in_a_rejected_certificate_name_are_escaped(tmp_path:
     ca = trustme.CA()
     receiver_tls = write_certificate(ca, tmp_path / "own", "receiver.lab")
     stranger = write_certificate(ca, tmp_path / "stranger", "sender.lab")
-    # trustme would not write such a name.
+    # trustme refuses to issue a certificate with such a name.
     signer = KeyPair(certificate=ca.cert_pem.bytes(), key=ca.private_key_pem.bytes())
     forged = issue_certificate(signer, [f"{SET_TITLE}\ndwcp: forged"], time.time())
     (stranger / "tls.crt").write_bytes(forged.certificate)

@@ -1,4 +1,6 @@
-"""The page on the first week, as somebody follows it, who types its commands and writes its fleet file."""
+"""Follow the tutorial, `docs/getting-started/first-deployment.md`: run its commands and edit its fleet
+file.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,7 @@ FLEET_FILE: Final = "fleet/production.yaml"
 ORIGIN: Final = "https://git.example.com/platform/fleet.git"
 REGISTRY: Final = "registry.example.com/team"
 VERSIONS: Final = (VERSION, "3.2.0")
-"""The first one, and that of the upgrade."""
+"""The version of the first deployment, and the version of the upgrade."""
 
 NEEDS: Final = {
     "novacron images --publish": "minutes",
@@ -37,22 +39,25 @@ NEEDS: Final = {
     "{.spec.version}": "a cluster",
     "kubectl delete applicationset": "a cluster",
 }
-"""By the words of an example, what it can't be followed without. `tests/pods/` has a cluster, and minutes."""
+"""What an example requires, by a substring of it. `tests/pods/` provides a cluster and enough time."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Block(Example):
+    """A code block of the tutorial."""
+
     step: str
-    """The heading that it stands under."""
+    """The heading of the block's section."""
     language: str
 
     @property
     def needs(self) -> str:
-        """What the followers of the page must have for it; nothing if a machine is enough."""
+        """What the block requires, or an empty string if a workstation is enough."""
         return next((requirement for substring, requirement in NEEDS.items() if substring in self.text), "")
 
 
 def blocks() -> list[Block]:
+    """Return the tutorial's blocks. A block without a language is the expected output of the previous one."""
     result: list[Block] = []
     for section in (ROOT / "docs/getting-started/first-deployment.md").read_text().split("\n## ")[1:]:
         for language, text in re.findall(r"^```(\w*)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
@@ -66,16 +71,16 @@ def blocks() -> list[Block]:
 
 @dataclass(kw_only=True)
 class TutorialUser:
-    """Who follows it, in a shell of their own."""
+    """A reader who follows the tutorial in a shell."""
 
     directory: Path
-    """Where the shell is."""
+    """The shell's working directory."""
     origin: str
-    """The Git repository in the place of the page's."""
+    """The Git URL that replaces the one in the tutorial."""
     environment: Mapping[str, str]
 
     def type(self, block: Block, stdin: str = "") -> str:
-        """What the commands print, and the page says so. Programs that they leave behind go on."""
+        """Run a block, check its output against the page, and return it. Background jobs keep running."""
         return self.check_output(block, self.run(block.text, stdin))
 
     def run(self, script: str, stdin: str = "") -> str:
@@ -108,12 +113,12 @@ class TutorialUser:
         return output
 
     def release(self, version: str, digest: Callable[[str], str]) -> str:
-        """What `novacron images --publish` ends with, without the minutes before it."""
+        """Run the last step of `novacron images --publish`, without the slow image builds before it."""
         digests = (f"--digest {image}={digest(image)}" for image in IMAGES)
         return self.run(f"novacron release {version} --registry {REGISTRY} {' '.join(digests)}")
 
     def write(self, block: Block, *, without: Collection[str] = ()) -> None:
-        """Have the fleet file say what a block says, but for some settings."""
+        """Merge a YAML block into the fleet file, except for the keys in `without`."""
         file = self.directory / FLEET_FILE
         changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
         for layer in (changes, changes.get("defaults", {})):
@@ -122,7 +127,7 @@ class TutorialUser:
         file.write_text(yaml.safe_dump(_merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
 
     def synth_and_push(self, message: str) -> None:
-        """What the page asks for after every change."""
+        """Synthesize, commit and push, as the tutorial requires after every change."""
         self.run(f"novacron synth && git add . && git commit --quiet -m '{message}' && git push --quiet")
 
 

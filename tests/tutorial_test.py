@@ -1,4 +1,4 @@
-"""The first week, word for word. What of it takes a cluster, `tests/pods/tutorial_scenario.py` follows."""
+"""Follow the tutorial literally. The scenarios in `tests/pods/` run the steps that need a cluster."""
 
 import pytest
 
@@ -24,7 +24,7 @@ def test_tutorial_works_as_written(tmp_path):
     versions = iter(VERSIONS)
     for block in blocks():
         if "--upgrade" in block.text:
-            # What the page leaves to those who have pushed before.
+            # The tutorial assumes that the reader has pushed the previous change.
             user.synth_and_push("Protect a VM")
         if block.language == "yaml":
             user.write(block)

@@ -1,4 +1,4 @@
-"""What a test has to itself on this machine, though others run beside it: ports and loopback addresses."""
+"""Allocate ports and loopback addresses that do not collide with tests that run in parallel."""
 
 import os
 import random
@@ -6,19 +6,20 @@ import socket
 from contextlib import closing
 
 MAX_WORKERS = 8
-"""More than pytest-xdist is asked for. Each has a part of what there is, and begins anywhere in it, since a
-run of another checkout has the same part."""
+"""More than the number of pytest-xdist workers in use. Each worker has its own range, and starts at a random
+point in it, because a run in another checkout uses the same range.
+"""
 
 WORKER_INDEX = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw")) % MAX_WORKERS
 
 PORTS = range(12_000 + 2_500 * WORKER_INDEX, 12_000 + 2_500 * (WORKER_INDEX + 1))
-"""Below those that the kernel gives to connections."""
+"""This worker's ports, which are below the kernel's ephemeral range."""
 
 _next = random.choice(PORTS)
 
 
 def port(host: str = "127.0.0.1") -> int:
-    """A port that nobody listens on and that was not given for long."""
+    """Return a free port that has not been handed out recently."""
     global _next
     for _ in PORTS:
         number, _next = _next, PORTS[(_next + 1 - PORTS.start) % len(PORTS)]
@@ -33,5 +34,5 @@ def port(host: str = "127.0.0.1") -> int:
 
 
 def network() -> str:
-    """The first three numbers of loopback addresses for one group."""
+    """Return the first three octets of a loopback network, for the members of one cluster."""
     return f"127.{20 + MAX_WORKERS * random.randrange(28) + WORKER_INDEX}.{random.randrange(250)}"

@@ -1,4 +1,4 @@
-"""An agent's real admin port over a fake engine, and a client of it."""
+"""The node agent's real admin API over a fake transfer engine, with an HTTP client."""
 
 from __future__ import annotations
 
@@ -25,7 +25,9 @@ TRANSFER_BODY = {"path": "disk.img", "name": "disk.img", "peer": "lab-2"}
 
 
 class AdminHarness:
-    """It has one file, and takes orders from its own machine unless `access` says otherwise."""
+    """An admin API that serves one file. It accepts changes from localhost unless a test replaces
+    `access`.
+    """
 
     def __init__(self, root: Path) -> None:
         (root / "disk.img").write_bytes(b"x")
@@ -49,6 +51,7 @@ class AdminHarness:
             )
 
     async def start(self) -> str:
+        """Start a transfer of the file, and return its ID."""
         status, entry = await self.request("POST", "/transfers", json=TRANSFER_BODY)
         assert status == 201
         return str(entry["id"])
@@ -56,6 +59,7 @@ class AdminHarness:
 
 @asynccontextmanager
 async def running_admin(root: Path) -> AsyncIterator[AdminHarness]:
+    """Serve the admin API on a free loopback port."""
     harness = AdminHarness(root)
     await harness.admin.open("127.0.0.1", 0)
     async with aiohttp.ClientSession(f"http://127.0.0.1:{harness.admin.port}") as harness.client:

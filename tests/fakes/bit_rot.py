@@ -1,4 +1,4 @@
-"""Damage that leaves no trace in a file's size or modification time."""
+"""Corrupt a file without changing its size or modification time."""
 
 from __future__ import annotations
 

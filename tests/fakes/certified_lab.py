@@ -1,4 +1,4 @@
-"""Agents as processes that trust nobody without a certificate."""
+"""Consensus agents that run as processes and require mutual TLS."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from dwcp_runtime.consensus.conftest import Lab
 
 
 class CertifiedLab(Lab):
-    """A lab in which each agent has a folder of certificates."""
+    """A `Lab` in which each agent has its own certificate directory."""
 
     def member_args(self, ordinal):
         args = super().member_args(ordinal)
@@ -30,7 +30,10 @@ class CertifiedLab(Lab):
     def issue(
         self, ca: trustme.CA, *ordinals: int, extra_names: Sequence[str] = (), **times: datetime
     ) -> None:
-        """New certificates. `more`: names beside the host. `times`: `not_before` and `not_after`."""
+        """Issue new certificates for these agents.
+
+        `extra_names` are added to each agent's address. `times` may have `not_before` and `not_after`.
+        """
         for ordinal in ordinals:
             leaf = ca.issue_cert(f"{self.net}.{ordinal + 1}", *extra_names, **times)
             write_atomically(self.directory(ordinal) / "tls.key", leaf.private_key_pem.bytes())
@@ -39,7 +42,7 @@ class CertifiedLab(Lab):
             )
 
     def trust(self, *cas: trustme.CA) -> str:
-        """Everybody's authorities from now on. Returns their digest."""
+        """Replace the CA bundle of all agents, and return its SHA-256 digest."""
         pem = b"".join(ca.cert_pem.bytes() for ca in cas)
         for ordinal in range(3):
             write_atomically(self.directory(ordinal) / "ca.crt", pem)
@@ -51,7 +54,7 @@ class CertifiedLab(Lab):
         return self.agent_url(ordinal).replace("http:", "https:"), context
 
     def serial(self, ordinal: int, port: int) -> str:
-        """Of the certificate that a port shows."""
+        """Return the serial number of the certificate that a port presents."""
         _, context = self.client_endpoint(ordinal)
         host = f"{self.net}.{ordinal + 1}"
         with (
@@ -65,7 +68,7 @@ class CertifiedLab(Lab):
 
 
 def write_atomically(path: Path, content: bytes) -> None:
-    """All at once, as Kubernetes does it."""
+    """Replace a file atomically, as the kubelet does."""
     new = path.with_suffix(".new")
     new.write_bytes(content)
     new.replace(path)

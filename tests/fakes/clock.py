@@ -1,4 +1,4 @@
-"""A clock that goes on when a test says so."""
+"""A fake clock that advances only when a test sets `now`."""
 
 
 class Clock:

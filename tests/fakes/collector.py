@@ -1,4 +1,4 @@
-"""A collector of spans that keeps them for a test."""
+"""An OTLP/HTTP collector that keeps the received spans in memory."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from threading import Thread
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 STATUS_CODE_ERROR = 2
-"""Code of a status."""
+"""The OTLP status code of a failed span."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Span:
-    """As much of one as tests ask for. Ids are hexadecimal."""
+    """The fields of a span that tests check. IDs are hexadecimal."""
 
     service: str
     region: str
@@ -31,19 +31,19 @@ class Span:
 
 
 class Collector:
-    """What has come so far."""
+    """The spans received so far, and the URL to export them to."""
 
     def __init__(self) -> None:
         self.spans: list[Span] = []
         self.url = ""
 
     def named(self, name: str) -> Span:
-        """The only one of this name."""
+        """Return the only span with this name."""
         (span,) = [each for each in self.spans if each.name == name]
         return span
 
     def ingest(self, body: bytes) -> None:
-        """One request of OTLP."""
+        """Store the spans of one OTLP export request."""
         for resource_spans in ExportTraceServiceRequest.FromString(body).resource_spans:
             resource = {item.key: item.value.string_value for item in resource_spans.resource.attributes}
             for scope in resource_spans.scope_spans:
@@ -70,7 +70,7 @@ class Collector:
 
 @contextmanager
 def collecting() -> Iterator[Collector]:
-    """A collector on a free port."""
+    """Run a collector on a free port."""
     collector = Collector()
 
     class Handler(BaseHTTPRequestHandler):

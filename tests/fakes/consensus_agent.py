@@ -1,4 +1,4 @@
-"""Stands in for the agent behind the HTTP API."""
+"""A fake of the consensus agent behind the member's HTTP API."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SNAPSHOT = SnapshotStatus(name="s", taken_at=Timestamp(1_900_000_000), revision=
 
 
 class FakeAgent:
-    """Stands in for the agent around a real etcd: its status is what a test says."""
+    """A consensus agent that uses a real etcd client, and reports the status that the test sets."""
 
     def __init__(self, client: EtcdClient) -> None:
         self.etcd = client

@@ -1,4 +1,4 @@
-"""An API over a real etcd, with a client of it."""
+"""A consensus member's HTTP API over a real etcd and a fake agent, with an HTTP client."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ from tests.fakes.consensus_agent import FakeAgent
 
 
 class ConsensusApiHarness:
-    """One client of an API, with its server and agent."""
+    """A running HTTP API, its fake agent, and a client session."""
 
     def __init__(
         self, session: aiohttp.ClientSession, server: HttpApi, port: int, metrics_port: int, agent: FakeAgent
@@ -31,7 +31,7 @@ class ConsensusApiHarness:
     async def request(
         self, method: str, path: str, body: bytes | None = None, **headers: str
     ) -> tuple[int, Any, Any]:
-        """Status, headers, and the body: parsed where it is JSON."""
+        """Send a request, and return the status, headers and body. A JSON body is parsed."""
         http_headers = {name.replace("_", "-"): value for name, value in headers.items()}
         url = URL(self.base + path, encoded=True)
         async with self.session.request(method, url, data=body, headers=http_headers) as response:
@@ -42,13 +42,13 @@ class ConsensusApiHarness:
             return response.status, response.headers, parsed
 
     async def set_status(self, status: ClusterStatus) -> None:
-        """Let the agent say so, and the API see it."""
+        """Set the agent's status, and wait until the API has seen it."""
         self.agent.current_status = status
         await asyncio.sleep(0.12)
 
 
 def routes() -> set[tuple[str, str]]:
-    """Method and path of each that the API serves."""
+    """Return the method and path of every route of the API."""
     app = HttpApi(FakeAgent(EtcdClient("http://127.0.0.1:1"))).application()
     pairs = {(route.method, route.resource.canonical) for route in app.router.routes() if route.resource}
     return {(method, path) for method, path in pairs if method != "HEAD"}
@@ -56,6 +56,7 @@ def routes() -> set[tuple[str, str]]:
 
 @asynccontextmanager
 async def serving(url: str, *, timeout: float = 5.0, **options: float) -> AsyncIterator[ConsensusApiHarness]:
+    """Serve the API on free loopback ports, backed by the etcd at `url`."""
     async with EtcdClient(url, timeout=timeout) as client:
         agent = FakeAgent(client)
         server = HttpApi(agent, **options)

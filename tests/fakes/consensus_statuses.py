@@ -1,4 +1,4 @@
-"""Statuses of agents for tests: any at all, and those of a group of three."""
+"""Consensus member statuses for tests: a Hypothesis strategy, a builder, and examples with three members."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _VALUES = {
 
 
 def strategy_for(kind: Any) -> st.SearchStrategy[Any]:
-    """Whatever a field of this type may hold."""
+    """Return a strategy for any value of this type."""
     if kind in _VALUES:
         return _VALUES[kind]
     if isinstance(kind, EnumType):
@@ -55,7 +55,7 @@ ANY_STATUS = strategy_for(ClusterStatus)
 def cluster_status(
     *ordinals: int, learners: Collection[int] = (), held: bool = True, **fields: Any
 ) -> ClusterStatus:
-    """What the leader of these voters says, the first of them; without a quorum, what that one says."""
+    """Return the status that the first of these voters reports. It is the leader unless `held` is false."""
     members = tuple(
         MemberStatus(
             name=f"{names.CONSENSUS}-{each}", id=EtcdId(each), learner=each in learners, reachable=True

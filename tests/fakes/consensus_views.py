@@ -1,4 +1,4 @@
-"""Short words for the groups that tests of decisions speak of."""
+"""Builders of members and cluster views for the tests of `dwcp_runtime.consensus.decisions`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def url(ordinal: int) -> str:
 
 
 def voter(ordinal: int, /, **overrides: Any) -> Member:
-    """A healthy voter, member 100 + its ordinal."""
+    """Return a healthy voter whose member ID is 100 plus its ordinal."""
     healthy = Member(
         id=100 + ordinal,
         name=f"c-{ordinal}",
@@ -34,22 +34,22 @@ def voter(ordinal: int, /, **overrides: Any) -> Member:
 
 
 def learner(ordinal: int, /, *, behind: int = 0, **overrides: Any) -> Member:
-    """A learner that answers, so many log entries behind."""
+    """Return a reachable learner that is `behind` log entries behind."""
     return voter(ordinal, **{"learner": True, "raft_index": INDEX - behind, **overrides})
 
 
 def down(member: Member, *, seconds: float = 10.0) -> Member:
-    """The same one, missed for so long."""
+    """Return a copy of `member` that has been unreachable for `seconds`."""
     return replace(member, reachable=False, unreachable_since=NOW - seconds, raft_index=None)
 
 
 def unstarted(ordinal: int, /, **overrides: Any) -> Member:
-    """A learner that was added and has never started."""
+    """Return a learner that was added but has never started."""
     return down(learner(ordinal, **{"name": "", **overrides}))
 
 
 def joiner(ordinal: int | None, instance: str | None = None) -> Joiner:
-    """A pod that asks to be admitted, by default with the disk that `voter` and `learner` speak of."""
+    """Return a pod's request to join. By default, it has the disk ID that `voter` and `learner` use."""
     if ordinal is None:
         return Joiner(name="guest", peer_url="https://guest:2380", instance="disk-guest")
     return Joiner(name=f"c-{ordinal}", peer_url=url(ordinal), instance=instance or f"disk-{ordinal}")
@@ -69,7 +69,7 @@ def view(*members: Member, leader: int = 0, joiners: Iterable[Joiner] = (), **ov
 
 
 def observation(leader: int) -> Observation:
-    """By member 100 of two, while `leader` leads; 0: nobody does."""
+    """Return what member 100 observes in a cluster of two. A `leader` of 0 means that there is none."""
     status = EtcdStatus(
         header=Header(member_id=100, cluster_id=7, revision=5),
         leader=leader,

@@ -1,4 +1,4 @@
-"""An application on a port of this machine, for as long as a test needs it."""
+"""Run an aiohttp application for the duration of a test."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from aiohttp import web
 async def serve_app(
     app: web.Application, host: str = "127.0.0.1", port: int = 0, context: ssl.SSLContext | None = None
 ) -> AsyncIterator[int]:
-    """On this port, or on a free one; which it is."""
+    """Serve `app` on `port`, or on a free port by default, and yield the port."""
     async with AsyncExitStack() as stack:
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await runner.setup()

@@ -1,4 +1,4 @@
-"""Reads and writes a key as a client of agents that run as processes."""
+"""Read, write and delete keys through the HTTP API of consensus agents that run as processes."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ def delete(lab, ordinal, key):
 
 
 def _request(lab, ordinal, key, retry_on=(503,), **options):
-    """As a client does: 503 asks to try again, as members learn of a new leader one after another."""
+    """Send a request, and retry on 503 as a client must: members learn of a new leader at different times."""
     deadline = time.monotonic() + 20
     while True:
-        # Looked up each time, since certificates are replaced meanwhile.
+        # Look these up for each attempt, because tests rotate certificates in the meantime.
         base, context = lab.client_endpoint(ordinal)
         request = urllib.request.Request(f"{base}/v1/keys/{key}", **options)
         try:

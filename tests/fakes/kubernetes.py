@@ -1,4 +1,4 @@
-"""The part of a Kubernetes API server that the operator speaks with, in memory, with faults on demand."""
+"""An in-memory Kubernetes API server with the features that the operator uses, and with fault injection."""
 
 from __future__ import annotations
 
@@ -23,61 +23,61 @@ from tests.fakes.http_server import serve_app
 
 KINDS = [each for each in vars(kind).values() if isinstance(each, kind.Kind)]
 COLLECTION_PATHS = {path for each in KINDS for path in (each.path, replace(each, namespace=None).path)}
-"""Of one namespace, and of all."""
+"""The collection paths of all kinds, both for one namespace and across namespaces."""
 
 CREATED = "2026-01-01T00:00:00Z"
 
 
 class FakeKubernetes:
-    """Objects by the path of their list. Everything a program does to them is counted in `writes`."""
+    """Stores objects by collection path and name. `writes` counts the clients' writes by resource."""
 
     def __init__(self) -> None:
         system = {"metadata": {"name": names.KUBE_NAMESPACE, "uid": "the-cluster", "resourceVersion": "1"}}
         self.objects: dict[str, dict[str, Any]] = {kind.NAMESPACES.path: {names.KUBE_NAMESPACE: system}}
         self.writes: Counter[str] = Counter()
         self.uses: set[ResourceAccess] = set()
-        """What its clients have asked for."""
+        """The API operations that clients have requested."""
         self.queued_responses: list[web.Response] = []
-        """The next requests that are no watches get these instead of what they ask for."""
+        """Responses that replace those of the next requests, except watches."""
         self.queued_responses_by_path: defaultdict[str, list[web.Response]] = defaultdict(list)
-        """The same for the next requests of one path."""
+        """Like `queued_responses`, for the next requests to one path."""
         self.silent = False
-        """Watches stay open and say nothing."""
+        """If true, watches stay open but deliver no events."""
         self.closes_watches = False
-        """Watches end as soon as they have begun, in peace."""
+        """If true, watches close without an error as soon as they start."""
         self.expires_watches = False
-        """Watches learn that their version is too old."""
+        """If true, watches fail with 410 because their resource version is too old."""
         self.forbidden: set[str] = set()
-        """Paths that are answered 403."""
+        """Paths that respond with 403."""
         self.requests_until_abort: int | None = None
-        """So many requests are still answered. The one after them is done, too, but its answer gets lost."""
+        """How many more requests get a response. The next one is still applied, but its response is lost."""
         self._version = 100
         self._history: list[tuple[int, str, str, Any]] = []
         self._changed = asyncio.Condition()
         self._watch_generation = 0
 
     async def put(self, path: str, obj: dict[str, Any]) -> dict[str, Any]:
-        """Make or change an object, as others do."""
+        """Create or update an object, as another client would."""
         name = obj["metadata"]["name"]
         before = self.objects.setdefault(path, {}).get(name)
         return await self._store(path, {**(before or {}), **deepcopy(obj)}, new=before is None)
 
     async def delete(self, path: str, name: str) -> None:
-        """Take an object away."""
+        """Delete an object, as another client would."""
         obj = self.objects[path].pop(name)
         self._version += 1
         obj["metadata"]["resourceVersion"] = str(self._version)
         await self._notify("DELETED", path, obj)
 
     async def end_watches(self) -> None:
-        """As the API server does after some minutes."""
+        """Close all watches, as the API server does after a few minutes."""
         self._watch_generation += 1
         async with self._changed:
             self._changed.notify_all()
 
     @asynccontextmanager
     async def served(self, account: Path) -> AsyncIterator[ApiServer]:
-        """Where it answers."""
+        """Serve on a free port and yield the connection settings. The token is written to `account`."""
         (account / "token").write_text("token\n")
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", self._handle)
@@ -154,7 +154,7 @@ class FakeKubernetes:
         return web.json_response(await self._store(path, changed, new=False))
 
     async def _delete(self, request: web.Request) -> web.Response:
-        """One object, if it is the one that is meant, or all of a list that a label selects."""
+        """Delete one object if its preconditions hold, or the objects of a collection that match a label."""
         path, _, name = request.path.rpartition("/")
         preconditions = (await request.json())["preconditions"] if request.can_read_body else {}
         existing = self.objects.get(path, {}).get(name)
@@ -215,18 +215,18 @@ class FakeKubernetes:
 
 
 def error_response(status: int, message: str, *, reason: str = "", **headers: str) -> web.Response:
-    """An answer of the API server that is no object."""
+    """Return an error response with a `Status` body."""
     body = {"kind": "Status", "message": message, "reason": reason}
     return web.json_response(body, status=status, headers=headers)
 
 
 def _in_collection(collection: str, path: str) -> bool:
-    """Whether the objects of `path` are in the list that is asked for."""
+    """Return whether the objects stored under `path` belong to the requested collection."""
     return collection in (path, re.sub("/namespaces/[^/]+/", "/", path))
 
 
 def _matches_selector(request: web.Request, obj: dict[str, Any]) -> bool:
-    """By its fields, as `involvedObject.name=a,type!=Warning`. Labels are not looked at."""
+    """Apply a field selector such as `involvedObject.name=a,type!=Warning`. Label selectors are ignored."""
     for requirement in filter(None, request.query.get("fieldSelector", "").split(",")):
         path, _, value = requirement.partition("=")
         field: Any = obj
@@ -238,7 +238,7 @@ def _matches_selector(request: web.Request, obj: dict[str, Any]) -> bool:
 
 
 def merge_patch(old: Any, patch: Any) -> Any:
-    """As a merge patch does it: RFC 7396."""
+    """Apply a JSON merge patch (RFC 7396)."""
     if not isinstance(patch, dict):
         return patch
     base = dict(old) if isinstance(old, dict) else {}
@@ -247,7 +247,7 @@ def merge_patch(old: Any, patch: Any) -> Any:
 
 
 def _reordered(value: Any) -> Any:
-    """Keys and lists come back in another order than they were sent in."""
+    """Reorder keys and lists, so that they are returned in a different order than they were sent."""
     if isinstance(value, dict):
         return {key: _reordered(value[key]) for key in sorted(value)}
     return [_reordered(each) for each in reversed(value)] if isinstance(value, list) else value

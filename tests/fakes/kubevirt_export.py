@@ -1,4 +1,4 @@
-"""The server by which KubeVirt shows the disks of a machine while it makes a backup."""
+"""A fake of the HTTPS server through which KubeVirt exports a VM's disks during a backup."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class KubeVirtExport:
         self.disks: dict[str, tuple[bytes, Sequence[Extent]]] = {}
         self.token = token
         self.sent = 0
-        """Bytes of disks."""
+        """The number of disk bytes served."""
         export, ca = self, trustme.CA()
         self.authority = ca.cert_pem.bytes().decode()
 
@@ -49,7 +49,7 @@ class KubeVirtExport:
         self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
 
     def urls(self, name: str) -> tuple[str, str]:
-        """Where the disk is read, and where it says what was written."""
+        """Return the URLs of the disk's data and of its extent map."""
         root = f"https://127.0.0.1:{self._server.server_address[1]}/{name}"
         return f"{root}/data", f"{root}/map"
 
@@ -62,7 +62,7 @@ class KubeVirtExport:
             return content[offset : offset + length]
         remaining = [each for each in extents if each.start + each.length > offset]
         entries = [{"offset": each.start, "length": each.length, "type": each.flags} for each in remaining]
-        # As KubeVirt 1.9 does where the lists are long: it leaves some out, and doesn't say so.
+        # Like KubeVirt 1.9 with long lists, omit some extents without indicating it.
         return json.dumps({"extents": entries[:1] + entries[2:3], "next_offset": None}).encode()
 
     def __enter__(self) -> KubeVirtExport:

@@ -1,4 +1,4 @@
-"""Real members, started on data folders and ports of their own."""
+"""Build real consensus members with their own data directories and ports."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def options_of(data_dir, me=None, **changes):
 
 @asynccontextmanager
 async def open_member(options: MemberOptions) -> AsyncIterator[LocalMember]:
-    """One whose folder is open, and whose etcd is what the test makes of it."""
+    """Yield a member whose data directory is open. The test is responsible for starting its etcd."""
     member = LocalMember(options)
     member.data.open()
     try:

@@ -1,4 +1,4 @@
-"""A volume with the files of a Secret or a ConfigMap, as the kubelet writes it."""
+"""Write a Secret or ConfigMap volume the way the kubelet does."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from uuid import uuid4
 
 
 def update_volume(mount: Path, files: Mapping[str, str]) -> None:
-    """Have these files and no others from now on: in a new folder, to which one link is turned."""
+    """Replace the volume's files: write them to a new directory, and switch the `..data` symlink to it."""
     data_dir = mount / f"..{uuid4().hex}"
     data_dir.mkdir(parents=True)
     for name, text in files.items():

@@ -1,4 +1,4 @@
-"""The API server of a cluster that is old: its authority doesn't name its key."""
+"""A Kubernetes API server of an old cluster, whose CA certificate has no key identifiers."""
 
 from __future__ import annotations
 
@@ -20,8 +20,11 @@ from tests.fakes import http_server
 
 
 def _write_certificates(directory: Path) -> tuple[Path, Path]:
-    """Writes an authority as old clusters have it, without key identifiers, to `ca.crt`; the API server's
-    certificate and key. A Common Name and one address are all that they say."""
+    """Write a CA without key identifiers to `ca.crt`, and return the paths of the server's certificate and
+    key.
+
+    The certificates have only a Common Name and, for the server, one IP address.
+    """
     keys = ec.generate_private_key(ec.SECP256R1()), ec.generate_private_key(ec.SECP256R1())
     ca_name, server_name = (
         x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)]) for name in ("kubernetes", "api")
@@ -47,8 +50,10 @@ def _write_certificates(directory: Path) -> tuple[Path, Path]:
 
 @asynccontextmanager
 async def served(account: Path) -> AsyncIterator[ApiServer]:
-    """The API server of an old cluster, which answers everything with 404. account: an empty folder, for what
-    a pod has there."""
+    """Run a server that responds to every request with 404.
+
+    `account` is an empty directory, which receives the token and the CA as a pod would have them.
+    """
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.load_cert_chain(*_write_certificates(account))
     (account / "token").write_text("token\n")

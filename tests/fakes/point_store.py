@@ -1,4 +1,4 @@
-"""Copies of machines as a receiver brings them, in a real folder."""
+"""Create recovery points in a real directory, as a receiver would store them."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ FIRST = datetime(2026, 12, 22, 6, 25, 37, 123000, UTC)
 
 
 class PointStore:
-    """A receiver's folder, and a host that sends to it. It keeps no history, whatever the file system."""
+    """A receiver's directory, and a host that sends to it. Daily retention is off on every file system."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         set_policy(directory, History(keep_daily=0))
 
     def expect(self, vm: str = "web-1", *, uuid: str | None = None, owner: Owner | None = None) -> str:
-        """The first part of a machine begins to arrive: its handle."""
+        """Register a VM as if its first data had started to arrive, and return its handle."""
         return assign_handle(self.directory, IncomingVm(name=vm, uuid=uuid, owner=owner))
 
     def stage(
@@ -44,8 +44,11 @@ class PointStore:
         firmware_state: Mapping[str, bytes] = MappingProxyType({}),
         **fields: Any,
     ) -> tuple[Record, dict[str, bytes]]:
-        """All of a point has arrived, with what the machine has `kept` beside disks: its record, and the
-        digests of the disks' blocks."""
+        """Write a complete recovery point to the staging directory without sealing it.
+
+        `firmware_state` has the contents of the VM's state files, by name. Return the record and the block
+        digests of each disk.
+        """
         staging_dir = vm_directory(self.directory, vm) / NEXT_DIR
         staging_dir.mkdir(parents=True, exist_ok=True)
         records, digests = [], {}
@@ -69,12 +72,12 @@ class PointStore:
         )
         record = replace(record, **fields)
         if firmware_state:
-            # Else it is written with the point.
+            # Without state files, sealing writes the record.
             (staging_dir / RECORD_FILE).write_bytes(encode_record(record, firmware_state))
         return record, digests
 
     def seal(
         self, minute: int = 0, vm: str = "web-1", disks: Mapping[str, bytes] | None = None, **fields: Any
     ) -> Path:
-        """A whole point: where it is."""
+        """Stage and seal a recovery point, and return its directory."""
         return seal(self.directory, vm, *self.stage(minute, vm, disks, **fields))

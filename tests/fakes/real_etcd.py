@@ -1,4 +1,4 @@
-"""A real etcd for tests of what is no part of consensus."""
+"""Re-export the fixtures that start a real etcd, for tests outside the consensus package."""
 
 from dwcp_runtime.consensus.conftest import Etcd, etcd, start_etcd, tools
 

@@ -1,5 +1,8 @@
-"""The API server of a region's cluster, in memory, as whoever applies objects there sees it: server-side
-apply with its preconditions, merge patches, lists by labels, deletion. It has no controllers."""
+"""An in-memory Kubernetes API server of a region, for tests of the hub that applies objects to it.
+
+It supports server-side apply with preconditions, merge patches, label selectors and deletion. It runs no
+controllers.
+"""
 
 from __future__ import annotations
 
@@ -40,18 +43,18 @@ _SERVER_FIELDS = ("resourceVersion", "uid")
 
 
 class FakeRegionCluster:
-    """Objects by their paths."""
+    """Stores objects by their URL paths."""
 
     def __init__(self) -> None:
         self.objects: dict[str, dict[str, Any]] = {}
         self.changes: list[tuple[str, str, dict[str, Any]]] = []
-        """Who has changed or deleted an object, by his token, its path, and its metadata until then."""
+        """For each update or deletion: the client's token, the object's path and its previous metadata."""
         self.clock = 1.8e9
-        """By which objects are made."""
+        """The time that new objects get as their creation timestamp."""
         self._version = 100
 
     def put(self, path: str, obj: dict[str, Any]) -> dict[str, Any]:
-        """Make or change an object, as others do."""
+        """Create or update an object, as another client would."""
         self._version += 1
         before = self.objects.get(path, {}).get("metadata", {})
         namespace = re.search("/namespaces/([^/]+)/", path)
@@ -68,12 +71,12 @@ class FakeRegionCluster:
         return self.objects[path]
 
     def content(self) -> dict[str, str]:
-        """Every byte of it."""
+        """Return every object serialized, for exact comparison."""
         return {path: json.dumps(obj, sort_keys=True) for path, obj in self.objects.items()}
 
     @asynccontextmanager
     async def served(self, directory: Path) -> AsyncIterator[dict[str, str]]:
-        """What a Secret says that leads here."""
+        """Serve HTTPS on a free port, and yield the data of a Secret that gives access to it."""
         ca = certificate_issuer.create_ca("played", "played", time.time())
         leaf = certificate_issuer.issue_certificate(ca, ["127.0.0.1"], time.time())
         pair = directory / f"{id(self)}.pem"
@@ -111,14 +114,14 @@ class FakeRegionCluster:
             obj = self.objects.get(request.path)
             return web.json_response(obj) if obj else error_response(404, "not found")
         if request.query.get("watch"):
-            # It ends at once, and whoever watches reads the list.
+            # End the watch immediately, so that the client lists again.
             return web.Response()
         items = [each for each in self._listed(request.path) if _matches_selectors(request.query, each)]
         head = {"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": str(self._version)}}
         return web.json_response({**head, "items": items})
 
     def _listed(self, path: str) -> Iterable[dict[str, Any]]:
-        """Of one namespace or of all."""
+        """Yield the objects of a collection, in one namespace or in all."""
         for object_path, obj in self.objects.items():
             collection = object_path.rpartition("/")[0]
             if path in (collection, re.sub(r"/namespaces/[^/]+(?=/)", "", collection)):
@@ -138,14 +141,14 @@ class FakeRegionCluster:
         if patch["metadata"].pop("resourceVersion") != obj["metadata"]["resourceVersion"]:
             return error_response(409, "a newer version exists")
         changed = merge_patch(obj, patch)
-        # One empty entry means that nobody has any field.
+        # A single empty entry clears all field ownership.
         changed["metadata"]["managedFields"] = [
             each for each in changed["metadata"].get("managedFields") or () if each
         ]
         return web.json_response(self.put(path, changed))
 
     def _apply(self, path: str, obj: dict[str, Any] | None, body: dict[str, Any]) -> web.Response:
-        """All fields of an object are those of the one applier that there is here."""
+        """Apply an object server-side. There is only one field manager, and it owns all fields."""
         preconditions = {key: body["metadata"].pop(key) for key in _SERVER_FIELDS if key in body["metadata"]}
         current = obj["metadata"] if obj else {}
         if any(current.get(key) != value for key, value in preconditions.items() if obj or key == "uid"):
@@ -165,7 +168,7 @@ class FakeRegionCluster:
 
 
 def _ready_status(region: dict[str, Any]) -> dict[str, Any]:
-    """What the region's own operator would say."""
+    """Return the status that the region's own operator would write."""
     condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "played"}
     return {
         "observedGeneration": region["metadata"]["generation"],

@@ -1,4 +1,4 @@
-"""A region on loopback: the real HTTP ports of a consensus member and of an agent, over what a test says."""
+"""The real HTTP servers of a consensus member and a node agent on loopback, with state that the test sets."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ DEFAULT_RECOVERY = Recovery()
 
 @asynccontextmanager
 async def member(status: ClusterStatus) -> AsyncIterator[int]:
-    """A member with this status; its port."""
-    # Its etcd is never asked: a status needs none.
+    """Serve the HTTP API of a member with this status, and yield its port."""
+    # Reporting the status does not query etcd, so none has to run.
     async with EtcdClient(f"http://127.0.0.1:{port()}", timeout=1.0) as unused_etcd:
         agent = FakeAgent(unused_etcd)
         agent.current_status = status
@@ -50,8 +50,10 @@ async def node_agent(
     engine: FakeEngine | None = None,
     recovery: Recovery = DEFAULT_RECOVERY,
 ) -> AsyncIterator[int]:
-    """An agent that sends files of these names to lab-2; the port of its HTTP. It takes orders from its own
-    machine, or by the token."""
+    """Serve the admin API of an agent that is sending the files `names` to lab-2, and yield its port.
+
+    The agent accepts changes from localhost, or with `token`.
+    """
     engine = engine or FakeEngine()
     transfers = TransferManager(engine, RequestStore(directory))
     server = AdminServer(
@@ -78,7 +80,7 @@ async def node_agent(
 
 
 def catch_all_app(make_response: Callable[[], web.Response]) -> web.Application:
-    """Says the same to every request."""
+    """Return an application that gives the same response to every request."""
 
     async def handler(_request: web.Request) -> web.Response:
         return make_response()

@@ -1,4 +1,4 @@
-"""The API server on a free port, over what a test says, and a client of it."""
+"""The real regional API on a free port, with backends that the test chooses, and an HTTP client."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ NOWHERE = Path("/nowhere/token")
 
 
 class ApiHarness:
-    """A real server on a free port, and a client of it."""
+    """The components of a running API server, and a client for it."""
 
     def __init__(
         self,
@@ -86,7 +86,7 @@ class ApiHarness:
         body: object = None,
         **headers: str,
     ) -> tuple[int, Any, Any]:
-        """Status, headers and content of the answer. A path is sent as it is written."""
+        """Send a request without normalizing its path, and return the status, headers and body."""
         all_headers = headers if token is None else {"Authorization": f"Bearer {token}", **headers}
         async with self.client.request(
             method, URL(f"{self.base}{path}", encoded=True), headers=all_headers, json=body
@@ -109,8 +109,16 @@ async def running_api(
     run_worker: bool = True,
     clock_offset: float = 0.0,
 ) -> AsyncIterator[ApiHarness]:
-    """A server whose store has its HTTP on this port, and whose consensus has a member on that one. Then it
-    does orders, too, unless `works` is False. Its clock is so many seconds `ahead`."""
+    """Run an API server.
+
+    Args:
+        store: The admin port of the replica store.
+        store_token: The file with the token for the replica store.
+        store_seconds: The timeout for requests to the replica store.
+        member: The HTTP port of a consensus member.
+        run_worker: Whether the server also runs replication jobs. This requires `member`.
+        clock_offset: How many seconds the server's clock is ahead.
+    """
     harness = ApiHarness(store, store_token, store_seconds, member, clock_offset)
     worker = ReplicationWorker(harness.orders, harness.store, harness.clocks, name="test", poll_seconds=0.05)
     worker_task = asyncio.create_task(worker.run() if run_worker and member is not None else asyncio.sleep(0))
@@ -133,7 +141,10 @@ async def running_api(
 async def running_region(
     directory: Path, etcd: Etcd | None = None, engine: FakeEngine | None = None, *, run_worker: bool = True
 ) -> AsyncIterator[ApiHarness]:
-    """A region whose store may send two images to lab-2. Without an etcd its consensus is away."""
+    """Run an API server and a replica store with two disk images that it can send to lab-2.
+
+    Without `etcd`, consensus is unreachable.
+    """
     (directory / "vm").mkdir()
     for image in ("disk.img", "vm/a b.img"):
         (directory / image).touch()

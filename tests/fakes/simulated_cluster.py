@@ -1,7 +1,7 @@
-"""A group of pods, disks, agents and one Raft log, without processes and without waiting.
+"""Simulate a consensus cluster, with its pods, disks, agents and Raft log, without processes or real time.
 
-It stands for etcd and Kubernetes where the decisions of this package meet them, and refuses nothing that a
-decision should have refused itself: what must never happen raises `InvariantError`.
+The simulation stands in for etcd and Kubernetes around `dwcp_runtime.consensus.decisions`. It does not refuse
+actions that the decision logic should have avoided: a violated invariant raises `InvariantError`.
 """
 
 from __future__ import annotations
@@ -35,28 +35,28 @@ from dwcp_runtime.consensus.decisions.view import (
 LEASE_SECONDS = 30.0
 HOUR = 3600.0
 QUOTA = 1 << 30
-"""A store of this size takes no more writes."""
+"""An etcd database of this size accepts no more writes."""
 
 
 class InvariantError(AssertionError):
-    """Something happened that must never happen."""
+    """The simulated cluster violated a safety invariant."""
 
 
 @dataclass(kw_only=True)
 class Pod:
-    """A pod, its volume, and what runs in it."""
+    """A pod, its volume and the processes that run in it."""
 
     ordinal: int
     exists: bool = False
     down_until: float = 0.0
     side: int = 0
-    """Of a partition; pods reach those of their own side."""
+    """The pod's side of a network partition. Pods reach only those on the same side."""
     instance: str | None = None
     has_data: bool = False
     started: bool = False
     member_id: int | None = None
     log_member_id: int | None = None
-    """The member whose log lies there. Another one than `member_id` after people have put it there."""
+    """The member whose log is on the volume. It differs from `member_id` after files were copied there."""
     epoch: int | None = None
     mark: str | None = None
     cluster_id: int | None = None
@@ -64,7 +64,7 @@ class Pod:
     timings: Timings = DEFAULT_TIMINGS
     ca: int = 0
     position: float = 0.0
-    """Round trips are differences of positions, in seconds."""
+    """The round-trip time between two pods is the difference of their positions, in seconds."""
     db_size: int = 0
 
     def __post_init__(self) -> None:
@@ -74,7 +74,7 @@ class Pod:
 
 @dataclass(kw_only=True)
 class MemberEntry:
-    """A member as the group lists it, with what its log holds."""
+    """An entry of the cluster's member list, with the index that the member's log has reached."""
 
     id: int
     pod: Pod
@@ -86,7 +86,7 @@ class MemberEntry:
 
 @dataclass(kw_only=True)
 class PendingDecision:
-    """A decision together with what it was made from."""
+    """A leader's decision, and the state in which it was made."""
 
     term: int
     action: Action
@@ -94,12 +94,12 @@ class PendingDecision:
     healthy: int
     desired_voters: int | None
     failures: int
-    """Of the whole run until then."""
+    """The number of failures in the whole run up to this decision."""
 
 
 @dataclass(kw_only=True)
 class SimulatedCluster:
-    """Everything there is. `failures` counts members that went away for reasons of their own."""
+    """The whole simulated state. `failures` counts member failures that the leader did not cause."""
 
     random: Random
     pods: list[Pod]
@@ -107,16 +107,15 @@ class SimulatedCluster:
     entries: dict[int, MemberEntry] = field(default_factory=dict)
     next_id: int = 1
     location: int = 1
-    """Where its pods are on the network: a group at another place has other addresses. Ids of etcd groups
-    begin with it."""
+    """The network location, which determines the pods' addresses and is the prefix of the etcd cluster ID."""
     neighbour: SimulatedCluster | None = None
-    """Another group that answers at the addresses of this one's peers."""
+    """Another cluster that responds at the addresses of this cluster's peers."""
     epoch: int = 1
     mark: str | None = None
     readdressed: bool = False
-    """Whether its members have come to be where the neighbour's pattern has members with their ordinals."""
+    """Whether the members now have the addresses that the neighbour's peer pattern gives their ordinals."""
     marks: bool = True
-    """Whether its agents know of marks. Those of earlier versions don't."""
+    """Whether the agents support `mark`, the persistent cluster ID. Earlier versions do not."""
     instances: int = 0
     grant: bootstrap.Grant = field(default_factory=lambda: bootstrap.Grant(state=bootstrap.GrantState.ABSENT))
     bootstrap_count: int = 0
@@ -131,24 +130,24 @@ class SimulatedCluster:
     ca: int = 0
     moves: list[float] = field(default_factory=list)
     no_space: set[int] = field(default_factory=set)
-    """Members whose alarm is raised. While there are any, etcd refuses every write but a deletion."""
+    """Members with a NOSPACE alarm. While there are any, etcd refuses all writes except deletions."""
     memory: Memory = field(default_factory=Memory)
     unreachable_since: dict[int, float] = field(default_factory=dict)
     decider: int | None = None
     failures: int = 0
     reasons: tuple[str, ...] = ()
     listed: tuple[bootstrap.ListedMember, ...] | None = None
-    """The member list of this round, once an agent has asked for it."""
+    """The member list, cached for this round after an agent has requested it."""
     history: list[str] = field(default_factory=list)
 
-    # What is true.
+    # State queries.
 
     def up(self, pod: Pod) -> bool:
-        """Whether the pod's agent runs."""
+        """Return whether the pod's agent is running."""
         return pod.exists and pod.down_until <= self.now
 
     def alive(self, entry: MemberEntry) -> bool:
-        """Whether the member's etcd runs."""
+        """Return whether the member's etcd is running."""
         pod = entry.pod
         return pod.etcd_up and pod.member_id == entry.id and self.up(pod)
 
@@ -159,24 +158,24 @@ class SimulatedCluster:
         return len(self.voters()) // 2 + 1
 
     def healthy(self, side: int) -> list[MemberEntry]:
-        """Voters that run on one side of a partition."""
+        """Return the running voters on one side of a partition."""
         return [entry for entry in self.voters() if entry.pod.side == side and self.alive(entry)]
 
     def steady(self, side: int) -> int:
-        """How many of them will still run in the next moment: the one that may restart now may not."""
+        """Count the healthy voters, except the one that has permission to restart."""
         return sum(entry.pod.name != self.restarting for entry in self.healthy(side))
 
     def current_leader(self) -> MemberEntry | None:
-        """The leader, if a quorum follows it."""
+        """Return the leader if it has a quorum, and None otherwise."""
         entry = self.entries.get(self.leader) if self.leader is not None else None
         if entry is None or entry.learner or not self.alive(entry):
             return None
         return entry if len(self.healthy(entry.pod.side)) >= self.quorum() else None
 
-    # What happens by itself.
+    # Raft.
 
     def elect(self) -> None:
-        """Lets the newest log among a quorum lead. Acknowledged entries must be in it."""
+        """Elect a member with the newest log in a quorum, and check that it has all acknowledged entries."""
         if self.current_leader() is not None:
             return
         self.leader = None
@@ -193,11 +192,11 @@ class SimulatedCluster:
                 self.term += 1
 
     def write(self) -> None:
-        """Commits some entries on a quorum, often not on more."""
+        """Commit some entries on a quorum, and often on no other member."""
         leader = self.current_leader()
         if leader is None:
             return
-        # Each voter compares its own store with the quota when a client writes to it.
+        # On a client write, each voter compares the size of its own database with the quota.
         self.no_space |= {e.id for e in self.healthy(leader.pod.side) if e.pod.db_size >= QUOTA}
         self.committed += 0 if self.no_space else self.random.choice((0, 5, 900))
         leader.index = self.committed
@@ -212,7 +211,7 @@ class SimulatedCluster:
                 behind = self.committed - entry.index
                 entry.index += behind if self.random.random() < 0.5 else behind // 2
 
-    # What agents do.
+    # Agents.
 
     def view(self, leader: MemberEntry) -> View:
         if self.decider != leader.id:
@@ -266,7 +265,7 @@ class SimulatedCluster:
         )
 
     def reconcile(self, between: Callable[[], None] = lambda: None) -> None:
-        """Each agent reconciles once; `between` happens after the leader has decided and before it acts."""
+        """Let each agent reconcile once. `between` runs after the leader has decided and before it acts."""
         for pod in self.pods:
             if self.up(pod):
                 self.agent(pod)
@@ -327,7 +326,7 @@ class SimulatedCluster:
         self.apply_start(pod, start, killed=self.random.random() < 0.05)
 
     def reported_cluster(self, pod: Pod | None) -> bootstrap.Cluster | None:
-        """What the group says to one of its pods, or to one of a neighbour's (None)."""
+        """Return what the cluster reports to one of its pods, or to a neighbour's pod if `pod` is None."""
         leader = self.current_leader()
         if leader is None or (pod is not None and leader.pod.side != pod.side):
             return None
@@ -351,7 +350,9 @@ class SimulatedCluster:
         return 100 * self.location + self.epoch
 
     def supervise(self, pod: Pod) -> None:
-        """A running etcd: restarts when it may, ends when its member was removed, publishes its name."""
+        """Supervise a running etcd: stop it if it was removed, publish its name, and restart it if
+        allowed.
+        """
         leader = self.current_leader()
         entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
         if leader is None or leader.pod.side != pod.side:
@@ -366,7 +367,7 @@ class SimulatedCluster:
             self.grant = replace(self.grant, founded=True, mark=self.mark)
         entry.ever_started = True
         if self.restarting == pod.name:
-            # Nobody else asks: a view costs more than the rest of a round.
+            # Build the view only for this pod, because that costs more than the rest of a round.
             self.restart(pod, None if entry.learner else replace(self.view(leader), me=entry.id))
 
     def restart(self, pod: Pod, view: View | None) -> None:
@@ -384,7 +385,7 @@ class SimulatedCluster:
             pod.down_until = self.now + self.random.choice((0.5, 3.0))
 
     def apply_start(self, pod: Pod, start: bootstrap.StartAction, *, killed: bool) -> None:
-        """Carries out one start decision, or the first half of it."""
+        """Carry out a start decision, or only its first half if the agent is `killed`."""
         match start:
             case bootstrap.AssignDiskId():
                 self.instances += 1
@@ -425,14 +426,14 @@ class SimulatedCluster:
         self.run(pod)
 
     def check_set_aside(self, pod: Pod, reason: str) -> None:
-        """What a member of the group has is set aside only if it isn't what the member had."""
+        """Check that a current member's data is set aside only if it is not that member's own data."""
         entry = self.entries.get(pod.member_id) if pod.member_id is not None else None
         current = pod.has_data and pod.cluster_id == self.cluster_id and pod.log_member_id == pod.member_id
         if entry is not None and entry.pod is pod and current:
             raise InvariantError(f"{pod.name} sets the data of a member aside: {reason}")
 
     def recover_from(self, pod: Pod, index: int) -> None:
-        """People make a new group of what this pod has, or of a snapshot: all up to an entry of the log."""
+        """Recover a new cluster from this pod's data or from a snapshot, with the log up to `index`."""
         self.epoch += 1
         self.committed, self.leader, self.listed = index, None, None
         self.joining.clear()
@@ -466,10 +467,10 @@ class SimulatedCluster:
         pod.etcd_up = True
         pod.timings, pod.ca = self.desired_timings or DEFAULT_TIMINGS, self.ca
 
-    # What the leader does.
+    # The leader's actions.
 
     def act(self, decided: PendingDecision, leader: MemberEntry) -> None:
-        """Carries out an action, after checking that it may be, unless etcd refuses it."""
+        """Check that an action is safe and carry it out, unless etcd would refuse it."""
         writes = isinstance(decided.action, SetWantedTimings | AllowRestart)
         if self.no_space and (writes or getattr(decided.action, "for_placement", False)):
             return
@@ -498,7 +499,7 @@ class SimulatedCluster:
                 pass
 
     def add(self, name: str, url: str, instance: str) -> None:
-        """etcd adds a learner; the agent may die before it records for whom."""
+        """Add a learner. The agent may crash before it records the learner's disk."""
         pod = next(pod for pod in self.pods if pod.name == name)
         if any(entry.pod is pod for entry in self.entries.values()):
             raise InvariantError(f"{name} is a member already")
@@ -525,8 +526,7 @@ class SimulatedCluster:
             self.check_step(decided, leader, f"removing {entry.pod.name}")
 
     def check_removal_reason(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
-        """A voter goes only for a lost disk, because fewer are wanted, or to make an even number odd
-        again."""
+        """Check that a voter is removed only for a lost disk, a scale-down, or to make the count odd."""
         voters = len(self.voters())
         lost = entry.pod.instance is None or entry.pod.member_id != entry.id
         surplus = decided.desired_voters is not None and entry.pod.ordinal >= decided.desired_voters
@@ -547,7 +547,7 @@ class SimulatedCluster:
                 raise InvariantError(f"{entry.pod.name} is removed before {higher[0].pod.name}")
 
     def check_step(self, decided: PendingDecision, leader: MemberEntry, description: str) -> None:
-        """The group survives its own step, and one failure that came in between, where it could before."""
+        """Check that the cluster survives the change, and also a concurrent failure if it could before."""
         if decided.healthy < decided.voters // 2 + 1:
             raise InvariantError(f"{description} without a quorum")
         failed = self.failures - decided.failures
@@ -562,7 +562,7 @@ class SimulatedCluster:
     def move(
         self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry, for_placement: bool
     ) -> None:
-        """Leadership goes to another voter; etcd refuses one that is away."""
+        """Transfer leadership to another voter. etcd refuses a transfer to an unreachable member."""
         if entry.learner or entry is leader:
             raise InvariantError("leadership goes to a learner, or to the leader")
         if decided.failures == self.failures and (not self.alive(entry) or entry.pod.side != leader.pod.side):
@@ -588,7 +588,7 @@ class SimulatedCluster:
         self.restarting = name
 
     def defragment(self, decided: PendingDecision, entry: MemberEntry, leader: MemberEntry) -> None:
-        """A member gives its unused pages back, and is away meanwhile."""
+        """Defragment a member's database. The member is unavailable while this runs."""
         if entry.learner:
             raise InvariantError(f"{entry.pod.name} is defragmented, which etcd refuses to a learner")
         if decided.failures == self.failures and not self.no_space:

@@ -1,4 +1,4 @@
-"""What tests of node agents share: where they listen, their certificates, and a look at their metrics."""
+"""Helpers for node agent tests: run an agent, call its admin API, issue certificates and read metrics."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ LOOPBACK = Address(host="127.0.0.1", port=0)
 
 @asynccontextmanager
 async def running_agent(agent: Agent) -> AsyncIterator[asyncio.Task[ShutdownOutcome]]:
-    """It serves, or has failed, when the context begins."""
+    """Run the agent as a task. When the context is entered, the agent is either serving or has failed."""
     task = asyncio.create_task(agent.run(signals=False))
     try:
         while agent.admin.phase == "starting" and not task.done():
@@ -34,6 +34,7 @@ async def running_agent(agent: Agent) -> AsyncIterator[asyncio.Task[ShutdownOutc
 
 
 async def admin_request(port: int, method: str, path: str, **options: Any) -> tuple[int, Any]:
+    """Send a request to an admin port, and return the status and the body."""
     url = f"http://127.0.0.1:{port}{path}"
     async with aiohttp.ClientSession() as client, client.request(method, url, **options) as response:
         return response.status, await (
@@ -48,7 +49,10 @@ def write_certificate(
     trusted: trustme.CA | None = None,
     not_after: datetime | None = None,
 ) -> Path:
-    """Write the three files of an agent with these names. `trusted`: another authority than its own."""
+    """Write `tls.key`, `tls.crt` and `ca.crt` for an agent with these names, and return `directory`.
+
+    `ca.crt` has the certificate of `trusted` if it is given, and of the issuer otherwise.
+    """
     directory.mkdir(exist_ok=True)
     not_before = None if not_after is None else datetime(2000, 1, 1, tzinfo=UTC)
     leaf = ca.issue_cert(*names, not_before=not_before, not_after=not_after)
@@ -59,5 +63,6 @@ def write_certificate(
 
 
 def metric(text: str, series: str) -> float:
+    """Return the value of `series` in a Prometheus text exposition."""
     (line,) = (line for line in text.splitlines() if line.startswith(series + " "))
     return float(line.rpartition(" ")[2])

@@ -1,4 +1,4 @@
-"""Both ends of transfers in one process, over real sockets: what tests of the engine share."""
+"""Run a sender and a receiver in one process over real sockets, for tests of the transfer engine."""
 
 from __future__ import annotations
 
@@ -30,14 +30,16 @@ LOOPBACK = "127.0.0.1"
 
 @dataclass(kw_only=True)
 class TransferEnds:
-    """A receiver that listens, and what it said. `ended` are its transfers' last words, `reported` what ended
-    its connections."""
+    """A listening receiver, and a factory of senders that connect to it.
+
+    `ended` has the final progress of each transfer, and `reported` has the errors that closed connections.
+    """
 
     directory: Path
     receiver: Receiver
     port: int = 0
     owner: Owner | None = None
-    """Whose the machines are that come."""
+    """The owner of the VMs whose recovery points arrive."""
     ended: list[Progress] = field(default_factory=list)
     reported: list[DwcpError] = field(default_factory=list)
 
@@ -45,7 +47,7 @@ class TransferEnds:
         return await dial(LOOPBACK, self.port, contexts=None, plan=plan)
 
     def sender(self, path: Path, name: str | None = None, **request: Any) -> Sender:
-        """A sender of small blocks that gives up soon, unless `request` says otherwise."""
+        """Return a sender with small blocks and a short timeout. `request` overrides these defaults."""
         settings = {"block_size": MIN_BLOCK, "retry_timeout": 5.0, "streams": (1, 2), **request}
         return Sender(SendRequest(path=path, name=name or path.name, peer="test", **settings), dial=self.dial)
 
@@ -74,6 +76,7 @@ async def receiving(
     owner: Owner | None = None,
     **options: Any,
 ) -> AsyncIterator[TransferEnds]:
+    """Run a receiver that stores files in `directory`. On exit, fail if any exception went unhandled."""
     directory.mkdir(exist_ok=True)
     ends: TransferEnds
 
@@ -111,17 +114,17 @@ async def receiving(
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    """Wait for something that another task or thread brings about."""
+    """Wait until another task or thread makes `condition` true."""
     while not condition():
         await asyncio.sleep(0.01)
 
 
 def random_bytes(size: int, *, seed: int = 1) -> bytes:
-    """Bytes that no codec makes shorter."""
+    """Return reproducible, incompressible bytes."""
     return random.Random(seed).randbytes(size)
 
 
 def image(path: Path, size: int, *, seed: int = 1) -> Path:
-    """A file of random bytes at `path`."""
+    """Write a file of random bytes, and return its path."""
     path.write_bytes(random_bytes(size, seed=seed))
     return path

@@ -1,4 +1,4 @@
-"""An engine without network and disk: what tests of the agent steer by hand."""
+"""A fake transfer engine without network or disk I/O, which node agent tests control directly."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from dwcp_runtime.vms.recovery_points.identity import Owner
 
 
 class FakeOutgoing:
-    """Runs until `end` is called. One that is `stubborn` heeds neither `cancel` nor `stop`."""
+    """An outgoing transfer that runs until `end` is called. If `stubborn`, it ignores `cancel` and `stop`."""
 
     def __init__(self, request: TransferRequest, *, stubborn: bool = False) -> None:
         self.request = request
@@ -35,7 +35,7 @@ class FakeOutgoing:
         self._progress = replace(self._progress, **values)  # type: ignore[arg-type]  # only numbers are given
 
     async def run(self) -> Progress:
-        """After `breaks` it raises, against the promise."""
+        """Wait for the transfer to end. After `crash`, raise, which a real transfer promises not to do."""
         await self._ended.wait()
         if self._fault is not None:
             raise self._fault
@@ -61,7 +61,7 @@ class FakeOutgoing:
 
 @dataclass(kw_only=True)
 class FakeIncoming:
-    """Shows what `shown` holds, and is idle while `idle` is set."""
+    """A receiver that reports the transfers in `shown`, and is idle while `idle` is set."""
 
     shown: list[Progress] = field(default_factory=list)
     idle: asyncio.Event = field(default_factory=asyncio.Event)
@@ -87,7 +87,7 @@ class FakeIncoming:
         point_handler: RecoveryPointHandler,
         only_points: bool = False,
     ) -> None:
-        """Sends the peer's name back, then what comes."""
+        """Send the peer's name, and then echo everything that arrives."""
         self.owners.append(point_handler.owner)
         self.served.append(f"{peer} with points only" if only_points else peer)
         await channel.send(peer.encode() + b"\n")

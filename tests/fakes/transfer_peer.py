@@ -1,4 +1,4 @@
-"""A sender that does what a test says, frame by frame."""
+"""Helpers that let a test act as a sender, frame by frame."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ Kind = TypeVar("Kind", bound=Frame)
 async def connect(
     ends: TransferEnds, role: ConnectionRole, first: Frame, *, stream: int = 0
 ) -> FrameConnection:
-    """A connection on which HELLO and the first frame were said."""
+    """Return a connection that has exchanged HELLO and sent its first frame."""
     channel = await ends.dial()
     connection = FrameConnection(
         channel, await negotiate(channel, Offer(), initiator=True), role, stream=stream
@@ -47,7 +47,7 @@ def open_frame(size: int) -> Open:
 
 
 async def control(ends: TransferEnds, size: int) -> tuple[FrameConnection, bytes]:
-    """A control connection whose transfer of `size` bytes is open, and the token for the others."""
+    """Open a transfer of `size` bytes. Return the control connection and the token for data connections."""
     connection = await connect(ends, ConnectionRole.CONTROL_FROM_RECEIVER, open_frame(size))
     try:
         return connection, (await connection.expect(Opened)).token
@@ -57,7 +57,7 @@ async def control(ends: TransferEnds, size: int) -> tuple[FrameConnection, bytes
 
 
 async def data(ends: TransferEnds, token: bytes, *, stream: int = 1) -> FrameConnection:
-    """A data connection that was let in."""
+    """Return a data connection that the receiver has attached to the transfer."""
     attach = Attach(transfer=TRANSFER, token=token)
     connection = await connect(ends, ConnectionRole.DATA_FROM_RECEIVER, attach, stream=stream)
     await connection.expect(Attached)
@@ -70,7 +70,7 @@ async def send(connection: FrameConnection, index: int, content: bytes) -> None:
 
 
 async def next_frame(connection: FrameConnection, kind: type[Kind]) -> Kind:
-    """The next frame of a kind, whatever comes before it."""
+    """Return the next frame of this kind, skipping all others."""
     async with asyncio.timeout(10):
         while True:
             event = await connection.receive_with_pings()
@@ -80,11 +80,11 @@ async def next_frame(connection: FrameConnection, kind: type[Kind]) -> Kind:
 
 
 async def finished(connection: FrameConnection) -> Finished:
-    """FINISHED, whatever is reported before it."""
+    """Return the FINISHED frame, skipping earlier frames."""
     return await next_frame(connection, Finished)
 
 
 def blocks_and_root(content: bytes) -> tuple[list[bytes], bytes]:
-    """The blocks of a file and its root."""
+    """Return the blocks of a file and its root digest."""
     blocks = [content[at : at + MIN_BLOCK] for at in range(0, len(content), MIN_BLOCK)]
     return blocks, root(len(content), MIN_BLOCK, b"".join(digest(block) for block in blocks))

@@ -1,7 +1,7 @@
-"""`virsh` of a host whose machines are files: as much of it as `dwcp recover` and its commands need.
+"""A fake `virsh` that stores domains as files. It implements what `dwcp recover` and its scripts need.
 
-In the folder FAKE_LIBVIRT lie definitions by name, and what was done. With the call whose number is in
-`last`, it kills the process of `pid`.
+The directory `$FAKE_LIBVIRT` has each domain's XML under its name, and a record of the calls. On the call
+whose number is in the file `last`, this program kills the process whose ID is in the file `pid`.
 """
 
 import fcntl
@@ -22,7 +22,7 @@ class VirshError(Exception):
 
 
 def find_domain(name):
-    """Its definition, by name or UUID."""
+    """Return the XML file of the domain with this name or UUID."""
     for path in STATE_DIR.glob("*.xml"):
         if path.stem == name or f"<uuid>{name}</uuid>" in path.read_text():
             return path
@@ -106,7 +106,7 @@ def main():
                 print(f"error: {command[2]}", file=sys.stderr, flush=True)
             else:
                 with (STATE_DIR / "lock").open("w") as lock:
-                    # One at a time, as the daemon behind the real one does them.
+                    # Serialize the commands, as libvirtd does.
                     fcntl.flock(lock, fcntl.LOCK_EX)
                     print(run(*command), flush=True)
         except VirshError as error:

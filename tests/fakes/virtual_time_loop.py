@@ -1,4 +1,6 @@
-"""An event loop whose clock leaps to the next thing that is due, so that a test of minutes takes none."""
+"""An event loop whose clock skips ahead to the next timer, so that tests of long delays finish
+immediately.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +30,6 @@ class _Loop(asyncio.SelectorEventLoop):
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:
-    """Run `work`, which waits for nothing but time."""
+    """Run `work` in virtual time. It must wait only for timers, not for I/O."""
     with asyncio.Runner(loop_factory=_Loop) as runner:
         return runner.run(work)

@@ -1,4 +1,4 @@
-"""What kube-state-metrics and the kubelet tell of a cluster, in their own format, for a few pods of ours."""
+"""Fake kube-state-metrics and kubelet metrics for a few NovaCron pods, in the Prometheus text format."""
 
 import time
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ GIB = 1024**3
 
 
 class Pod(NamedTuple):
-    """One pod with one container, which uses a quarter of the cores and GiB that it asks for."""
+    """A pod with one container, which uses a quarter of the cores and GiB that it requests."""
 
     name: str
     owner: str
@@ -29,7 +29,7 @@ PODS = (
     Pod("novacron-consensus-0", *_CONSENSUS, pvc="data-novacron-consensus-0"),
 )
 PVCS = {"data-novacron-consensus-0": 100, "data-novacron-consensus-4": 50}
-"""Sizes in GiB. No pod has the second one."""
+"""PVC sizes in GiB. No pod mounts the second one."""
 
 _PHASES = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
 

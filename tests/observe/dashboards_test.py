@@ -1,4 +1,6 @@
-"""Each dashboard is one by Grafana's schema, and a real Prometheus answers each of its questions."""
+"""Each dashboard is valid under Grafana's schema, and each of its queries returns data from a real
+Prometheus.
+"""
 
 import asyncio
 import json
@@ -85,7 +87,7 @@ class PanelQuery:
         return f"{self.board}: {self.panel['title']} [{self.legend}] {self.expression}"
 
     def run(self, prometheus: Prometheus, since: float) -> list[tuple[dict[str, str], float]]:
-        """Labels and last value of each series that has one."""
+        """Return the labels and the last finite value of each series that has one."""
         if self.panel["type"] == "timeseries":
             series = prometheus.query_range(since, time.time(), self.expression)
         else:
@@ -129,7 +131,7 @@ def test_every_dashboard_query_returns_data_from_real_processes(lab: CertifiedLa
 
 
 def observe(lab: CertifiedLab, root: Path, proxy: Proxy, others: dict[str, dict[str, int]]) -> None:
-    """Have the region do all that it can do, and ask every question until there is an answer."""
+    """Exercise every feature of the region until each query returns data."""
     ca = trustme.CA()
     lab.trust(ca)
     lab.issue(ca, 0, 1, 2)
@@ -169,19 +171,19 @@ def observe(lab: CertifiedLab, root: Path, proxy: Proxy, others: dict[str, dict[
 
 
 def has_data(query: PanelQuery, prometheus: Prometheus, since: float) -> bool:
-    """Whether there is a series, whose labels are those that its name speaks of."""
+    """Return whether the query has a result, and assert that the result has the labels in its legend."""
     series = query.run(prometheus, since)
     for label in re.findall(r"{{(\w+)}}", query.legend):
-        # An empty label is none: a transfer that is done has no code.
+        # Prometheus drops empty labels, and a successful transfer has an empty `code`.
         assert not series or any(label in labels for labels, _ in series) or label == "code", query
     return bool(series)
 
 
 def transfer(processes: real_region.Region, proxy: Proxy, name: str) -> None:
-    """One that is held up on its way for longer than between two scrapes."""
+    """Run a transfer that the proxy stalls for longer than the scrape interval."""
     with (processes.local.data / name).open("wb") as file:
         file.truncate(1 << 20)
-        # It doesn't compress, so that packets go: without any, nobody knows whether they are lost.
+        # Incompressible data causes traffic, without which packet loss cannot be measured.
         file.write(os.urandom(32 << 20))
     before = proxy.up
     request = {"path": name, "name": name, "peer": "lab-2"}
@@ -208,7 +210,11 @@ def transfer(processes: real_region.Region, proxy: Proxy, name: str) -> None:
 
 
 def check_costs(prometheus: Prometheus) -> None:
-    """2 pods of 2 cores and 4 GiB; a member of 1 core, 2 GiB and 100 GiB; 50 GiB that nobody mounts."""
+    """Check the cost panels.
+
+    There are two API pods with 2 cores and 4 GiB each, one member with 1 core, 2 GiB and a 100 GiB volume,
+    and an unmounted 50 GiB volume.
+    """
     panels = {
         each.panel["title"]: {labels.get("workload", each.legend): value for labels, value in series}
         for each in panel_queries()

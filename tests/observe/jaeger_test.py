@@ -1,3 +1,5 @@
+"""A real Jaeger, with the generated configuration, stores the spans that the runtime exports."""
+
 import json
 
 import pytest
@@ -14,7 +16,7 @@ from tests.repository import ROOT
 JAEGER = ROOT / ".novacron" / "bin" / "jaeger"
 
 
-# It takes eight minutes to build, which `make test-all` does and a sample for CI doesn't.
+# Jaeger takes eight minutes to build. `make test-all` builds it, but the CI sample does not.
 @pytest.mark.skipif(not JAEGER.exists(), reason="Jaeger isn't built; run: python tools/build.py jaeger")
 @pytest.mark.long(seconds=15)
 def test_jaeger_stores_all_spans_of_a_trace(tmp_path):
@@ -28,7 +30,7 @@ def test_jaeger_stores_all_spans_of_a_trace(tmp_path):
         for host in ("0.0.0.0", "localhost"):
             text = text.replace(f"{host}:{default_port}", f"127.0.0.1:{port}")
     config = json.loads(text)
-    # Its figures of itself have a port that others here may have, too.
+    # Disable Jaeger's own metrics, whose fixed port another process might be using.
     config["service"]["telemetry"] = {"metrics": {"level": "none"}}
     (tmp_path / "jaeger.json").write_text(json.dumps(config))
     api_url = f"http://127.0.0.1:{local_ports[ports.JAEGER.number]}/api"

@@ -1,4 +1,4 @@
-"""A real Prometheus over targets that a test names."""
+"""Run a real Prometheus that scrapes the targets of a test."""
 
 import json
 import subprocess
@@ -18,21 +18,21 @@ from tests.repository import ROOT
 PROGRAM = ROOT / ".novacron" / "bin" / "prometheus"
 
 Targets = Mapping[str, Mapping[str, str]]
-"""Name of a pod and its `host:port`, by job."""
+"""The `host:port` of each pod, by job and pod name."""
 
 
 class Prometheus:
-    """Asked as Grafana does."""
+    """A client of the query API that Grafana uses."""
 
     def __init__(self, url: str) -> None:
         self.url = url
 
     def query(self, expression: str) -> list[dict[str, Any]]:
-        """Series with one `value`."""
+        """Run an instant query. Each series has one `value`."""
         return self._request("query", query=expression)
 
     def query_range(self, start: float, end: float, expression: str) -> list[dict[str, Any]]:
-        """Series with `values`, one for each second."""
+        """Run a range query. Each series has `values`, one per second."""
         return self._request("query_range", query=expression, start=start, end=end, step=1)
 
     def _request(self, path: str, **parameters: Any) -> list[dict[str, Any]]:
@@ -44,6 +44,7 @@ class Prometheus:
 
 @contextmanager
 def scraping(directory: Path, targets: Targets, rules: Any) -> Iterator[Prometheus]:
+    """Run Prometheus with these targets and rules, and with its files in the new `directory`."""
     if not PROGRAM.is_file():
         pytest.fail(f"{PROGRAM} is missing; run `python tools/build.py prometheus`", pytrace=False)
     directory.mkdir()

@@ -1,4 +1,7 @@
-"""A region of real processes: its API, a consensus group, an agent, and the agent of another region."""
+"""Run a region's API and node agent, and the agent of a peer region, as real processes.
+
+The test provides the consensus cluster.
+"""
 
 import json
 import os
@@ -24,6 +27,7 @@ TIMEOUT_SECONDS = 60.0
 
 
 def until(condition: Callable[[], Any], description: str) -> Any:
+    """Poll `condition` until it returns a true value, and return that value."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting until: {description}"
@@ -32,7 +36,7 @@ def until(condition: Callable[[], Any], description: str) -> Any:
 
 
 def request_json(url: str, body: Any = None, **headers: str) -> Any:
-    """The JSON that a port answers; None while it refuses or says nothing. With a body it is a POST."""
+    """Return the JSON response, or None if the request fails. With a body, the request is a POST."""
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(url, data=data, headers={"Content-Type": "application/json", **headers})
     try:
@@ -43,7 +47,7 @@ def request_json(url: str, body: Any = None, **headers: str) -> Any:
 
 
 class Agent:
-    """An agent's ports and folders. What it sends to its peer goes to `peer_port`."""
+    """The ports and directories of one node agent."""
 
     def __init__(self, root: Path, region: str) -> None:
         self.region = region
@@ -57,7 +61,10 @@ class Agent:
         return f"http://127.0.0.1:{self.admin}"
 
     def prepare(self, ca: trustme.CA, peer: str, peer_port: int) -> list[str]:
-        """Write its files. Returns the words that start it."""
+        """Write the agent's certificate and configuration, and return its arguments.
+
+        The agent reaches the region `peer` at `peer_port`.
+        """
         write_certificate(ca, self.directory, agent_name("lab", self.region))
         peers = [{"region": peer, "endpoint": f"127.0.0.1:{peer_port}"}]
         config = {"environment": "lab", "region": self.region, "peers": peers}
@@ -68,7 +75,7 @@ class Agent:
 
 
 class Region:
-    """The processes of `lab-1`, and the agent of `lab-2`. Started by `started`."""
+    """The processes of `lab-1`, and the agent of `lab-2`. Call `start` to run them."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -78,7 +85,7 @@ class Region:
         self._running: list[subprocess.Popen[bytes]] = []
 
     def api_request(self, path: str, body: Any = None, **headers: str) -> Any:
-        """As somebody who may do everything."""
+        """Send a request to the regional API with an admin token."""
         token = {"Authorization": f"Bearer {self._admin.token}"}
         return request_json(f"http://127.0.0.1:{self.api}{path}", body, **token, **headers)
 
@@ -86,7 +93,10 @@ class Region:
         return "\n".join(path.read_text() for path in self.root.glob("*.log"))
 
     def start(self, consensus: str, proxy_port: int | None = None) -> None:
-        """consensus: host and port of a member. between: a port that leads to the other region."""
+        """Start both agents and the API, and wait until they are ready.
+
+        `consensus` is the `host:port` of a member. `proxy_port`, if given, forwards to the other region.
+        """
         ca = trustme.CA()
         self._start(self.local.region, *self.local.prepare(ca, "lab-2", proxy_port or self.remote.port))
         self._start(self.remote.region, *self.remote.prepare(ca, "lab-1", self.local.port))
@@ -102,7 +112,7 @@ class Region:
             )
 
     def start_api(self, name: str, consensus: str, port: int, metrics: int) -> None:
-        """Start a server of the API. There may be several."""
+        """Start an API server. A region can have several."""
         admin = f"127.0.0.1:{self.local.admin}"
         argv = ["--listen", f"127.0.0.1:{port}", "--metrics", f"127.0.0.1:{metrics}"]
         argv += ["--consensus", consensus, "--agents", admin, "--store", admin]
@@ -117,7 +127,7 @@ class Region:
             )
 
     def close(self) -> None:
-        # At once: what they had to say was waited for.
+        # Kill without a grace period: the test has already waited for everything that it needs.
         for process in self._running:
             process.kill()
             process.wait()
@@ -125,6 +135,7 @@ class Region:
 
 @contextmanager
 def managed_region(root: Path) -> Iterator[Region]:
+    """Yield a `Region` that has not been started, and kill its processes on exit."""
     region = Region(root)
     try:
         yield region

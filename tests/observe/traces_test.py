@@ -1,3 +1,5 @@
+"""Trace context propagates through the API, the node agents and consensus."""
+
 import urllib.request
 from collections.abc import Iterable
 
@@ -13,7 +15,7 @@ PARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 @pytest.mark.long(seconds=12)
 def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
-    """An image is copied by way of the API, and a key written."""
+    """Replicate a disk image through the API, and write a key."""
     with collecting() as collector:
         monkeypatch.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.url)
         monkeypatch.setenv("OTEL_BSP_SCHEDULE_DELAY", "200")
@@ -33,7 +35,7 @@ def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
             )
             region_request = "GET /v1/region"
             region_spans = {region_request, "GET /status", "GET /links"}
-            # The API has spans of the same names for what it asks, also while nobody answers yet.
+            # The API has client spans with the same names, even while the servers are not responding yet.
             real_region.until(
                 lambda: trace_with(
                     region_spans,
@@ -69,14 +71,14 @@ def test_one_trace_spans_all_processes(lab, tmp_path, monkeypatch):
 
 
 def put(lab: Lab, **headers: str) -> None:
-    """Write a key as a client that has a trace of its own."""
+    """Write a key as a client that has its own trace."""
     request = urllib.request.Request(f"{lab.agent_url(0)}/v1/keys/a", b"b", headers, method="PUT")
     with urllib.request.urlopen(request, timeout=10) as response:
         assert response.status == 200
 
 
 def trace_with(span_names: set[str], spans: Iterable[Span]) -> list[Span]:
-    """The first trace that has spans of all these names, once there is one."""
+    """Return the first trace that has spans with all these names, or an empty list."""
     traces: dict[str, list[Span]] = {}
     for span in spans:
         traces.setdefault(span.trace, []).append(span)

@@ -11,7 +11,9 @@ NO_REGISTRY = ("ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOU
 
 
 def install_cdk8s_cli(directory):
-    """The locked CLI into `folder`, where npx looks first; skips the test if there is no registry."""
+    """Install the CLI into `directory`, where npx looks first. Skip the test if the registry is
+    unreachable.
+    """
     for name in ("package.json", "package-lock.json"):
         shutil.copyfile(ROOT / "tools" / "cdk8s-cli" / name, directory / name)
     install = [*npm_command(), "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"]

@@ -1,4 +1,4 @@
-"""Installed as users do it, into a fresh environment, `novacron` makes a repository of its own."""
+"""Install NovaCron into a fresh environment as a user does, and create a fleet repository with it."""
 
 import os
 import shutil
@@ -20,7 +20,7 @@ NO_REGISTRY = ("error sending request", "dns error", "Network is unreachable", "
 
 
 def run_isolated(command, directory, **variables):
-    # Nothing of the tests' own environment may stand in for what is missing in the fresh one.
+    # The test environment must not supply anything that is missing from the fresh one.
     environment = {
         name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")
     }
@@ -40,12 +40,12 @@ def run_checked(command, directory, **variables):
 
 
 def wheel(directory):
-    """The wheel of this checkout, and its commit."""
+    """Build the wheel of this checkout, and return its path and the commit."""
     return str(build(FULL_PROJECT, directory / "wheel")), git(ROOT, "rev-parse", "HEAD")
 
 
 def git_url(directory):
-    """A Git repository with the files of this checkout, also those that are not committed yet."""
+    """Commit this checkout's files to a new Git repository. Return its requirement and the commit."""
     clone_dir = directory / "clone"
     clone(clone_dir)
     for argv in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "All")):
@@ -54,7 +54,9 @@ def git_url(directory):
 
 
 def restrict_path(directory):
-    """From now on the commands in `folder` find git, with what its own scripts call, and nothing else."""
+    """Restrict later commands in `directory` to Git and the tools that its scripts call, without
+    compilers.
+    """
     (directory / "bare").mkdir()
     for name in ("git", "basename", "sed", "uname"):
         (directory / "bare" / name).symlink_to(shutil.which(name))

@@ -1,4 +1,4 @@
-"""The two wheels of this repository, and environments that have no more than one of them asks for."""
+"""Build the two wheels, and unpack each into an environment that has only its declared dependencies."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ sys.exit(command.load()())
 
 
 def build(project: Path, directory: Path) -> Path:
-    """The wheel of a project, made in `folder`."""
-    # -P: the runtime's package `operator` would be taken for Python's own module.
+    """Build a project's wheel in `directory`, and return its path."""
+    # Without -P, the runtime's `operator` package would shadow the standard library module.
     command = [sys.executable, "-P", "-m", "hatchling", "build", "-t", "wheel", "-d", str(directory)]
     program_output(*command, cwd=project)
     (wheel,) = directory.glob("*.whl")
@@ -38,13 +38,13 @@ def build(project: Path, directory: Path) -> Path:
 
 @dataclass(frozen=True, kw_only=True)
 class InstalledWheel:
-    """A wheel unpacked in `folder`, beside links to what it asks for and nothing else."""
+    """A wheel unpacked in `directory`, next to symlinks to its dependencies and nothing else."""
 
     directory: Path
 
     @classmethod
     def from_wheel(cls, wheel: Path, directory: Path) -> InstalledWheel:
-        """Unpack `wheel`; what it needs is taken from the environment of the tests."""
+        """Unpack `wheel`, and link its transitive dependencies from the test environment."""
         zipfile.ZipFile(wheel).extractall(directory)
         installed = cls(directory=directory)
         pending, visited = installed.requirements(), set[str]()
@@ -64,12 +64,12 @@ class InstalledWheel:
         return installed
 
     def requirements(self) -> list[str]:
-        """What the wheel asks for."""
+        """Return the wheel's declared requirements."""
         (dist_info,) = self.directory.glob("novacron*.dist-info")
         return PathDistribution(dist_info).requires or []
 
     def modules(self) -> dict[str, Path]:
-        """The wheel's modules by their names."""
+        """Return the paths of the wheel's modules, by module name."""
         paths = {}
         for package in ("charts_py", "dwcp_runtime"):
             for path in sorted((self.directory / package).rglob("*.py")):
@@ -78,9 +78,9 @@ class InstalledWheel:
         return paths
 
     def python(self, program: str, *arguments: str) -> subprocess.Popen[str]:
-        """Start a program that sees nothing but this folder and the standard library."""
+        """Start a Python program that can import only from this directory and the standard library."""
         return subprocess.Popen(
-            # -S leaves out the packages of the interpreter's own environment.
+            # -S disables the interpreter's own site-packages.
             [sys.executable, "-S", "-c", program, *arguments],
             cwd=self.directory,
             env={**os.environ, "PYTHONPATH": str(self.directory)},
@@ -90,5 +90,5 @@ class InstalledWheel:
         )
 
     def command(self, *argv: str) -> subprocess.Popen[str]:
-        """Start a command that the wheel installs."""
+        """Start one of the wheel's console scripts."""
         return self.python(_COMMAND, *argv)

@@ -1,4 +1,6 @@
-"""What users install: the whole, or the runtime alone without Node, cdk8s and Kubernetes' schemas."""
+"""Test both wheels: `novacron`, and `novacron-runtime`, which omits Node.js, cdk8s and the Kubernetes
+schemas.
+"""
 
 import ast
 import sys
@@ -22,8 +24,8 @@ for name in sys.argv[1:]:
     importlib.import_module(name)
 """
 
-# What is part of newer Pythons, and a module that stands for it on older ones: it takes the same from the
-# package that lies in `site` there.
+# For each backport, a shim that imitates the standard library module of newer Python versions. It re-exports
+# the backport from the directory `site`.
 STDLIB_SHIMS = {
     "backports-zstd": """
 import sys
@@ -50,15 +52,17 @@ def runtime(wheels, tmp_path_factory):
 
 
 def wait_for_output(process):
-    """What a process said, when it has ended well."""
+    """Wait for a process to exit successfully, and return its output."""
     output, _ = process.communicate(timeout=60)
     assert process.returncode == 0, output
     return output
 
 
 def imports_of(path):
-    """What a module imports anywhere, also where it is called only; of names in a module nobody knows here
-    whether they are modules."""
+    """Yield everything that a module imports, including inside functions.
+
+    For `from a import b` this yields `a.b`, whether or not `b` is a module.
+    """
     for node in ast.walk(ast.parse(path.read_bytes())):
         if isinstance(node, ast.Import):
             yield from (each.name for each in node.names)
@@ -67,14 +71,14 @@ def imports_of(path):
 
 
 def with_parents(name):
-    """`a.b.c`, `a.b` and `a`."""
+    """Yield `a.b.c`, `a.b` and `a`."""
     while name:
         yield name
         name = name.rpartition(".")[0]
 
 
 def transfer(runtime, directory, content, name, *options):
-    """Send `content` from one process of the runtime to another, and what arrived."""
+    """Send `content` between two processes of the installed runtime, and return what arrived."""
     (directory / name).write_bytes(content)
     receiver = runtime.command(
         "dwcp", "receive", str(directory / "there"), "--insecure", "--listen", "127.0.0.1:0"
@@ -104,7 +108,7 @@ def test_wheels_contain_no_tests(wheels):
 
 @pytest.mark.slow
 def test_installed_novacron_bundles_the_sources_of_its_container_images(wheels, tmp_path):
-    """The same modules as the checkout's, so that both make the same images."""
+    """The bundled modules equal those of the checkout, so that both build the same images."""
     installed = InstalledWheel.from_wheel(wheels[FULL_PROJECT], tmp_path / "site")
     program = f"""
 import shutil
@@ -122,7 +126,7 @@ with images._checkout() as checkout:
 def test_runtime_wheel_contains_no_unused_modules(runtime):
     modules = runtime.modules()
     used = set()
-    # Programs, and a client for programs of others.
+    # The entry points: both programs, and the public client.
     pending = {"dwcp_runtime.cli.dwcp", "dwcp_runtime.cli.runtime", "dwcp_runtime.consensus_client"}
     pending |= {f"dwcp_runtime.cli.{name}" for name in dwcp.MODULES.values()}
     while pending:

@@ -1,4 +1,4 @@
-"""What people keep in their clusters for the API and the operator is taken as it was."""
+"""API tokens and custom resources that users created with an earlier release are still accepted."""
 
 import json
 import urllib.request
@@ -12,7 +12,7 @@ from tests.released.public import definitions, free_ports, running
 
 TOKEN = "novacron.ann.9MEBexdPwNeszaMf40oi_SQsYHBB09mWoTttLqpxNTo"
 LINE = "admin sha256:1c1afa01b88249603bafd173aba5641d65995b87d057f5a02e39a7db459d8756"
-"""As `dwcp-runtime api token ann --role admin` of 954639e made them."""
+"""The output of `dwcp-runtime api token ann --role admin` in release 954639e."""
 
 
 def test_released_token_still_authenticates(tmp_path):

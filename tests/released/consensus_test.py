@@ -1,4 +1,4 @@
-"""A member of a consensus group goes on with what the released agent wrote."""
+"""A consensus member starts from the data that a released agent wrote."""
 
 import json
 import subprocess
@@ -14,11 +14,11 @@ from tests.released.public_test import removed_names
 from tests.repository import ROOT
 
 METRICS_PORT = 18081
-"""On 8081 the API of a page's example may listen, on all addresses."""
+"""Not 8081, on which the API of a docs example may be listening on all addresses."""
 
 
 class Member:
-    """A member with the released data, at an address of its own."""
+    """A member with the released data, on its own loopback address."""
 
     def __init__(self, directory, archive="consensus"):
         self.data = unpack(archive, directory)

@@ -1,4 +1,4 @@
-"""The released data, brought to where a test wants it."""
+"""Unpack the archives of earlier releases, and adapt their state files to the new location."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ BLOCK = 1 << 20
 
 
 def unpack_unchanged(name: str, directory: Path) -> Path:
-    """The files of an archive, in `folder`."""
+    """Unpack an archive into `directory`, and return that directory."""
     with tarfile.open(HERE / f"{name}.tar.xz") as archive:
         # An attribute instead of `filter=`, which Python accepts only since 3.11.4.
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
@@ -25,7 +25,7 @@ def unpack_unchanged(name: str, directory: Path) -> Path:
 
 
 def unpack(name: str, directory: Path) -> Path:
-    """The same as if written now: a receiver removes old stages."""
+    """Unpack an archive and touch its files, because a receiver deletes old partial transfers."""
     unpack_unchanged(name, directory)
     for path in directory.rglob("*"):
         os.utime(path)
@@ -33,19 +33,20 @@ def unpack(name: str, directory: Path) -> Path:
 
 
 def released_dwcp(name: str, directory: Path) -> tuple[str, ...]:
-    """Unpack a released `dwcp` into `folder`, and return a command that runs it with its own modules."""
+    """Unpack a released `dwcp` into `directory`, and return a command that runs it with its own modules."""
     program = (
         "import sys; sys.path.insert(0, sys.argv.pop(1)); from dwcp_runtime.cli.dwcp import enter; enter()"
     )
     return (sys.executable, "-c", program, str(unpack(name, directory) / "dwcp"))
 
 
-# A transfer is known by where its source lies on the disk, and an index by where its image does. The next two
-# write what the released programs would have written here; the rest stays theirs.
+# A transfer's ID depends on the inode of its source, and an index depends on the path and inode of its image.
+# The next two functions write what the released programs would have written at this location, and leave the
+# rest of each file unchanged.
 
 
 def relocate_journal(journal: Path, source: Path, name: str) -> None:
-    """Let a journal be of the transfer of `source` to `name`."""
+    """Rewrite a journal's header so that it belongs to the transfer of `source` to `name`."""
     _, _, *rest = struct.unpack_from(">8s16sQI32s", data := journal.read_bytes())
     stat = source.stat()
     identity = struct.pack(">QQQqq", stat.st_size, stat.st_dev, stat.st_ino, stat.st_mtime_ns, BLOCK)
@@ -54,7 +55,7 @@ def relocate_journal(journal: Path, source: Path, name: str) -> None:
 
 
 def relocate_index(index: Path, image: Path) -> Path:
-    """Let the index of an image's pages be of `image`; where it is then."""
+    """Rewrite a page index so that it belongs to `image`, and return its new path."""
     head = struct.Struct(">8sQQQ32sQH")
     magic, size, _, _, root, pages, label = head.unpack_from(data := index.read_bytes())
     stat, name = image.stat(), os.fsencode(image)

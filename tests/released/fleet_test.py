@@ -1,4 +1,4 @@
-"""Released fleet files give the tree that they gave, and a tree that was published then is kept up now."""
+"""Released fleet files still generate the same manifests, and `synth` can update a released manifest tree."""
 
 import re
 import shutil
@@ -10,8 +10,8 @@ from charts_py.tree.generator_version import VERSION_FILE
 from tests.released.data import unpack
 from tests.repository import ROOT, Repository, changed_paths
 
-# Patterns of manifests that are made otherwise on purpose, each with the reason why clusters take it well.
-# Components that are wholly new need none.
+# Patterns of manifests that differ from the release on purpose, each with the reason why the change is safe
+# for running clusters. Entirely new components need no entry.
 _CONSENSUS_BACKUP = "backups contain one etcd snapshot, taken by a dedicated pod, instead of the PVCs"
 _REQUESTS = "scaling by request rate is opt-in, because not every cluster serves that metric"
 _REGION = f"{_REQUESTS}; its status also has more fields"
@@ -65,14 +65,16 @@ def repository(tmp_path):
 
 
 def normalized(files):
-    """The files without the line that says who made them, and without their sync waves: those are fewer now,
-    so that a merge reaches pods sooner."""
+    """Return the files without their header line and without sync waves.
+
+    There are fewer waves now, so that a merged change reaches the pods sooner.
+    """
     ignored = rb"^# Made by novacron.*|\n *argocd\.argoproj\.io/sync-wave:.*"
     return {path: re.sub(ignored, b"", text) for path, text in files.items()}
 
 
 def component(path):
-    """The folder of the component that a manifest is of."""
+    """Return the path segments of a manifest's component directory."""
     return path.split("/")[:5]
 
 
@@ -82,7 +84,7 @@ def test_released_fleet_files_generate_the_released_manifests(repository):
     result = repository.novacron("synth")
     assert result.returncode == 0, result.stdout + result.stderr
     known_components = [component(path) for path in before]
-    # What a component that is wholly new brings changes nothing that was there.
+    # The files of an entirely new component do not change existing objects.
     changed = {
         path
         for path in changed_paths(before, normalized(repository.generated_files()))

@@ -1,4 +1,6 @@
-"""Copies of machines that a version stored which marked nothing: they are whole, and go on where they are."""
+"""Recovery points from a version without VM identity records stay intact, and replication continues in
+place.
+"""
 
 import pytest
 
@@ -23,7 +25,7 @@ def store(tmp_path):
 
 
 async def replicate(store, tmp_path, host, uuid, offer=Offer()):  # noqa: B008 - frozen
-    """The host's `db` is copied once more: how many bytes that took."""
+    """Create another recovery point of the host's VM `db`, and return the number of bytes sent."""
     vm = FakeVm(uuid=uuid)
     vm.disks["vda"] = bytearray(list_points(store, "db")[1].disk("vda").read_bytes())
     vm.write("vda", 2)
@@ -48,7 +50,7 @@ async def test_vm_with_the_same_name_on_another_host_leaves_legacy_points_untouc
     await replicate(store, tmp_path, "kvm-2", DB)
     assert list_handles(store) == ["db", "db@kvm-2.example", "web-1"]
     assert {path: path.read_bytes() for path in before} == before
-    # And its own host still finds them.
+    # The original host still finds its recovery points.
     assert await replicate(store, tmp_path, "kvm-1", DB) < 2 * MIN_BLOCK
 
 

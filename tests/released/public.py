@@ -1,7 +1,7 @@
-"""What programs written against NovaCron rely on, asked of NovaCron itself.
+"""Collect the public names that users' programs rely on: options, exit codes, routes, fields and metrics.
 
-Run in a checkout, this prints all of it as JSON: the files in `public/` are the answers of the releases. It
-uses the commands of the checkout only, so that it runs in every version.
+When run in a checkout, this script prints them as JSON. The files in `public/` are its output for each
+release. It uses only the checkout's commands, so that it works in every version.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from typing import Any, Final
 import yaml
 
 PublicNames = dict[str, list[str]]
-"""What there is, in words, and the names of it."""
+"""The public names, grouped by a description such as "options of dwcp send"."""
 
 COMMANDS: Final = (
     "dwcp check",
@@ -82,7 +82,7 @@ EXIT_CODE_COMMANDS: Final = (
     "novacron synth --root /nowhere",
     "JSII_NODE=/bin/false novacron synth --check --no-cache",
 )
-"""Lines of a shell that end the same way on every machine, one for each thing that an exit code says."""
+"""Shell commands that exit with the same code on every computer, one for each meaning of an exit code."""
 
 JSON_COMMANDS: Final = (
     "dwcp send pyproject.toml 127.0.0.1:1/name --insecure --patience 0 --json",
@@ -96,7 +96,7 @@ JSON_COMMANDS: Final = (
 
 
 STREAMING_ROUTES: Final = ("/v1/watch",)
-"""Routes whose answer goes on for ever."""
+"""Routes whose response never ends."""
 
 IMPORTS: Final = (
     "from charts_py.contract import names",
@@ -105,7 +105,7 @@ IMPORTS: Final = (
     "from charts_py.contract.waves import Wave",
     "from charts_py.resources.objects import manifest",
 )
-"""What a page tells people to write into components of their own."""
+"""The imports that the docs tell users to write in their own components."""
 
 _TRY_IMPORTS: Final = """
 import sys
@@ -138,7 +138,7 @@ print(json.dumps(texts))
 
 
 def shell(line: str) -> subprocess.CompletedProcess[str]:
-    """Run a line in the checkout, with the commands that were installed beside this Python."""
+    """Run a shell command in the checkout, with the programs that are installed next to this Python."""
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     environment = {**os.environ, "PATH": path, "COLUMNS": "200"}
     return subprocess.run(
@@ -147,7 +147,7 @@ def shell(line: str) -> subprocess.CompletedProcess[str]:
 
 
 def commands() -> PublicNames:
-    """Options and documented exit codes of every command."""
+    """Return the options and the documented exit codes of every command."""
     names = {}
     texts = shell(shlex.join([sys.executable, "-c", _HELP, *COMMANDS])).stdout
     for command, text in json.loads(texts).items():
@@ -161,19 +161,19 @@ def commands() -> PublicNames:
 
 
 def ends() -> PublicNames:
-    """How commands end."""
+    """Return the exit code of each command in `EXIT_CODE_COMMANDS`."""
     return {
         "exit codes of command lines": [f"{shell(line).returncode}: {line}" for line in EXIT_CODE_COMMANDS]
     }
 
 
 def answers() -> PublicNames:
-    """The fields of what commands say as JSON."""
+    """Return the fields in the JSON output of the commands."""
     return {f"fields of {line}": fields(json.loads(shell(line).stdout)) for line in JSON_COMMANDS}
 
 
 def library() -> PublicNames:
-    """What Python programs may import."""
+    """Return the public imports that work."""
     result = subprocess.run(
         [sys.executable, "-c", _TRY_IMPORTS, *IMPORTS], stdout=subprocess.PIPE, text=True, check=True
     )
@@ -181,7 +181,7 @@ def library() -> PublicNames:
 
 
 def fleet() -> PublicNames:
-    """Every key of a fleet file, by the schema that fleet files name for editors."""
+    """Return every key of a fleet file, from the JSON schema for editors."""
     schema = json.loads(Path("schemas/fleet.schema.json").read_bytes())
     return {"keys of a fleet file": sorted(set(_keys(schema, "")))}
 
@@ -200,7 +200,7 @@ def _keys(schema: Any, prefix: str) -> Iterator[str]:
 
 
 def objects() -> PublicNames:
-    """Every field of our own kinds in a cluster."""
+    """Return every field of NovaCron's custom resources."""
     return {
         f"fields of {crd['names']['kind']} {version['name']}": sorted(
             set(_keys(version["schema"]["openAPIV3Schema"], ""))
@@ -211,7 +211,7 @@ def objects() -> PublicNames:
 
 
 def definitions() -> list[dict[str, Any]]:
-    """The published definitions of our own kinds."""
+    """Return the specs of the generated CRDs."""
     directory = Path("generated/example/local/core/operator")
     return [
         yaml.safe_load(path.read_bytes())["spec"] for path in sorted(directory.glob("CustomResourceDef*"))
@@ -219,7 +219,7 @@ def definitions() -> list[dict[str, Any]]:
 
 
 def api() -> PublicNames:
-    """What the regional API serves, by its own description."""
+    """Return the routes and fields in the regional API's OpenAPI document, and its metrics."""
     with tempfile.TemporaryDirectory() as directory:
         address, metrics = free_ports(2)
         command = ["dwcp-runtime", "api", "--listen", address, "--metrics", metrics, "--tokens", directory]
@@ -237,13 +237,13 @@ def api() -> PublicNames:
 
 
 def agent() -> PublicNames:
-    """What the node agent serves."""
+    """Return the routes, fields and metrics of the node agent."""
     with tempfile.TemporaryDirectory() as directory:
         config = Path(directory, "dwcp.yaml")
         config.write_text(
             "environment: lab\nregion: lab-1\npeers:\n- region: lab-2\n  endpoint: 127.0.0.1:1\n"
         )
-        # Not the default ports: an agent that listens on all addresses would answer for this one.
+        # Avoid the default ports, on which another agent could be listening on all addresses.
         transfers, admin = free_ports(2)
         command = ["dwcp-runtime", "network", "--insecure", "--config", str(config), "--data", directory]
         url = f"http://{admin}"
@@ -253,19 +253,19 @@ def agent() -> PublicNames:
 
 
 def member(host: str, *, metrics_port: int = 8081) -> PublicNames:
-    """What a consensus member at `host` serves."""
+    """Return the routes, fields and metrics of the consensus member at `host`."""
     return http_interface(
         f"http://{host}:9090", f"http://{host}:{metrics_port}/metrics", "dwcp-runtime consensus"
     )
 
 
 def random_loopback_host() -> str:
-    """A loopback address that nobody else uses, most likely."""
+    """Return a loopback address that is unlikely to be in use."""
     return f"127.{random.randint(20, 250)}.{random.randint(0, 250)}.1"
 
 
 def free_ports(count: int) -> list[str]:
-    """Loopback addresses with ports that nobody listens on."""
+    """Return `count` loopback addresses with free ports, as `host:port`."""
     with ExitStack() as stack:
         probes = [stack.enter_context(socket.socket()) for _ in range(count)]
         for probe in probes:
@@ -274,7 +274,7 @@ def free_ports(count: int) -> list[str]:
 
 
 def http_interface(url: str, metrics: str, program: str) -> PublicNames:
-    """Routes, fields and metrics of a process that serves HTTP; it tells itself what there is."""
+    """Return the routes, fields and metrics of an HTTP server, whose error responses list its routes."""
     _, paths = request_json(url, "/no-such-path")
     routes, route_fields = [], {}
     for path in paths["allowed"].split(", "):
@@ -291,7 +291,7 @@ def http_interface(url: str, metrics: str, program: str) -> PublicNames:
 
 
 def request_json(url: str, path: str, *, method: str = "GET") -> tuple[int, Any]:
-    """Status and JSON of an answer; None for one that is no JSON."""
+    """Return the status and the parsed body of a response. The body is None if it is not JSON."""
     try:
         response = urllib.request.urlopen(urllib.request.Request(url + path, method=method), timeout=10)
     except urllib.error.HTTPError as error:
@@ -302,7 +302,7 @@ def request_json(url: str, path: str, *, method: str = "GET") -> tuple[int, Any]
 
 
 def fields(value: Any, prefix: str = "") -> list[str]:
-    """The names of all fields in some JSON, with those around them."""
+    """Return the dotted paths of all fields in a JSON value."""
     names = set()
     if isinstance(value, dict):
         for name, inner in value.items():
@@ -314,7 +314,7 @@ def fields(value: Any, prefix: str = "") -> list[str]:
 
 @contextmanager
 def running(command: Sequence[str], alive: Callable[[], Any]) -> Iterator[None]:
-    """A process for as long as the context lasts, from when `alive` raises no OSError any more."""
+    """Run a process within the context, which is entered when `alive` no longer raises OSError."""
     program = str(Path(sys.executable).parent / command[0])
     with tempfile.TemporaryFile("w+") as stderr:
         process = subprocess.Popen([program, *command[1:]], stderr=stderr)
@@ -343,7 +343,7 @@ PARTS: Final = (agent, answers, api, commands, ends, fleet, library, objects)
 
 
 def main() -> None:
-    """Print everything; a consensus member has to run at the address that is given."""
+    """Print all public names. A consensus member must be running at the host in the first argument."""
     report = {part.__name__: part() for part in PARTS}
     report["member"] = member(sys.argv[1])
     print(json.dumps(report, indent=1, sort_keys=True))

@@ -1,4 +1,4 @@
-"""What programs written against a release rely on is still there. More may be."""
+"""Every public name of an earlier release still exists. New names may be added."""
 
 import json
 
@@ -11,7 +11,7 @@ RELEASED = {path.stem: json.loads(path.read_bytes()) for path in sorted((HERE / 
 
 
 def removed_names(part, current):
-    """A sentence for everything of a part that was released and is not there today."""
+    """Return a message for each released name of `part` that is missing from `current`."""
     return [
         f"{name!r} of {release} is gone from the {group}, and programs rely on it: "
         "see docs/reference/compatibility.md"

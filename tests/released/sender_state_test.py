@@ -1,3 +1,5 @@
+"""A host's replication state file in format 2 is still readable."""
+
 from pathlib import Path
 
 from dwcp_runtime.encoding.block_digest import digest, zero_digest

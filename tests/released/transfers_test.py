@@ -1,4 +1,4 @@
-"""What the released `dwcp` left half done is finished, what it received is known, and it is spoken with."""
+"""The current `dwcp` resumes released transfers, reuses released indexes, and works with a released peer."""
 
 import json
 import os
@@ -22,13 +22,16 @@ def data(tmp_path):
 
 @pytest.fixture
 def released(tmp_path):
-    """The released `dwcp`, which finds its own modules first."""
+    """The command that runs the released `dwcp` with its own modules."""
     return released_dwcp("dwcp", tmp_path / "released")
 
 
 @pytest.fixture
 def receive():
-    """Starts a receiver that stores in a folder; where it listens. A sender waits until it does."""
+    """A function that returns an address, and a context in which a receiver listens on it.
+
+    The context does not wait for the receiver, because a sender retries until it can connect.
+    """
 
     def start(directory, dwcp=CURRENT):
         (host,) = free_ports(1)
@@ -38,7 +41,7 @@ def receive():
 
 
 def send(source, target, *options, dwcp=CURRENT):
-    """Send a file; what the sender says of it."""
+    """Send a file, and return the sender's JSON report."""
     command = [*dwcp, "send", str(source), target, "--insecure", "--json", *options]
     result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert result.returncode == 0, result.stderr
@@ -73,7 +76,7 @@ def test_released_page_index_is_reused_to_send_only_changed_pages(data, receive)
     image, state = data / "received/vm42/whole.img", data / "received/.dwcp/inventory"
     (index,) = state.glob("*.pages")
     index = relocate_index(index, image)
-    # Another one of the same name would say that the image had to be read again.
+    # If the receiver had to read the image again, it would replace the index with a new file.
     os.link(index, data / "index")
     other, new = data / "other.img", data / "new.img"
     other.write_bytes(os.urandom(4096))
@@ -81,7 +84,7 @@ def test_released_page_index_is_reused_to_send_only_changed_pages(data, receive)
     host, receiver = receive(data / "received")
     with receiver:
         send(other, f"{host}/other.img")
-        # The indexes that are there are read before the first one is made.
+        # The receiver loads the existing indexes before it creates its first one.
         while len(list(state.glob("*.pages"))) < 2:
             time.sleep(0.01)
         sent = send(new, f"{host}/new.img")
