@@ -1,4 +1,4 @@
-"""`python -m tests.e2e`: the whole run, from an empty machine to its summary."""
+"""Entry point of `python -m tests.e2e`: start the infrastructure, run the scenarios and print a summary."""
 
 from __future__ import annotations
 
@@ -46,11 +46,11 @@ SCENARIOS: Final = {
     "app": (run_app,),
     "review": (run_review, run_region_rename),
 }
-"""The last one only by its name: the regions have most of it."""
+"""Scenarios by `--only` value. The last entry runs only on request, because `regions` covers most of it."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run everything; exit 1 when a step failed, 2 when nothing could be started."""
+    """Run the suite. Return 1 if a step failed, or 2 if the suite could not start."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.e2e",
         description="End-to-end tests on a real control plane with the real Argo CD.",

@@ -1,4 +1,4 @@
-"""What the API server itself refuses once a region is applied, and what it must accept."""
+"""Check which requests the API server's admission control accepts and rejects after a region is applied."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ _REJECTION_PREFIX = re.compile(
     r'^(?:Error from server \(Invalid\): error when creating "STDIN": |The )\S+ "([^"]+)" is invalid:',
     flags=re.MULTILINE,
 )
-"""How kubectl begins what it says of one refused object: of several, and of a single one."""
+"""Matches the start of kubectl's error for one rejected object, whether it submitted one object or
+several.
+"""
 
 _NET_ADMIN = {"drop": ["ALL"], "add": ["NET_ADMIN"]}
 
@@ -27,7 +29,7 @@ GUIDE_CLUSTER = Path(__file__).with_name("guide_cluster.yaml")
 
 
 def check_admission(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs: str) -> None:
-    """Everything that only asks and changes nothing: dry runs against the server's own admission."""
+    """Run the checks that change nothing: server-side dry runs that go through admission control."""
     label = f"{tree.environment}/{tree.region}"
 
     def step(name: str, action: Callable[[], object]) -> None:
@@ -56,6 +58,7 @@ def check_admission(kubectl: Kubectl, tree: RegionTree, report: Report, *, needs
 
 
 def check_scaling(kubectl: Kubectl, report: Report, *, label: str, needs: str) -> None:
+    """Check that `kubectl scale` works on a NovaCronCluster and on consensus, and rejects invalid sizes."""
     namespace_args = ("-n", NAMESPACE)
 
     def scale(target: str, replicas: int) -> tuple[str, ...]:
@@ -89,7 +92,7 @@ def check_scaling(kubectl: Kubectl, report: Report, *, label: str, needs: str) -
 
 
 def check_host_network(kubectl: Kubectl, report: Report, *, needs: str) -> None:
-    """Host mode: the agents are admitted, and nobody else gets more than before."""
+    """Check that host network mode admits the DWCP agents and grants no other additional privileges."""
     label = "lab with hostNetwork"
 
     def agents_use_the_host_network() -> None:
@@ -109,7 +112,8 @@ def check_host_network(kubectl: Kubectl, report: Report, *, needs: str) -> None:
             "volumes must not mount the node",
         ),
         "an agent that is privileged": (
-            # It may always escalate: the API server takes no word against that, and our rule comes first.
+            # A privileged container can always escalate, so the API server does not accept `false` here. Our
+            # policy is evaluated first.
             restricted_pod(
                 "root",
                 serviceAccountName=apply.DWCP,
@@ -133,7 +137,7 @@ def check_host_network(kubectl: Kubectl, report: Report, *, needs: str) -> None:
 def restricted_pod(
     name: str, *, cpu: str = "10m", container: dict[str, Any] | None = None, **spec: Any
 ) -> Object:
-    """A pod that `restricted` admits, with these fields changed."""
+    """Return a pod that satisfies the `restricted` Pod Security level, with the given fields overridden."""
     security = {
         "allowPrivilegeEscalation": False,
         "capabilities": {"drop": ["ALL"]},
@@ -195,7 +199,7 @@ def _check_cel_matches_fleet_reader(kubectl: Kubectl, all_samples: list[Sample])
 
 
 def rejections_by_object(stderr: str) -> dict[str, str]:
-    """What kubectl prints about several refused objects, by their names."""
+    """Split kubectl's error output into one message for each rejected object, keyed by object name."""
     parts = _REJECTION_PREFIX.split(stderr)
     if parts[0].strip():
         raise CheckError(f"rejected for another reason:\n{parts[0].strip()}")

@@ -1,8 +1,8 @@
-"""The published trees, with every system that production has, judged by a real API server.
+"""Check that a real API server accepts the committed manifests, including every component of production.
 
-Here nothing runs: only what the API server refuses is looked for, by the schemas and CEL rules of the real
-definitions or by its own validation. Definitions that can't be had as Go modules come from a folder; without
-one (`--crds`), their objects are named as not tried.
+No workloads run. The scenario looks only for rejections by the API server's built-in validation and by the
+schemas and CEL rules of the upstream CRDs. CRDs that are not available as Go modules must come from `--crds`.
+Without that option, their objects are reported as skipped.
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ from tests.harness.toolchain import CHECKOUT
 
 
 def run_all_manifests(suite: Suite, report: Report) -> None:
-    """A cluster takes each region's tree, and another one is Karmada's API server."""
+    """Apply each region's manifests to its own cluster, and the federated manifests to a stand-in for
+    Karmada.
+    """
     trees = read_regions(CHECKOUT / "generated")
     clusters = _distinct_regions(
         [replace(tree, files=_select_files(tree, federated=False)) for tree in trees]
@@ -40,7 +42,10 @@ def run_all_manifests(suite: Suite, report: Report) -> None:
 
 
 def _distinct_regions(trees: list[RegionTree]) -> dict[str, Sequence[ManifestFile]]:
-    """Those that have an object which no larger one has, by name: each cluster takes a minute."""
+    """Return the files of the regions that have an object which no larger region has, keyed by region.
+
+    The other regions are omitted because each cluster takes a minute.
+    """
     covered: set[tuple[str, str]] = set()
     files_by_region = {}
     for tree in sorted(trees, key=lambda tree: -len(tree.files)):
@@ -55,12 +60,12 @@ def _distinct_regions(trees: list[RegionTree]) -> dict[str, Sequence[ManifestFil
 
 
 def _select_files(tree: RegionTree, *, federated: bool) -> list[ManifestFile]:
-    """What Karmada gets, or what the region's own cluster gets."""
+    """Return the files for Karmada if `federated` is true, otherwise those for the region's own cluster."""
     return [file for file in tree.files if (names.FEDERATION in file.path.parts) is federated]
 
 
 def _apply_available(suite: Suite, tree: RegionTree) -> set[str]:
-    """Apply what can be judged; the groups of the rest."""
+    """Apply the objects whose CRDs are available, and return the API groups of the remaining objects."""
     cluster = suite.start_cluster(tree.name, controllers=False)
     groups = apply.third_party_groups([tree], cluster.kubectl)
     available = available_groups(groups, mirror=suite.mirror)

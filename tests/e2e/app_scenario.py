@@ -1,4 +1,4 @@
-"""The real Argo CD syncs the example app: a patch, a cdk8s-plus workload and a local Helm chart."""
+"""Sync the example app with a real Argo CD: a patch, a cdk8s-plus workload and a local Helm chart."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def _check_first_sync(context: _Context) -> None:
 
 
 def _check_failing_app(context: _Context) -> None:
-    """The API server rejects a changed selector. The same commit changes the core layer."""
+    """Push a selector change that the API server rejects. The same commit also changes the core layer."""
     context.fleet.change("fleet/app/main.py", '"/spec/minReadySeconds", 30', '"/spec/minReadySeconds", 1')
     template = context.fleet.root / "fleet/app/cache/templates/cache.yaml"
     template.write_text(template.read_text().replace("{app: ", "{name: "))

@@ -1,4 +1,4 @@
-"""A region's tree through the front door: `kubectl apply --server-side` into a real, empty cluster."""
+"""Apply a region's generated manifests to a real, empty cluster with `kubectl apply --server-side`."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ def apply_crds(kubectl: Kubectl, crds: Sequence[Object]) -> None:
 
 
 def apply_tree(kubectl: Kubectl, tree: RegionTree) -> None:
-    """Apply wave after wave, as Argo CD does; each object passes the server's own admission.
+    """Apply the manifests in sync wave order, as Argo CD does. Every object goes through admission control.
 
-    A refused object doesn't keep the later waves from being tried: all refusals are reported at once.
+    A rejected object does not stop later waves, so that all rejections are reported together.
     """
     errors: list[str] = []
     for wave, files in tree.waves():
@@ -41,7 +41,7 @@ def apply_tree(kubectl: Kubectl, tree: RegionTree) -> None:
 
 
 def create_addon_namespaces(kubectl: Kubectl, tree: RegionTree) -> list[str]:
-    """Those of the cluster's add-ons, which the tree expects to find."""
+    """Create the add-on namespaces that the manifests expect to exist, and return their names."""
     namespaces = tree.addon_namespaces()
     kubectl.apply(
         [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in namespaces]
@@ -55,7 +55,7 @@ def wait_established(kubectl: Kubectl, crds: Sequence[Object]) -> None:
     names = [crd["metadata"]["name"] for crd in crds]
 
     def established() -> bool:
-        # `kubectl wait` fails on a definition that has no status yet.
+        # `kubectl wait` fails on a CRD that has no status yet.
         response = kubectl.get("crd", *names)
         return all(
             condition(each, "Established").get("status") == "True"
@@ -66,14 +66,16 @@ def wait_established(kubectl: Kubectl, crds: Sequence[Object]) -> None:
 
 
 def scale_consensus(kubectl: Kubectl, replicas: int) -> None:
-    """What the operator does: Git leaves the number of members to it."""
+    """Scale the consensus StatefulSet as the operator would. The generated manifests do not set its
+    replicas.
+    """
     kubectl("scale", f"statefulset/{CONSENSUS}", f"--replicas={replicas}", "-n", NAMESPACE)
 
 
 def roll_out(kubectl: Kubectl, tree: RegionTree) -> None:
-    """Bring consensus to its size, and wait until each workload has the pods that the fleet asks for."""
+    """Scale consensus, and wait until every workload has as many ready pods as the fleet specifies."""
     scale_consensus(kubectl, tree.consensus_members)
-    # The autoscaler brings the API to its least size; before that, one pod is a finished rollout.
+    # The HPA scales the API up to minReplicas. Until it does, a single pod counts as a finished rollout.
     wait_until(
         f"{API} scaled to {tree.api_replicas}",
         lambda: kubectl.get("deployment", API, "-n", NAMESPACE)["spec"]["replicas"] >= tree.api_replicas,
@@ -97,7 +99,7 @@ def ready_replicas(kubectl: Kubectl, kind: str, name: str) -> int:
 
 
 def resource_versions(kubectl: Kubectl, files: Sequence[ManifestFile]) -> dict[str, str]:
-    """The resourceVersion of each object, by what `kubectl get` calls it."""
+    """Return the resourceVersion of each object, keyed by API version, kind, namespace and name."""
     text = kubectl(
         "get",
         *[arg for file in files for arg in ("-f", str(file.path))],
@@ -109,10 +111,10 @@ def resource_versions(kubectl: Kubectl, files: Sequence[ManifestFile]) -> dict[s
 
 
 def check_reapply_is_noop(kubectl: Kubectl, tree: RegionTree) -> None:
-    """Apply the same tree once more; every resourceVersion must be the one from before.
+    """Apply the same manifests again, and check that no resourceVersion changes.
 
-    Controllers write the status of the same objects meanwhile, and that changes a resourceVersion too. So
-    an object may change in one attempt, but there must be one in which none does.
+    Status updates by controllers also change a resourceVersion, so the check passes if any one of five
+    attempts changes nothing.
     """
     changed: list[str] = []
     for _ in range(5):
@@ -128,7 +130,7 @@ def check_reapply_is_noop(kubectl: Kubectl, tree: RegionTree) -> None:
 
 
 def third_party_groups(trees: Sequence[RegionTree], kubectl: Kubectl) -> set[str]:
-    """API groups of the trees that neither the API server nor the trees themselves define."""
+    """Return the API groups that the manifests use but that neither they nor the API server define."""
     served = {line.split("/")[0] for line in kubectl("api-versions").split() if "/" in line}
     defined = {f.object["spec"]["group"] for tree in trees for f in tree.of_kind("CustomResourceDefinition")}
     used = set().union(*(tree.groups() for tree in trees))

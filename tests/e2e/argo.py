@@ -1,4 +1,4 @@
-"""The real Argo CD, as processes: repository server, two controllers, API server, and a cache."""
+"""Run a real Argo CD as local processes: the repository server, two controllers, the API server and Redis."""
 
 from __future__ import annotations
 
@@ -20,14 +20,17 @@ from tests.repository import write_program
 
 NAMESPACE = "argocd"
 
-# How often Argo CD asks Git for news by itself; in production 2-3 minutes or a webhook.
+# How often Argo CD polls Git. Production installations poll every 2 to 3 minutes or use a webhook.
 POLL_INTERVAL = "5s"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Argo:
-    """A running Argo CD. `kubectl` is for the cluster that holds its Applications, `server` the address of
-    its API server."""
+    """A running Argo CD.
+
+    `kubectl` points to the cluster that holds its Applications. `server` is the address of Argo CD's API
+    server.
+    """
 
     kubectl: Kubectl
     server: str
@@ -73,7 +76,9 @@ class Argo:
 
 
 def is_settled(app: Object, revision: str | None = None) -> bool:
-    """Synced, Healthy, no operation running, and compared with `revision` if it is given."""
+    """Return whether the Application is Synced and Healthy with no running operation, at `revision` if
+    given.
+    """
     status = app.get("status", {})
     sync = status.get("sync", {})
     running = "operation" in app or status.get("operationState", {}).get("phase") == "Running"
@@ -86,7 +91,7 @@ def is_settled(app: Object, revision: str | None = None) -> bool:
 
 
 def describe(app: Object | None, name: str) -> str:
-    """A line or more on what an Application waits for."""
+    """Describe the state of an Application and what it is waiting for."""
     if app is None:
         return f"{name}: does not exist"
     status = app.get("status", {})
@@ -118,9 +123,15 @@ def start_argo(
     *,
     name: str = "argo",
 ) -> Argo:
-    """Start Argo CD on a hub, where its objects live. Its namespace and the `definitions` of its kinds are
-    made here. `settings` are entries of `argocd-cm` that an installation has already. `name` is its
-    directory, which differs for each Argo CD of a run."""
+    """Start Argo CD, and create its namespace and CRDs in the hub cluster.
+
+    Args:
+        supervisor: Owns the Argo CD processes.
+        kubectl: Points to the hub cluster, which stores Argo CD's objects.
+        crds: Argo CD's CRDs.
+        settings: Entries of `argocd-cm` that exist before NovaCron is installed.
+        name: Name of the working directory. It must be unique for each Argo CD in a run.
+    """
     directory = supervisor.directory / name
     (directory / "tmp").mkdir(parents=True)
     apply_crds(kubectl, crds)
@@ -158,7 +169,7 @@ def start_argo(
 
 
 def cluster_secret(name: str, cluster: ControlPlane) -> Object:
-    """The Secret by which Argo CD knows a cluster, as `argocd cluster add` writes it."""
+    """Return the Secret that registers a cluster with Argo CD, as `argocd cluster add` writes it."""
     ca_data = base64.b64encode(cluster.certificate.read_bytes()).decode()
     return {
         "apiVersion": "v1",
@@ -181,7 +192,8 @@ def _base_objects(settings: dict[str, str]) -> list[Object]:
 
     def config_map(name: str, data: dict[str, str]) -> Object:
         metadata = {"name": name, "namespace": NAMESPACE, "labels": labels}
-        # As the installation has it: whoever applies empty `data` owns all of it.
+        # Omit empty `data`, as Argo CD's installation does: a field manager that applies empty `data` owns
+        # all of it.
         content = {"data": data} if data else {}
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, **content}
 
@@ -202,7 +214,7 @@ def _base_objects(settings: dict[str, str]) -> list[Object]:
 
 
 def _environment(kubeconfig: str, directory: Path) -> dict[str, str]:
-    # The image ships one, which takes a missing signature for an answer and not for an error.
+    # Argo CD's image includes this wrapper, which treats a missing signature as a result instead of an error.
     write_program(directory / "git-verify-wrapper.sh", 'git verify-commit "$@" 2>&1 || :')
     return {
         "KUBECONFIG": kubeconfig,
@@ -211,7 +223,7 @@ def _environment(kubeconfig: str, directory: Path) -> dict[str, str]:
         "PATH": f"{directory}{os.pathsep}{BINARIES}{os.pathsep}{os.environ.get('PATH', '')}",
         "GIT_CONFIG_GLOBAL": "/dev/null",
         "GIT_CONFIG_NOSYSTEM": "1",
-        # Its own cluster is the one of the kubeconfig, although it runs in no pod.
+        # Treat the kubeconfig's cluster as the local cluster, although Argo CD does not run in a pod.
         "ARGOCD_FAKE_IN_CLUSTER": "true",
         "ARGOCD_GPG_ENABLED": "false",
         "ARGOCD_PLUGINSOCKFILEPATH": str(directory / "tmp"),

@@ -1,8 +1,9 @@
-"""This repository's fleet as far as the controllers of a run bring it to life, and what Argo CD makes of it.
+"""A reduced copy of this repository's fleet that can become healthy in a test run, and its Argo CD
+Applications.
 
-Nobody here runs PostgreSQL, Redis, secrets, traces, Karmada and Argo Rollouts. Without what is theirs, each
-region has pods that start and Applications that become Healthy. That the API server takes the rest as well is
-shown by `everything_scenario`.
+The test clusters have no controllers for PostgreSQL, Redis, secrets, traces, Karmada or Argo Rollouts.
+Without those components, every region's pods start and its Applications become Healthy.
+`all_manifests_scenario.py` checks that the API server also accepts the omitted objects.
 """
 
 from __future__ import annotations
@@ -25,9 +26,11 @@ _THIRD_PARTY_KEYS: Final = ("federation", "postgresql", "redis", "secrets", "tra
 
 
 def runnable_fleet(directory: Path) -> Repository:
-    """A copy in `folder` whose fleet files and manifests lack the parts that nobody here runs.
+    """Copy the fleet to `directory` without the components that need third-party controllers, and synthesize
+    it.
 
-    Raises RuntimeError if the rest can't be synthesised.
+    Raises:
+        RuntimeError: Synthesis failed.
     """
     repository = Repository.copy(directory)
     for file in (repository.root / "fleet").glob("*.yaml"):
@@ -47,14 +50,14 @@ def _remove_third_party_settings(settings: dict[str, Any]) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class ArgoFleet:
-    """A copy of the fleet, which lies in the working copy of a repository."""
+    """A copy of the fleet in the working tree of a Git repository."""
 
     repository: Repository
     git: GitRepository
 
     @classmethod
     def create(cls, directory: Path) -> ArgoFleet:
-        """In `folder`. The fleet names that repository."""
+        """Create the Git repository in `directory`, and set the fleet's `repoURL` to it."""
         directory.mkdir()
         git = GitRepository(directory)
         repository = runnable_fleet(git.work)
@@ -70,18 +73,18 @@ class ArgoFleet:
         return _hub_environments(read_fleet(self.repository.root / "fleet"))
 
     def synth(self) -> set[str]:
-        """`novacron synth`; returns the paths that came, went or changed."""
+        """Run `novacron synth` and return the paths that were added, removed or changed."""
         before = self.repository.generated_files()
         self.repository.synth()
         return changed_paths(before, self.repository.generated_files())
 
 
 LAYERS: Final = tuple(layer for layer in names.PARTS if layer != names.FEDERATION)
-"""What these fleets hold: none is a federation."""
+"""The layers that these fleets have. None of them uses federation."""
 
 
 def region_applications(environment: Environment, layer: str) -> list[str]:
-    """The Applications of a part's regions, in the order of the fleet file."""
+    """Return the Application names of one layer for all regions, in fleet file order."""
     return [names.region_application(environment.name, region.name, layer) for region in environment.regions]
 
 

@@ -1,4 +1,4 @@
-"""The real Argo CD: a hub that delivers what is pushed to the clusters of all regions."""
+"""Test a real Argo CD hub that syncs each pushed commit to the clusters of all regions."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ ROLLOUT_TIMEOUT_SECONDS = 900
 HEAL_TIMEOUT_SECONDS = 300
 
 STAGED_ENVIRONMENT = "production"
-"""The environment whose regions wait for each other."""
+"""The environment whose regions are updated one after another."""
 
 EXISTING_SETTINGS = {"statusbadge.enabled": "false"}
-"""What whoever installed Argo CD had set."""
+"""Entries that an administrator had already set in `argocd-cm`."""
 
 LATE_CRD = "verticalpodautoscalers.autoscaling.k8s.io"
-"""A definition that one cluster gets only after everything else."""
+"""A CRD that is installed in one cluster only after the first sync."""
 
 MEMBERS = 3
-"""What the operator is said to have scaled consensus to."""
+"""The consensus size that the test sets in place of the operator."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class RegionCluster:
-    """A region's cluster. `name` is what the fleet file and so Argo CD call it."""
+    """A region's cluster. `name` is its name in the fleet file, and therefore in Argo CD."""
 
     name: str
     plane: ControlPlane
@@ -52,7 +52,7 @@ class RegionCluster:
 
 @dataclass(frozen=True, kw_only=True)
 class HubContext:
-    """What the steps work on. `clusters` by `<environment>-<region>`."""
+    """State shared by the steps. `clusters` is keyed by `<environment>-<region>`."""
 
     fleet: ArgoFleet
     argo: argo.Argo
@@ -68,15 +68,21 @@ class HubContext:
 
 @dataclass(frozen=True, kw_only=True)
 class RolloutTracker:
-    """One part of an environment on its way to a commit, region after region in the order of the fleet file.
-    `done` are the Applications that were seen to run it, Synced and Healthy."""
+    """Checks that one layer of an environment reaches a commit region by region, in fleet file order.
+
+    `done` holds the Applications that were observed Synced and Healthy at that commit.
+    """
 
     names: Sequence[str]
     revision: str
     done: set[str] = field(default_factory=set)
 
     def observe(self, applications: Mapping[str, Object]) -> None:
-        """Take one snapshot. CheckError if a region was begun before the one ahead of it was done."""
+        """Record one snapshot of the Applications.
+
+        Raises:
+            CheckError: A region started before an earlier region had finished.
+        """
         for position, name in enumerate(self.names):
             application = applications.get(name)
             if not application or application["spec"]["source"].get("targetRevision") != self.revision:
@@ -134,9 +140,8 @@ def _run_steps(context: HubContext, report: Report) -> None:
 
 
 def _first_push(context: HubContext) -> str:
-    """Deliver to a cluster without the Vertical Pod Autoscaler, which is installed afterwards.
-
-    Returns the commit.
+    """Sync to a cluster that lacks the Vertical Pod Autoscaler CRD, then install the CRD. Return the
+    commit.
     """
     (cluster,) = [each for name, each in context.clusters.items() if not name.startswith(STAGED_ENVIRONMENT)]
     crd = cluster.kubectl.get("crd", LATE_CRD)
@@ -158,7 +163,7 @@ def _first_push(context: HubContext) -> str:
         seconds=ROLLOUT_TIMEOUT_SECONDS,
         interval=1,
     )
-    # What it says of itself is of the cluster that it came from.
+    # Drop the metadata and status that the API server had assigned to the deleted CRD.
     metadata = {"name": LATE_CRD, "annotations": crd["metadata"].get("annotations", {})}
     body = {key: crd[key] for key in ("apiVersion", "kind", "spec")}
     apply.apply_crds(cluster.kubectl, [{**body, "metadata": metadata}])
@@ -166,7 +171,7 @@ def _first_push(context: HubContext) -> str:
 
 
 def _wait_for_rollout(context: HubContext, revision: str) -> None:
-    """Wait until everything runs `revision`, watching the order of the regions all along."""
+    """Wait until all Applications are at `revision`, and check the order of the regions on every poll."""
     rollouts = context.rollouts(revision)
     expected = all_applications(context.fleet.environments)
 
@@ -180,7 +185,7 @@ def _wait_for_rollout(context: HubContext, revision: str) -> None:
             if name not in current or not argo.is_settled(current[name], revision)
         ]
 
-    # Each look costs as much of a core as a sync.
+    # Poll slowly: each poll uses as much CPU as a sync.
     description = f"every Application at {revision[:8]}, Synced and Healthy"
     wait_until(
         description,
@@ -203,7 +208,7 @@ def _check_manual_sync(context: HubContext) -> None:
 
 
 def _check_scaled_replicas_preserved(context: HubContext) -> None:
-    """The operator scales consensus, load scales the API; neither is drift, and a sync doesn't touch them."""
+    """Check that Argo CD neither reports nor reverts the replica counts that the operator and the HPA set."""
     ((name, cluster),) = [(n, c) for n, c in context.clusters.items() if not n.startswith(STAGED_ENVIRONMENT)]
     apply.scale_consensus(cluster.kubectl, MEMBERS)
     floor = _replicas(cluster, "deployment", names.API)
@@ -213,7 +218,7 @@ def _check_scaled_replicas_preserved(context: HubContext) -> None:
         return _replicas(cluster, "deployment", names.API) > floor
 
     wait_until("the HPA adds API pods", scaled, seconds=HEAL_TIMEOUT_SECONDS)
-    # So that the number stays where it is while Argo CD is watched.
+    # Restore the load, so that the replica count stays constant while the test observes Argo CD.
     cluster.metrics.cpu /= 2
     application = f"{names.PRODUCT}-{name}-core"
     context.argo.wait_until_settled([application], seconds=HEAL_TIMEOUT_SECONDS)
@@ -274,7 +279,7 @@ def _operation_start_times(context: HubContext) -> dict[str, str]:
 
 
 def _check_self_heal(context: HubContext) -> None:
-    """In a cluster, a changed image and a deleted object come back."""
+    """Check that Argo CD restores a manually changed image and a deleted object."""
     cluster, *_ = context.clusters.values()
     kubectl, namespace_args = cluster.kubectl, ("-n", names.NAMESPACE)
     budget = ("poddisruptionbudget", names.API, *namespace_args)
@@ -294,7 +299,7 @@ def _check_self_heal(context: HubContext) -> None:
 
 
 def _check_second_fleet_rejected(context: HubContext) -> None:
-    """What would be put over the one that the hub delivers is refused."""
+    """Check that objects of another fleet cannot overwrite those of the fleet that the hub manages."""
     kubectl, file = context.argo.kubectl, context.fleet.repository.root / "argocd/novacron-core.yaml"
     objects = list(yaml.safe_load_all(file.read_text()))
     repo_url = next(manifest for manifest in objects if manifest["kind"] == "Application")["spec"]["source"][
@@ -339,9 +344,9 @@ def _check_stays_synced(context: HubContext) -> None:
 
 
 def _refresh_and_wait(context: HubContext, applications: list[str]) -> None:
-    """Have these Applications compared with Git anew; CheckError unless each is Synced and Healthy then."""
+    """Refresh the Applications against Git, and wait until all of them are Synced and Healthy."""
     before = {name: context.argo.application(name)["status"]["reconciledAt"] for name in applications}
-    # A time of comparison has full seconds.
+    # `reconciledAt` has a resolution of one second.
     time.sleep(1)
     context.argo.refresh(*applications)
 
@@ -350,5 +355,5 @@ def _refresh_and_wait(context: HubContext, applications: list[str]) -> None:
         return all(current[name]["status"]["reconciledAt"] != before[name] for name in applications)
 
     wait_until("a refresh", compared, seconds=HEAL_TIMEOUT_SECONDS)
-    # A comparison may begin a sync of its own; what counts is that it comes to an end.
+    # A refresh can trigger a sync. That is acceptable as long as the sync finishes.
     context.argo.wait_until_settled(applications, seconds=HEAL_TIMEOUT_SECONDS)

@@ -1,4 +1,4 @@
-"""A real Kubernetes control plane: etcd, and API servers that share it, each with its controllers."""
+"""Start real Kubernetes control planes: API servers that share one etcd, each with its own controllers."""
 
 from __future__ import annotations
 
@@ -30,7 +30,6 @@ LOOPBACK = "127.0.0.1"
 API_SERVER_PORT = ports.KUBE_API_SECURE.number
 
 SERVICE_CIDR = "10.96.0.0/16"
-"""Addresses of Services."""
 
 AUDIT_LOG = "audit.log"
 _AUDIT_POLICY = {
@@ -39,12 +38,14 @@ _AUDIT_POLICY = {
     "omitStages": ["RequestReceived"],
     "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}, {"level": "None"}],
 }
-"""What programs ask that have a role of their own."""
+"""Logs the requests of ServiceAccounts, so that tests can compare them with their roles."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ControlPlane:
-    """A running API server. `certificate` and `key` are its own, in PEM; `token` is an administrator's."""
+    """A running API server. `certificate` and `key` are its serving PEM files, and `token` is an admin
+    token.
+    """
 
     name: str
     server: str
@@ -59,8 +60,10 @@ class ControlPlane:
         return ssl.create_default_context(cafile=str(self.certificate))
 
     def request(self, path: str, patch: Object | None = None) -> Any:
-        """What the API server answers, also to a merge patch. kubectl takes longer to start than some things
-        take to change."""
+        """GET `path`, or send `patch` as a merge patch, and return the decoded response.
+
+        Use this for short-lived states, which can change in less time than kubectl takes to start.
+        """
         request = urllib.request.Request(
             f"{self.server}{path}",
             method="GET" if patch is None else "PATCH",
@@ -71,7 +74,7 @@ class ControlPlane:
             return json.load(response)
 
     def audited_requests(self, account: str) -> tuple[set[ResourceAccess], set[ResourceAccess]]:
-        """All that a ServiceAccount has asked for, and what of it was refused."""
+        """Return all requests of a ServiceAccount from the audit log, and the subset that was forbidden."""
         requested, forbidden = set(), set()
         for line in self.certificate.with_name(AUDIT_LOG).read_text().splitlines():
             entry = json.loads(line)
@@ -83,7 +86,7 @@ class ControlPlane:
         return requested, forbidden
 
     def write_service_account(self, directory: Path, name: str, namespace: str) -> Path:
-        """The files by which a pod of this ServiceAccount speaks to the API server."""
+        """Write the token and CA certificate that a pod with this ServiceAccount would have mounted."""
         directory.mkdir(exist_ok=True)
         token = self.kubectl("create", "token", name, "-n", namespace, "--duration=3h")
         (directory / "token").write_text(token.strip())
@@ -92,7 +95,7 @@ class ControlPlane:
 
 
 def start_etcd(supervisor: Supervisor) -> str:
-    """Start etcd without fsync: what it holds need not survive the run. Returns its URL."""
+    """Start etcd and return its URL. fsync is disabled because the data does not need to outlive the run."""
     url = f"http://127.0.0.1:{worker.port()}"
     process = supervisor.start(
         "etcd",
@@ -121,13 +124,14 @@ def start_control_plane(
     real_nodes: bool = False,
     options: Sequence[str] = (),
 ) -> ControlPlane:
-    """Start an API server with a keyspace of its own in etcd, and the controller manager and scheduler.
+    """Start an API server with its own etcd key prefix, a controller manager and a scheduler.
 
     Args:
-        controllers: False leaves those two out: a hub runs no workloads.
-        address: Where the API server listens. Pods that run need one that they reach.
-        real_nodes: Whether nodes tell that they live, so that those that don't are given up after a while.
-        options: More of the API server's. The last of several counts.
+        controllers: Set to False to omit the controller manager and scheduler, as for a hub without
+            workloads.
+        address: Listen address of the API server. Real pods must be able to reach it.
+        real_nodes: Whether nodes send heartbeats, so that a silent node is eventually marked as lost.
+        options: Additional API server flags. If a flag is repeated, the last value wins.
     """
     directory = supervisor.directory / name
     directory.mkdir()
@@ -147,7 +151,7 @@ def start_control_plane(
             f"--secure-port={port}",
             f"--bind-address={address}",
             f"--advertise-address={address}",
-            # An Endpoints object may not hold an address of the loopback.
+            # An Endpoints object cannot contain a loopback address.
             f"--endpoint-reconciler-type={'none' if address == LOOPBACK else 'lease'}",
             f"--cert-dir={directory}",
             "--authorization-mode=RBAC",
@@ -164,7 +168,7 @@ def start_control_plane(
             *options,
         ],
     )
-    # The server makes its certificate while it starts; whether it is up is all that is asked here.
+    # The server creates its certificate during startup, and this request only checks readiness.
     context = ssl._create_unverified_context()
     supervisor.wait_ready(apiserver, lambda: responds_ok(f"{server}/readyz", token=token, context=context))
     certificate = directory / "apiserver.crt"
@@ -175,7 +179,7 @@ def start_control_plane(
             f"--root-ca-file={certificate}",
         ]
         if not real_nodes:
-            # Played nodes send no heartbeats, and pods of a node that is thought gone are no longer Ready.
+            # Simulated nodes send no heartbeats, and pods on a node that is marked as lost stop being Ready.
             controller_options.append("--node-monitor-grace-period=24h")
         _start_controllers(supervisor, name, kubeconfig, controller_options)
     environment = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(directory / "cache")}
@@ -195,7 +199,7 @@ def _start_controllers(supervisor: Supervisor, name: str, kubeconfig: Path, opti
         f"--kubeconfig={kubeconfig}",
         "--leader-elect=false",
         "--secure-port=0",
-        # The default of 20 requests a second makes about 50 pods a minute.
+        # The default of 20 requests per second creates only about 50 pods per minute.
         "--kube-api-qps=200",
         "--kube-api-burst=400",
     ]
@@ -210,7 +214,7 @@ def _start_controllers(supervisor: Supervisor, name: str, kubeconfig: Path, opti
 
 
 def write_kubeconfig(path: Path, name: str, server: str, certificate: Path, token: str) -> Path:
-    """With one cluster, one user and one context, all called `name`."""
+    """Write a kubeconfig with one cluster, one user and one context, all called `name`."""
     config = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -225,7 +229,7 @@ def write_kubeconfig(path: Path, name: str, server: str, certificate: Path, toke
 
 
 def _signing_key() -> str:
-    """A new private key in PEM, for the tokens of service accounts."""
+    """Generate a PEM private key for signing ServiceAccount tokens."""
     key = ec.generate_private_key(ec.SECP256R1())
     key_format = (Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
     return key.private_bytes(*key_format).decode()

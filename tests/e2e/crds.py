@@ -1,4 +1,6 @@
-"""The real definitions of third-party kinds, so that the API server's own admission judges our objects."""
+"""Load the upstream CRDs of third-party kinds, so that a real API server can validate our objects against
+them.
+"""
 
 from __future__ import annotations
 
@@ -22,27 +24,27 @@ MODULES = Path(__file__).with_name("crds.json")
 
 @dataclass(frozen=True, kw_only=True)
 class CrdSet:
-    """CustomResourceDefinitions and where they come from, for the summary."""
+    """CustomResourceDefinitions, and a description of their source for the run's summary."""
 
     source: str
     objects: dict[str, dict[str, Any]]
-    """By their names, for example `certificates.cert-manager.io`."""
+    """Keyed by name, for example `certificates.cert-manager.io`."""
 
     def in_groups(self, groups: Collection[str]) -> list[dict[str, Any]]:
         return [crd for crd in self.objects.values() if crd["spec"]["group"] in groups]
 
 
 def load_third_party_crds(groups: Collection[str], *, mirror: Path | None, go: Path | None) -> CrdSet:
-    """Definitions of these API groups: from a folder of upstream release files, else from Go's module cache.
+    """Load the CRDs of the given API groups from a directory of upstream release files or from Go modules.
 
     Args:
-        groups: API groups that are wanted.
-        mirror: Folder with `*.yaml` release files; None to use the Go modules that `crds.json` pins, which
-            are fetched once.
-        go: The Go to fetch them with.
+        groups: API groups to load.
+        mirror: Directory of `*.yaml` release files. If None, use the Go modules that `crds.json` pins, which
+            are downloaded once.
+        go: Go binary that downloads the modules.
 
     Raises:
-        LookupError: A group is in none of them.
+        LookupError: The source has no CRD for one of the groups.
     """
     if mirror:
         source, texts = f"files in {mirror}", _read_files(sorted(mirror.glob("*.yaml")))
@@ -59,7 +61,7 @@ def load_third_party_crds(groups: Collection[str], *, mirror: Path | None, go: P
 
 
 def available_groups(groups: Collection[str], *, mirror: Path | None) -> set[str]:
-    """Those of the groups that `load_third_party_crds` can find: what the folder has, else what `crds.json` pins."""
+    """Return the subset of `groups` that has CRDs in `mirror` or, without a mirror, a pin in `crds.json`."""
     if mirror:
         available = {
             name for text in _read_files(sorted(mirror.glob("*.yaml"))) for name in _GROUP.findall(text)
@@ -70,6 +72,7 @@ def available_groups(groups: Collection[str], *, mirror: Path | None) -> set[str
 
 
 def mirror_directory(option: str | None) -> Path | None:
+    """Return the CRD directory from `--crds` or `NOVACRON_CRDS`, or None if neither is set."""
     configured = option or os.environ.get("NOVACRON_CRDS")
     if not configured:
         return None
@@ -85,7 +88,7 @@ def _read_files(paths: list[Path]) -> Iterator[str]:
 
 
 def _kubevirt_crds(source: str) -> str:
-    """Its operator makes the definitions, of schemas that lie in its source."""
+    """Build KubeVirt's CRDs from the schemas in its Go source, as KubeVirt's operator does at run time."""
     crds = []
     for kind, group, version_name, has_status in (
         ("VirtualMachine", "kubevirt.io", "v1", True),
@@ -145,7 +148,8 @@ def _read_go_modules(groups: Collection[str], go: Path | None) -> Iterator[str]:
 
 
 def _parse_crds(text: str, groups: Collection[str]) -> Iterator[dict[str, Any]]:
-    # Release files hold megabytes of other groups' schemas; looking before parsing saves most of the time.
+    # Release files contain megabytes of schemas for other groups. Filtering before parsing saves most of the
+    # time.
     for document in re.split(r"^---\s*$", text, flags=re.MULTILINE):
         if "kind: CustomResourceDefinition" not in document:
             continue
@@ -157,7 +161,7 @@ def _parse_crds(text: str, groups: Collection[str]) -> Iterator[dict[str, Any]]:
 
 
 class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]  # chosen at run time
-    """Reads `=` as the text that it is in the enumerations of some definitions."""
+    """Parses a bare `=` as a string. Some CRDs use it as an enum value."""
 
 
 _Loader.add_constructor("tag:yaml.org,2002:value", lambda _, node: node.value)

@@ -1,4 +1,6 @@
-"""Real API servers without controllers, each a cluster of its own, and what operators in them would say."""
+"""Fixtures for the delivery scenarios: real API servers without controllers, and simulated region
+operators.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +37,7 @@ HUB = "hub"
 
 @dataclass(frozen=True, kw_only=True)
 class Clusters:
-    """The hub, where the object is applied, and one cluster for each region."""
+    """The hub, which holds the NovaCronCluster, and one cluster for each region."""
 
     planes: dict[str, ControlPlane]
     directory: Path
@@ -45,7 +47,7 @@ class Clusters:
         return self.planes[HUB]
 
     def registration_secret(self, region: str, server: str | None = None) -> dict[str, Any]:
-        """That of a region's cluster. server: in place of its own."""
+        """Return the Secret that registers a region's cluster with the hub. `server` overrides its URL."""
         plane = self.planes[region]
         return registration_manifest(
             region, server or plane.server, plane.token, plane.certificate.read_text()
@@ -54,8 +56,10 @@ class Clusters:
 
 @dataclass(frozen=True, kw_only=True)
 class Admin:
-    """What people do and see, by the administrator's account of each cluster. The operator that is played in
-    each region finds it ready where it is `well`."""
+    """Reads and changes objects as an administrator of every cluster.
+
+    The simulated operator of a region reports the region as ready while its entry in `healthy` is true.
+    """
 
     clusters: Clusters
     apis: dict[str, KubeClient]
@@ -67,8 +71,10 @@ class Admin:
             await self.apis[HUB].apply(kind.SYSTEM_SECRETS.object_path(region), secret)
 
     async def apply(self, cluster: dict[str, Any]) -> None:
-        """Have a NovaCronCluster be just so, whoever wrote it before. Server-side apply would leave a region
-        in the spec that `kubectl apply` has also named."""
+        """Create the NovaCronCluster or replace its whole spec, regardless of field ownership.
+
+        Server-side apply would keep a removed region in the spec if `kubectl apply` had also set it.
+        """
         hub, path = self.apis[HUB], kind.CLUSTERS.object_path(cluster["metadata"]["name"])
         while (current := await hub.find(path)) is not None:
             metadata = {**current["metadata"], "annotations": cluster["metadata"].get("annotations", {})}
@@ -76,7 +82,7 @@ class Admin:
                 await hub.replace(path, {**current, "metadata": metadata, "spec": cluster["spec"]})
                 return
             except KubeError as error:
-                # Its status or its finalizer was written meanwhile.
+                # A conflict means that the status or the finalizer was written concurrently.
                 if error.status != 409:
                     raise
         await hub.apply(path, cluster)
@@ -85,7 +91,9 @@ class Admin:
         return await self.apis[HUB].find(kind.CLUSTERS.object_path(name)) or {}
 
     async def ready_condition(self, name: str = "production") -> tuple[str, str]:
-        """Status and reason of its condition, if it speaks of the newest spec."""
+        """Return the status and reason of the Ready condition, or empty strings if the condition is out of
+        date.
+        """
         cluster = await self.cluster(name)
         ready = condition(cluster, "Ready")
         if ready and ready["observedGeneration"] == cluster["metadata"]["generation"]:
@@ -97,12 +105,14 @@ class Admin:
 
 
 def cluster_manifest(**spec: Any) -> dict[str, Any]:
+    """Return the guide's NovaCronCluster with the given spec fields overridden."""
     manifest = yaml.safe_load(GUIDE_MANIFEST.read_text())
     return {**manifest, "spec": {**manifest["spec"], **spec}}
 
 
 @asynccontextmanager
 async def admin_session(clusters: Clusters) -> AsyncIterator[Admin]:
+    """Yield an `Admin` while a simulated operator runs in each region."""
     apis = {name: kube_client(plane) for name, plane in clusters.planes.items()}
     healthy = {name: True for name in apis if name != HUB}
     simulators = [
@@ -120,7 +130,7 @@ async def admin_session(clusters: Clusters) -> AsyncIterator[Admin]:
 
 
 async def eventually(probe: Callable[[], Awaitable[object]], seconds: float = 180.0) -> None:
-    """Wait for a state; what it is instead is in the error."""
+    """Wait until `probe` returns True. On timeout, the error includes the last value that it returned."""
     last: object = None
     deadline = asyncio.get_running_loop().time() + seconds
     while asyncio.get_running_loop().time() < deadline:
@@ -132,7 +142,7 @@ async def eventually(probe: Callable[[], Awaitable[object]], seconds: float = 18
 
 
 def start(site: Suite, *regions: str) -> Clusters:
-    """The hub, with what `novacron operator` writes for it, and empty clusters."""
+    """Start the hub with the manifests from `novacron operator`, and an empty cluster for each region."""
     planes = {name: site.start_cluster(f"delivery-{name}", controllers=False) for name in (HUB, *regions)}
     clusters = Clusters(planes=planes, directory=site.supervisor.directory)
     for part in ("definitions", "deployment"):
@@ -149,12 +159,13 @@ def registration_manifest(region: str, server: str, token: str, ca: str) -> dict
 
 
 def consensus_pvc(name: str) -> dict[str, Any]:
-    """For a volume of a consensus member."""
+    """Return a PVC for a consensus member."""
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     return kind.PVCS.manifest(name, {labels.APP: names.CONSENSUS}, spec=spec)
 
 
 def operator_manifests(part: str) -> str:
+    """Return the output of `novacron operator PART`."""
     return run([Path(sys.executable).with_name("novacron"), "operator", part, "--registry", "docker.io"])
 
 
@@ -166,7 +177,7 @@ def kube_client(plane: ControlPlane) -> KubeClient:
 
 
 async def delete(client: KubeClient, path: str) -> None:
-    """As people do it: whatever has the name."""
+    """Delete the object at `path` whatever its UID is, as a user would."""
     while (current := await client.find(path)) is not None and "deletionTimestamp" not in current["metadata"]:
         await client.delete(path, {"uid": current["metadata"]["uid"]})
 
@@ -176,7 +187,7 @@ async def _simulate_region_operator(plane: ControlPlane, name: str, healthy: dic
     try:
         while True:
             await asyncio.sleep(0.2)
-            # New definitions are refused at first, and some requests are in their way later.
+            # Requests for a new CRD fail at first, and later requests can conflict with other writes.
             with contextlib.suppress(KubeError):
                 response = await client.find(kind.REGIONS.path)
                 for region in (response or {}).get("items") or []:
@@ -207,7 +218,7 @@ async def _update_region_status(client: KubeClient, region: dict[str, Any], *, r
 
 
 async def _roll_out(client: KubeClient) -> None:
-    """Have all pods be new and ready, as Kubernetes' controllers would say it."""
+    """Report all pods of every workload as updated and ready, as the Kubernetes controllers would."""
     for resource_kind in (kind.STATEFUL_SETS, kind.DAEMON_SETS, kind.DEPLOYMENTS):
         for workload in (await client.get(resource_kind.path)).get("items") or []:
             generation = workload["metadata"]["generation"]
@@ -234,7 +245,7 @@ async def _roll_out(client: KubeClient) -> None:
 
 @asynccontextmanager
 async def running_operator(clusters: Clusters) -> AsyncIterator[DeliveryManager]:
-    """A replica of the operator that applies regions."""
+    """Run one replica of the delivery operator in this process."""
     options = ManagerOptions(
         server=ApiServer(url=clusters.hub.server, account=clusters.directory / "delivery-account"),
         pod="delivery-0",

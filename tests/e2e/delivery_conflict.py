@@ -1,4 +1,4 @@
-"""Somebody else's platform in a cluster that is a region already."""
+"""Check that a second hub cannot modify a cluster that is already a region of the first hub."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PVC_NAME = "data-novacron-consensus-1"
 
 
 async def _snapshot(admin: Admin, region: str) -> dict[str, str]:
-    """Every byte that a region has."""
+    """Return all objects of a region as JSON, including PVCs and Secrets."""
     snapshot = {}
     stored = [Kind("v1", resource_kind, None) for resource_kind in ("PersistentVolumeClaim", "Secret")]
     for resource_kind in (*objects.managed_kinds(), *stored):
@@ -41,7 +41,7 @@ async def _check_unchanged(admin: Admin, before: dict[str, str]) -> None:
 
 
 async def _stable_snapshot(admin: Admin) -> dict[str, str]:
-    """What the region has as soon as nothing changes any more."""
+    """Wait until the region stops changing, and return its snapshot."""
     latest: list[dict[str, str]] = [{}]
 
     async def is_stable() -> object:
@@ -53,7 +53,7 @@ async def _stable_snapshot(admin: Admin) -> dict[str, str]:
 
 
 async def check_second_hub_changes_nothing(admin: Admin) -> None:
-    """The other hub is played, and the region's API server is real."""
+    """Run a simulated second hub with the same object names against the region's real API server."""
     await admin.apis[US].apply(kind.PVCS.object_path(PVC_NAME), consensus_pvc(PVC_NAME))
     before = await _stable_snapshot(admin)
     other_hub, name = HubHarness("theirs"), cluster_manifest()["metadata"]["name"]

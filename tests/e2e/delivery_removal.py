@@ -1,5 +1,8 @@
-"""A hub with Kubernetes' own controllers: all of it goes again, in whatever order people remove it. Its
-region's cluster is as Kubernetes 1.34, which not serve MutatingAdmissionPolicy."""
+"""Check that the delivery operator and its regions can be uninstalled in any order.
+
+The hub runs the real Kubernetes controllers. The region's cluster emulates Kubernetes 1.34, which does not
+serve MutatingAdmissionPolicy.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +134,7 @@ async def _delete_operator_first(admin: Admin) -> None:
     await eventually(lambda: _is_deleted(admin, system))
     if not await admin.cluster():
         raise CheckError("the NovaCronCluster was deleted while its region still runs")
-    # As docs/guides/without-git.md says it.
+    # Follow docs/guides/without-git.md.
     await asyncio.to_thread(partial(kubectl, "apply", "-f", "-", stdin=deployment))
     admin.clusters.hub.write_service_account(
         admin.clusters.directory / "delivery-account", names.DELIVERY, names.SYSTEM_NAMESPACE
@@ -146,7 +149,7 @@ async def _remove_finalizer_manually(admin: Admin) -> None:
     async with running_operator(admin.clusters):
         await eventually(lambda: _status_contains(admin, "'True', 'type': 'Ready'"))
     await delivery_clusters.delete(admin.apis[HUB], kind.NAMESPACES.object_path(names.NAMESPACE))
-    # As docs/guides/without-git.md says it.
+    # Follow docs/guides/without-git.md.
     args = ("novacroncluster", "production", "-n", names.NAMESPACE, "--type", "merge")
     patch = '{"metadata": {"finalizers": null}}'
     await asyncio.to_thread(admin.clusters.hub.kubectl, "patch", *args, "-p", patch)

@@ -1,6 +1,7 @@
-"""A NovaCronCluster that is applied by hand, as the deployment guide does it: three regions and no Git.
+"""Test the delivery operator with a manually applied NovaCronCluster: three regions and no Git, as in the
+guide.
 
-The API servers are real and have no controllers; the operators that live in the regions are played.
+The API servers are real but have no controllers. The operators in the regions are simulated.
 """
 
 from __future__ import annotations
@@ -52,10 +53,10 @@ CLUSTER = "production"
 PVC_NAME = "data-novacron-consensus-0"
 API = (kind.DEPLOYMENTS, names.API)
 Step = Callable[[Admin], Awaitable[None]]
-"""What is done with a platform that is ready."""
+"""A step that runs against a ready NovaCronCluster."""
 
 KILLS = int(os.environ.get("KILLS", "20"))
-"""At how many points the operator is killed. A hundred take some minutes."""
+"""How many times the operator is killed. A hundred kills take several minutes."""
 
 
 def run_delivery(suite: Suite, report: Report) -> None:
@@ -93,7 +94,7 @@ def _check_role_is_minimal(clusters: Clusters) -> None:
 
 
 async def _follow_guide(clusters: Clusters) -> None:
-    """The guide's own commands, and the Secrets that the status asks for."""
+    """Run the guide's commands, and create the Secrets that the status asks for."""
     async with delivery_clusters.admin_session(clusters) as admin, running_operator(clusters):
         await asyncio.to_thread(clusters.hub.kubectl, "apply", "-f", GUIDE_MANIFEST)
         await eventually(lambda: _has_condition(admin, "False", "ClusterNotRegistered"))
@@ -113,7 +114,7 @@ async def _run_step(clusters: Clusters, step: Step) -> None:
     async with _applied_cluster(clusters) as admin, running_operator(clusters) as operator:
 
         async def has_reconciled() -> object:
-            # The status may be that of the process before.
+            # The status may still be the one that the previous operator process wrote.
             done = operator.runs["region", "done"]
             return done >= 2 * len(REGIONS) or done
 
@@ -222,7 +223,7 @@ async def _check_only_changes_applied(admin: Admin) -> None:
                     by_object[name, f"{resource_kind.kind}/{metadata['name']}"] = metadata["resourceVersion"]
         return by_object
 
-    # What is played of the controllers comes a moment after the region is ready.
+    # The simulated controllers update the workloads shortly after the region becomes ready.
     await asyncio.sleep(3)
     before = await versions()
     await asyncio.sleep(5)
@@ -337,7 +338,9 @@ async def _check_gitops_handover(admin: Admin) -> None:
 
 
 async def _owned_objects(admin: Admin, region: str) -> set[ObjectId]:
-    """Everything in a region's cluster that has the operator's mark and isn't kept for ever."""
+    """Return the objects in a region that have the operator's ownership label, except kinds that are never
+    pruned.
+    """
     owned: set[ObjectId] = set()
     for resource_kind in objects.managed_kinds():
         path = resource_kind.path
@@ -357,7 +360,8 @@ def _deletion_step(policy: str) -> Step:
         await admin.apis[US].apply(path, consensus_pvc(PVC_NAME))
         await admin.apply(cluster_manifest(deletionPolicy=policy))
         await delete(admin.apis[HUB], kind.CLUSTERS.object_path(CLUSTER))
-        # With what they have stored, regions go one by one.
+        # Regions are removed one at a time when their stored data is deleted, so shorten the delay between
+        # them.
         with patch.object(removal_throttle, "REMOVAL_INTERVAL_SECONDS", 1.0):
             await eventually(lambda: _is_deleted(admin))
         if orphans := {name: owned for name in REGIONS if (owned := await _owned_objects(admin, name))}:
@@ -370,7 +374,7 @@ def _deletion_step(policy: str) -> Step:
 
 
 async def _check_federation(admin: Admin) -> None:
-    """Who is whose peer is a matter of the operator's decisions."""
+    """Check that a DWCPFederation gets a status. The operator's decision tests cover the choice of peers."""
     hub, path = admin.apis[HUB], kind.FEDERATIONS.object_path(CLUSTER)
     peers = [{"region": each, "endpoint": f"dwcp.{each}.example:8888"} for each in REGIONS]
     await hub.apply(path, kind.FEDERATIONS.manifest(CLUSTER, spec={"peers": peers}))
@@ -388,7 +392,10 @@ async def _is_deleted(admin: Admin) -> object:
 
 
 class CrashInjector:
-    """Ends the operator's process after some more requests. The last one may be done, and its answer lost."""
+    """Simulates an operator crash after a given number of requests.
+
+    The last request may reach the API server while its response is lost.
+    """
 
     def __init__(self) -> None:
         self.remaining_requests: int | None = None
@@ -418,7 +425,7 @@ async def _check_crash_recovery(clusters: Clusters) -> None:
 
 
 async def _crash_round(clusters: Clusters, admin: Admin, injector: CrashInjector, newer: str) -> None:
-    """The platform changes again and again, and is deleted in the end."""
+    """Change the NovaCronCluster repeatedly and then delete it, crashing the operator throughout."""
     specs = (
         cluster_manifest(),
         _with_min_replicas(EU, 9),
@@ -441,7 +448,7 @@ async def _crash_round(clusters: Clusters, admin: Admin, injector: CrashInjector
 
 
 async def _run_until_crash(clusters: Clusters, injector: CrashInjector, requests: int) -> None:
-    """One process, until it has made so many requests or has nothing left to do."""
+    """Run one operator process until it has sent `requests` requests or has nothing left to do."""
     injector.remaining_requests = requests
     injector.crashed.clear()
     async with running_operator(clusters):

@@ -34,7 +34,7 @@ _IMMUTABLE: Final = re.compile(r"immutable|(may not|can't|cannot) (be )?change|u
 
 @dataclass(frozen=True)
 class _Region:
-    """The objects that `novacron diff` would read next to the changed one."""
+    """The other objects of the region, which `novacron diff` reads as context for a changed object."""
 
     objects: Sequence[Object]
 
@@ -75,7 +75,7 @@ def _check_with_user_objects(kubectl: Kubectl, tree: RegionTree, report: Report)
 
 
 def _edits(objects: Iterable[Object]) -> Iterator[tuple[str, str, Object, Object]]:
-    """The kind of mutation, its path, and the old and the new object."""
+    """Yield the kind of mutation, its path, the old object and the new object."""
     rng = random.Random(0)
     for old in objects:
         if old["kind"] == "CustomResourceDefinition":
@@ -114,9 +114,10 @@ def _compare(kubectl: Kubectl, region: _Region, report: Report) -> None:
 def _dry_run_update(
     kubectl: Kubectl, changed: Object, live: Mapping[ObjectId, Object]
 ) -> tuple[Effect | None, str]:
-    """The effect of an update, and the API server's message if it rejects the update.
+    """Return the effect of an update, and the API server's message if it rejects the update.
 
-    The effect is None if the object is invalid in itself; `novacron synth` is responsible for those.
+    The effect is None if the new object is invalid regardless of the old one. `novacron synth` is responsible
+    for catching those objects.
     """
     command = ("apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-")
     try:

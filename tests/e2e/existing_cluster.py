@@ -1,6 +1,6 @@
-"""`KUBECONFIG=...`: the same tree on a cluster that somebody else runs.
+"""Apply the manifests to the existing cluster that `KUBECONFIG` selects.
 
-Nothing of it is played, and what a run made it takes away again.
+Nothing is simulated, and the run deletes everything that it created.
 """
 
 from __future__ import annotations
@@ -27,16 +27,16 @@ _SKIPPED_STEPS = {
     "API, consensus and DWCP roll out": "needs images: `make e2e-pods` provides them",
     "scaling consensus": "needs an operator, and images that run",
 }
-"""Parts of a run that are left out here -> why."""
+"""The reason for each step that is skipped on an existing cluster."""
 
 
 class UnusableClusterError(Exception):
-    """The cluster can't be used; the message says why and what to do."""
+    """The cluster cannot be used. The message gives the reason and a remedy."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ExistingCluster:
-    """A cluster that KUBECONFIG names, by its current context."""
+    """The cluster of the current context in KUBECONFIG."""
 
     kubectl: Kubectl
     context: str
@@ -44,7 +44,11 @@ class ExistingCluster:
 
     @classmethod
     def connect(cls, kubeconfig: str, cache: Path) -> ExistingCluster:
-        """Reach the cluster. UnfitClusterError if nothing answers, or NovaCron is there already."""
+        """Connect to the cluster.
+
+        Raises:
+            UnusableClusterError: The cluster is unreachable, or NovaCron is already installed in it.
+        """
         missing = [path for path in kubeconfig.split(os.pathsep) if path and not Path(path).is_file()]
         if missing:
             raise UnusableClusterError(

@@ -1,4 +1,4 @@
-"""`KUBECONFIG=... make e2e` itself, run as a user would, against a cluster that plays the user's."""
+"""Test `KUBECONFIG=... make e2e` itself, with a local control plane in place of the user's cluster."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""KubeVirt, the storage below it, and a kubelet that runs the pods which send copies, all played.
+"""Simulate KubeVirt, its CSI storage, and a kubelet that runs the replication pods.
 
-Disks are files. A snapshot is a copy of one as of when it is cut. A pod runs as a process of this machine, by
-the words and variables of its manifest.
+Disks are files, and a snapshot is a copy of such a file. A pod runs as a local process with the arguments and
+environment variables from its manifest.
 """
 
 from __future__ import annotations
@@ -41,18 +41,22 @@ NO_DEFAULT_CLASS = "Failed to set default snapshot class with error cannot find 
 
 
 class FakeKubeVirt:
+    """Simulates the KubeVirt, snapshot and storage controllers for one namespace of a real API server."""
+
     def __init__(self, supervisor: Supervisor, cluster: ControlPlane, namespace: str, *, tls: Path) -> None:
-        """tls: what the Secret of the pods has."""
+        """`tls` is a directory with the contents of the pods' TLS Secret."""
         self.events: list[str] = []
-        """What happened to guests and disks, in order: `freeze db`, `cut root`, `unfreeze db`."""
+        """Guest and disk events in order, for example `freeze db`, `cut root` (snapshot taken) and `unfreeze
+        db`.
+        """
         self.stuck: set[str] = set()
-        """Claims of which no snapshot is cut."""
+        """PVCs whose snapshots are never taken."""
         self.default_snapshot_class: str | None = STORAGE_CLASS
         """Without a default class, the snapshot controller rejects every snapshot that names no class."""
         self.unready: set[str] = set()
-        """Those whose snapshots are cut, and don't get ready."""
+        """PVCs whose snapshots are taken but do not become ready."""
         self.on_guest_command: Callable[[str, str], object] = lambda name, command: None
-        """What a guest does that is to `freeze` or `unfreeze`."""
+        """Called with the VM name and the command when a guest receives `freeze` or `unfreeze`."""
         self.directory = supervisor.directory / f"volumes-{namespace}"
         self.directory.mkdir()
         self._supervisor = supervisor
@@ -62,9 +66,9 @@ class FakeKubeVirt:
         self._running: dict[str, Process] = {}
         self.export = KubeVirtExport()
         self._content_by_checkpoint: dict[str, bytes] = {}
-        """The disk as of each mark of a backup."""
+        """Disk content at each backup checkpoint."""
         self._backups: dict[str, tuple[str, str]] = {}
-        """Those that are served: the tracker of each, and its mark."""
+        """Tracker and checkpoint of each backup that is being served."""
 
     def add_vm(
         self,
@@ -74,8 +78,15 @@ class FakeKubeVirt:
         labels: dict[str, str],
         track_changes: bool = False,
     ) -> None:
-        """One that runs, with a guest agent. disks: the content and the mode of each. A file is read when a
-        snapshot is cut. notes: whether KubeVirt notes what the machine writes."""
+        """Create a running VM with a guest agent.
+
+        Args:
+            name: Name of the VM.
+            disks: Content and volume mode of each disk. If the content is a path, it is read when a snapshot
+                is taken.
+            labels: Labels of the VM.
+            track_changes: Whether changed block tracking is enabled.
+        """
         pvcs, volumes = [], []
         for disk, (content, mode) in disks.items():
             pvc = f"{name}-{disk}"
@@ -122,7 +133,9 @@ class FakeKubeVirt:
         return self.directory / pvc if mode == "Block" else self.directory / pvc / "disk.img"
 
     def objects(self, path: str) -> list[Object]:
-        """Of the namespace; `path` is that of a group and a plural."""
+        """List objects in the namespace. `path` is the API group path followed by the plural resource
+        name.
+        """
         group, _, plural = path.rpartition("/")
         items: list[Object] = self._cluster.request(f"{group}/namespaces/{self._namespace}/{plural}")["items"]
         return items
@@ -145,7 +158,7 @@ class FakeKubeVirt:
             yield
 
     def _respond(self, path: str, _body: bytes) -> Object:
-        """As KubeVirt does: nothing to an order."""
+        """Handle a subresource request. Like KubeVirt, respond to a guest command with an empty body."""
         *_, name, command = path.partition("?")[0].split("/")
         if "virtualmachineinstances" not in path:
             return {
@@ -160,7 +173,7 @@ class FakeKubeVirt:
 
     def _reconcile_loop(self, stop: threading.Event) -> None:
         while not stop.wait(0.1):
-            # What is looked at may be deleted meanwhile.
+            # An object can be deleted while it is being processed.
             with suppress(urllib.error.HTTPError):
                 self._take_snapshots()
                 self._provision_volumes()
@@ -220,7 +233,7 @@ class FakeKubeVirt:
                 self._post("/api/v1/persistentvolumes", volume)
 
     def _serve_backups(self) -> None:
-        """One disk, on the claim `MACHINE-root`."""
+        """Serve VirtualMachineBackups. Supports one disk per VM, on the PVC `VM-root`."""
         backups = {
             item["metadata"]["name"]: item for item in self.objects(f"{BACKUPS}/virtualmachinebackups")
         }
@@ -351,7 +364,7 @@ class FakeKubeVirt:
 
 
 def _dirty_extents(content: bytes, before: bytes) -> list[Extent]:
-    """In parts of 64 KiB, as KubeVirt's notes are."""
+    """Return extents that mark the changed blocks as dirty, at KubeVirt's granularity of 64 KiB."""
     offsets = range(0, len(content), 1 << 16)
     return [
         Extent(

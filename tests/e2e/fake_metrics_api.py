@@ -1,7 +1,7 @@
-"""The resource and custom metrics APIs, played: what metrics-server and the Prometheus adapter would answer.
+"""Fake resource and custom metrics APIs that stand in for metrics-server and the Prometheus Adapter.
 
-The real horizontal autoscaler and `kubectl top` read it through the API server's own aggregation. Load is a
-number that a test sets, so that scaling is something the real controller decides from it.
+The real HPA controller and `kubectl top` reach them through the API server's aggregation layer. A test sets
+the load, and the real controller makes the scaling decisions.
 """
 
 from __future__ import annotations
@@ -20,18 +20,20 @@ from tests.e2e.kubectl import Object
 SERVICE = {"name": "fake-metrics", "namespace": "kube-system"}
 RESOURCE_GROUP = "metrics.k8s.io/v1beta1"
 CUSTOM_GROUPS = ("custom.metrics.k8s.io/v1beta1", "custom.metrics.k8s.io/v1beta2")
-"""Both are served by the Prometheus Adapter; autoscalers ask the newer one."""
+"""The Prometheus Adapter serves both versions. The HPA controller queries the newer one."""
 
 _RESOURCES = {
     RESOURCE_GROUP: [("nodes", False, "NodeMetrics"), ("pods", True, "PodMetrics")],
     **{group: [("pods/*", True, "MetricValueList")] for group in CUSTOM_GROUPS},
 }
-"""By group: name, whether it is in namespaces, kind."""
+"""For each API group: the name of each resource, whether it is namespaced, and its kind."""
 
 
 class FakeMetricsApi:
-    """Answers for one cluster. `cpu` is how busy each pod is said to be, as a share of its request; 0.7 is
-    what the API's autoscaler aims at."""
+    """Serves the metrics of one cluster.
+
+    `cpu` is the reported CPU usage of each pod as a fraction of its request. The API's HPA targets 0.7.
+    """
 
     def __init__(self, cluster: ControlPlane) -> None:
         self.cpu = 0.7
@@ -40,7 +42,7 @@ class FakeMetricsApi:
     @classmethod
     @contextmanager
     def serving(cls, cluster: ControlPlane) -> Iterator[FakeMetricsApi]:
-        """Registered with the cluster's API server during the block."""
+        """Serve the APIs and register them with the cluster's API server for the duration of the block."""
         api = cls(cluster)
         with JsonServer(api._respond, (cluster.certificate, cluster.key)) as server:
             spec = {"type": "ExternalName", "externalName": "localhost"}
@@ -102,7 +104,7 @@ def _custom_metric(pod: Object, metric: str) -> Object:
     identity = {key: pod["metadata"][key] for key in ("name", "namespace")}
     return {
         "describedObject": {"apiVersion": "v1", "kind": "Pod", **identity},
-        # One for each version.
+        # v1beta1 uses `metricName`, and v1beta2 uses `metric`.
         "metricName": metric,
         "metric": {"name": metric},
         "timestamp": _now(),

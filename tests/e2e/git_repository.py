@@ -1,4 +1,4 @@
-"""A bare Git repository on this machine, and a working copy that pushes into it."""
+"""A local bare Git repository, and a working tree that pushes to it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ BRANCH = "main"
 
 
 class GitRepository:
-    """What Argo CD follows at `url`. Change files in `work`, then `push`."""
+    """A repository that Argo CD tracks at `url`. Change files in `work`, then call `push`."""
 
     def __init__(self, directory: Path) -> None:
         bare = directory / "novacron.git"
@@ -26,7 +26,7 @@ class GitRepository:
         return git(self.work, "rev-parse", "HEAD").strip()
 
     def push(self, message: str) -> str:
-        """Commit everything and push it; returns the commit."""
+        """Commit all changes, push them and return the commit hash."""
         git(self.work, "add", "--all")
         git(self.work, "commit", "--quiet", "--allow-empty", "-m", message)
         git(self.work, "push", "--quiet", "--set-upstream", "origin", BRANCH)

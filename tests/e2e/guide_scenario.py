@@ -1,4 +1,4 @@
-"""The deployment guide's commands that look at a region, word for word, where one has been rolled out."""
+"""Run the guides' inspection commands verbatim against a region that has been rolled out."""
 
 from __future__ import annotations
 
@@ -30,7 +30,9 @@ EXPECTED_OUTPUT = {
     "novacroncluster/production": [r"^novacroncluster\.novacron\.io/production condition met$"],
     "custom.metrics.k8s.io": [r'"name": ?"http_requests_per_second"'],
 }
-"""By the words of an example: regular expressions that its answer matches, with figures of the region."""
+"""Maps a substring of each example to regular expressions that its output must match. The placeholders are
+filled in with the region's counts.
+"""
 
 _READY = {
     "type": "Ready",

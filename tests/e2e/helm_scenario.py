@@ -1,4 +1,4 @@
-"""The chart of `novacron package helm`, installed by the real Helm into an empty cluster."""
+"""Install the chart from `novacron package helm` into an empty cluster with the real Helm."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
 ENVIRONMENT, REGION = "example", "local"
-"""It needs no definitions of others: without those Helm installs nothing."""
+"""This region needs no third-party CRDs. Helm installs nothing if a required CRD is missing."""
 
 
 def run_helm(suite: Suite, report: Report) -> None:

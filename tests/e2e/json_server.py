@@ -1,4 +1,4 @@
-"""An HTTP server on this machine that answers in JSON what a test wants."""
+"""A local HTTP server that returns JSON responses defined by a test."""
 
 from __future__ import annotations
 
@@ -13,9 +13,14 @@ from typing import Any
 
 
 class JsonServer:
-    """`answer` gets path and body. What it says is sent, nothing for an empty object, and a 404 for None.
-    `certificate` and its key make the server speak TLS. `check` gets the method, path, headers and body,
-    and returns a status to reject the request with. The server runs until the context is left."""
+    """Context manager that serves JSON on a loopback port.
+
+    Args:
+        respond: Receives the path and body, and returns the response. An empty object produces an empty body,
+            and None produces a 404.
+        certificate: Certificate and key files. If given, the server uses TLS.
+        check: Receives the method, path, headers and body. It can return a status code to reject the request.
+    """
 
     def __init__(
         self,
@@ -33,7 +38,7 @@ class JsonServer:
                     response = None if rejected else respond(self.path, request_body)
                     code = rejected or (404 if response is None else 200)
                 except OSError:
-                    # Whom the answer needs is on its way out.
+                    # A server that `respond` depends on is shutting down.
                     response, code = None, 503
                 payload = (
                     {"kind": "Status", "status": "Failure", "code": code} if response is None else response

@@ -1,4 +1,4 @@
-"""kubectl, as people run it."""
+"""Run the real kubectl and other commands as subprocesses."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ TIMEOUT_SECONDS = 240
 
 
 def as_list(objects: Sequence[Object]) -> str:
-    """Objects as one document that kubectl reads."""
+    """Serialize objects as a single List document for kubectl."""
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": list(objects)})
 
 
 def condition(manifest: Object, kind: str) -> Object:
-    """A condition of an object's status; empty if it has none of this type."""
+    """Return the status condition of the given type, or an empty dict if the object has none."""
     conditions = manifest.get("status", {}).get("conditions") or ()
     return next((each for each in conditions if each["type"] == kind), {})
 
@@ -33,7 +33,7 @@ def is_ready(manifest: Object) -> bool:
 
 
 class CommandError(Exception):
-    """A command did not exit with 0; the message holds it and what it printed on standard error."""
+    """A command exited with a nonzero status. The message includes the command and its standard error."""
 
     def __init__(self, command: Sequence[str], code: int, stderr: str) -> None:
         super().__init__(f"`{' '.join(command)}` exited with {code}\n{stderr.strip()[-4000:]}")
@@ -48,7 +48,11 @@ def run(
     cwd: Path | None = None,
     seconds: float = TIMEOUT_SECONDS,
 ) -> str:
-    """Run a command to its end and return what it printed; CommandError unless it exits with 0."""
+    """Run a command and return its standard output.
+
+    Raises:
+        CommandError: The command exited with a nonzero status.
+    """
     argv = [str(arg) for arg in command]
     result = subprocess.run(
         argv,
@@ -67,8 +71,11 @@ def run(
 
 @dataclass(frozen=True, kw_only=True)
 class Kubectl:
-    """kubectl against one cluster. `environment` holds KUBECONFIG and a discovery cache of the run's own, so
-    that nothing of the user's home is read or written."""
+    """Runs kubectl against one cluster.
+
+    `environment` sets KUBECONFIG and a discovery cache for this run, so that kubectl does not access the
+    user's home directory.
+    """
 
     environment: Mapping[str, str] = field(repr=False)
 
@@ -76,8 +83,11 @@ class Kubectl:
         return run([BINARIES / "kubectl", *args], stdin=stdin, environment=self.environment, seconds=seconds)
 
     def shell(self, command: str) -> str:
-        """A command line as the deployment guide prints it, `kubectl ...` with pipes and quotes.
-        Runbooks name the cluster by a variable, which an alert's text sets."""
+        """Run a command line from the docs in bash, including its pipes and quotes.
+
+        Also sets `$CLUSTER`, which runbooks use for the cluster name and which the alert text normally
+        provides.
+        """
         path = f"{BINARIES}{os.pathsep}{os.environ.get('PATH', '')}"
         return run(
             ["bash", "-euo", "pipefail", "-c", f"CLUSTER=$(kubectl config current-context)\n{command}"],
@@ -100,6 +110,7 @@ class Kubectl:
         return self("apply", "--server-side", "-f", "-", stdin=as_list(objects)) if objects else ""
 
     def error_output(self, *args: str | Path, stdin: str | None = None) -> str:
+        """Run a command that is expected to fail, and return its standard error. Return "" if it succeeds."""
         try:
             self(*args, stdin=stdin)
         except CommandError as error:

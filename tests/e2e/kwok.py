@@ -1,7 +1,7 @@
-"""KWOK: nodes and kubelets that are played, so that pods of the real controllers become Ready.
+"""Simulate nodes and kubelets with KWOK, so that pods created by the real controllers become Ready.
 
-What is played is only what a node, a storage provisioner or a third-party controller would write; each
-third-party kind that a stage answers for is listed in `SIMULATED_KINDS` and named in the run's summary.
+The KWOK stages write only what a node, a storage provisioner or a third-party controller would write.
+`SIMULATED_KINDS` lists the additional kinds that they handle, for the run's summary.
 """
 
 from __future__ import annotations
@@ -35,14 +35,14 @@ SIMULATED_KINDS = {
 
 @dataclass(frozen=True, kw_only=True)
 class LocalCommands:
-    """Lets `kubectl exec` run commands on this machine, where a real kubelet would run them in the pod."""
+    """Makes `kubectl exec` run commands locally, where a real kubelet would run them in the pod."""
 
     port: int
-    """Where the played kubelets answer."""
+    """Port of the simulated kubelets."""
     programs: Path
-    """Folder of the programs that pods have."""
+    """Directory of the programs that are available in pods."""
     variables: Mapping[str, Mapping[str, str]]
-    """By namespace, what a command finds in its environment."""
+    """Environment variables for the commands, by namespace."""
 
     def objects(self) -> list[Object]:
         return [
@@ -67,13 +67,14 @@ def start_nodes(
     network: str | None = None,
     commands: LocalCommands | None = None,
 ) -> Process:
-    """Start KWOK for a cluster, create these nodes and wait until they are Ready.
+    """Start KWOK for a cluster, create the given nodes and wait until they are Ready.
 
-    network: the first three numbers of the pods' addresses, where something is to answer there. The pods of a
-    StatefulSet then have their ordinal as the last one, and all others 250.
+    Install CRDs first. KWOK exits if it has to watch a kind that the API server does not serve, so the stages
+    for missing kinds are omitted.
 
-    CRDs must be there already: KWOK ends when it is to watch a kind that nobody serves, so
-    stages of kinds that the cluster lacks are left out.
+    Args:
+        network: First three octets of the pod IPs, for tests that listen on those addresses. The last octet
+            is the ordinal for StatefulSet pods, and 250 for all other pods.
     """
     served = set(cluster.kubectl("api-versions").split())
     stages = [stage for stage in _stages(network) if stage["spec"]["resourceRef"]["apiGroup"] in served]
@@ -83,7 +84,7 @@ def start_nodes(
         paths = json.loads(cluster.kubectl("get", "--raw", "/openapi/v3"))["paths"]
         return groups - {path.partition("/")[2] for path in paths}
 
-    # KWOK reads the schema of each kind, which the API server serves later than the kind itself.
+    # KWOK reads the OpenAPI schema of each kind, which the API server publishes later than the kind itself.
     wait_until(
         "the schema of each kind that KWOK simulates",
         lambda: not without_schemas(),
@@ -106,14 +107,14 @@ def start_nodes(
             f"--kubeconfig={cluster.kubeconfig}",
             f"--config={config}",
             "--manage-all-nodes=true",
-            # A heartbeat by lease would only load the machine; nobody here taints a silent node.
+            # Lease heartbeats would only add load, because nothing in these tests taints a silent node.
             "--node-lease-duration-seconds=0",
             "--cidr=10.0.0.1/16",
             *server_options,
         ],
         environment=environment,
     )
-    # `kubectl apply` would drop the capacity, because it is status; `create` keeps it.
+    # Use `create`: `kubectl apply` would drop the capacity, which is part of the status.
     cluster.kubectl("create", "-f", "-", stdin=as_list(objects))
     supervisor.wait_ready(process, lambda: all(map(is_ready, cluster.kubectl.items("nodes"))))
     return process
@@ -135,11 +136,11 @@ def _stages(network: str | None) -> list[Object]:
 
 
 NODES_PER_ZONE = 4
-"""Three zones of these carry the eleven members that consensus has at most, each on a node of its own."""
+"""Three zones of this size fit the maximum of eleven consensus members, each on its own node."""
 
 
 def nodes(region: str, zones: Sequence[str]) -> list[Object]:
-    """A few nodes per zone, each large enough for a whole region's pods."""
+    """Return Node manifests for the zones. Each node is large enough for all pods of a region."""
     size = {"cpu": "4000", "memory": "16Ti", "ephemeral-storage": "64Ti", "pods": "5000"}
     return [
         {

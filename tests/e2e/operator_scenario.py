@@ -1,7 +1,7 @@
-"""The operator with exactly its own role, on a real API server, with real consensus agents.
+"""Test the region operator with only its own RBAC role, a real API server and real consensus agents.
 
-What it decides is tested in `dwcp_runtime/operator/decisions/`, and how it works in `tests/operator/`, on a
-played API server. Here is what only a real one shows.
+The tests in `dwcp_runtime/operator/decisions/` cover its decisions, and those in `tests/operator/` run it
+against a fake API server. This scenario covers only behavior that needs a real API server.
 """
 
 from __future__ import annotations
@@ -36,7 +36,9 @@ NAMESPACE_ARGS = ("-n", names.NAMESPACE)
 CONSENSUS = f"statefulset/{names.CONSENSUS}"
 
 METRICS_PORT = 28081
-"""Of replicas. Something else on this machine may listen on the contract's, on every address."""
+"""Metrics port of the operator replicas. Another local process may be listening on the standard port on all
+addresses.
+"""
 
 NEIGHBOR_NAMESPACE = "neighbour"
 _SECRETS = (names.OPERATOR_AUTHORITY, names.tls_secret(names.CONSENSUS), names.DWCP_TOKEN)
@@ -55,13 +57,15 @@ STORAGE_CLASS: Object = {
 
 @dataclass(kw_only=True)
 class OperatorContext:
+    """State shared by the steps."""
+
     suite: Suite
     cluster: ControlPlane
     tree: RegionTree
     operators: dict[str, Process]
     network: str
     neighbor_objects: dict[str, Object]
-    """What somebody else has in the same cluster under our names, as it was in the beginning."""
+    """Initial metadata of another application's objects, which have the same names as ours."""
 
     @property
     def kubectl(self) -> Kubectl:
@@ -80,8 +84,10 @@ class OperatorContext:
         return f"{self.network}.{200 + int(name[-1])}"
 
     def metric(self, name: str, replica: str, *, excluding: str = "nothing") -> float:
-        """The sum of a metric's samples, without those that have the word `but`; 0 while the replica doesn't
-        answer."""
+        """Return the sum of a metric's samples, ignoring those whose labels contain `excluding`.
+
+        Return 0 if the replica does not respond.
+        """
         try:
             url = f"http://{self.address(replica)}:{METRICS_PORT}/metrics"
             with urllib.request.urlopen(url, timeout=5) as response:
@@ -103,7 +109,7 @@ class OperatorContext:
         )
 
     def scale_to(self, voters: int) -> None:
-        """Ask for so many voters, and wait until they are there."""
+        """Scale the region to this number of voters, and wait until it has them."""
         self.kubectl("scale", "novacronregion/local", f"--replicas={voters}", *NAMESPACE_ARGS)
         self.wait_ready()
         pods = self.kubectl.get(CONSENSUS, *NAMESPACE_ARGS)["spec"]["replicas"]
@@ -169,7 +175,7 @@ def _start(suite: Suite, tree: RegionTree, stack: ExitStack) -> OperatorContext:
 
 
 def _create_neighbor_objects(kubectl: Kubectl) -> dict[str, Object]:
-    """Another program's objects, in a namespace of its own."""
+    """Create another application's objects in a separate namespace, and return their metadata."""
     kubectl("create", "namespace", NEIGHBOR_NAMESPACE)
     size = {"requests": {"storage": "1Gi"}}
     pvc_spec = {"accessModes": ["ReadWriteOnce"], "resources": size, "storageClassName": "theirs"}
@@ -213,10 +219,10 @@ def _check_no_writes_when_idle(context: OperatorContext) -> None:
     assert leader
 
     def writes() -> float:
-        """All but those of the Lease."""
+        """Return the number of writes, excluding Lease renewals."""
         return context.metric("novacron_operator_writes_total", leader, excluding="leases")
 
-    # The last status may still be on its way.
+    # The last status update may still be in flight.
     time.sleep(3)
     before = writes()
     time.sleep(15)
@@ -261,10 +267,10 @@ def _check_survives_api_server_pause(context: OperatorContext) -> None:
 
 @contextmanager
 def _local_consensus_members(supervisor: Supervisor, kubectl: Kubectl, network: str) -> Iterator[None]:
-    """Consensus agents as processes of this machine, which start and end as their pods come and go.
+    """Run consensus agents as local processes that start and stop as their pods are created and deleted.
 
-    Each has its pod's address, and data of its own. They use no certificates: those of the Secret are for the
-    names of pods, which nobody resolves here.
+    Each agent has its pod's IP address and its own data directory. They run without TLS, because the
+    certificates in the Secret are issued for pod DNS names, which do not resolve here.
     """
     directory = supervisor.directory / "members"
     directory.mkdir()
@@ -293,9 +299,9 @@ def _local_consensus_members(supervisor: Supervisor, kubectl: Kubectl, network: 
 
 
 def _scheduled_ordinals(kubectl: Kubectl) -> set[int]:
-    """Ordinals of the pods that have an address."""
+    """Return the ordinals of the consensus pods that have an IP address."""
     if kubectl.find("secret", names.tls_secret(names.CONSENSUS), "-n", names.NAMESPACE) is None:
-        # The kubelet starts no container before its Secret is there.
+        # The kubelet does not start a container until its Secret exists.
         return set()
     return {
         int(pod["metadata"]["name"].rpartition("-")[2])

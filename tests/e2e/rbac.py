@@ -1,4 +1,4 @@
-"""What requests need of a role, in the words of its rules."""
+"""Compare Kubernetes API requests with RBAC rules, to find missing and unused permissions."""
 
 from __future__ import annotations
 
@@ -17,13 +17,15 @@ _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class ResourceAccess:
+    """One API request, described in the terms of an RBAC rule."""
+
     verb: str
     group: str
     resource: str
-    """With its subresource."""
+    """Includes the subresource, if any."""
     namespace: str
     name: str
-    """Empty where it is about all objects of a kind, or about one that isn't there yet."""
+    """Empty for a request on a whole collection or for an object that does not exist yet."""
 
 
 def access_of_request(method: str, path: str, query: Mapping[str, str]) -> ResourceAccess:
@@ -70,7 +72,7 @@ def denied_accesses(roles: Collection[Object], accesses: Iterable[ResourceAccess
 
 
 def unused_permissions(roles: Iterable[Object], accesses: Collection[ResourceAccess]) -> Iterator[str]:
-    """Every verb that a rule grants on an object or a kind, and that no request needed."""
+    """Yield a description of each permission that the roles grant but that no request needed."""
     for role in roles:
         for rule in role["rules"]:
             for resource in rule["resources"]:

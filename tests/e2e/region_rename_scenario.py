@@ -1,4 +1,4 @@
-"""Whether a region with another name is the same objects to a real API server, as `novacron diff` says."""
+"""Check that renaming a region has the effects on a real API server that `novacron diff` predicts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _APPLY: Final = ("apply", "--server-side", "--force-conflicts", "--field-manager
 _WORKLOADS: Final = ("DaemonSet", "Deployment", "StatefulSet")
 
 EffectsByObject = dict[str, str]
-"""What happens to which object. Those to which nothing happens are left out."""
+"""The effect on each object. Unaffected objects are omitted."""
 
 
 def run_region_rename(suite: Suite, report: Report) -> None:
@@ -36,7 +36,7 @@ def run_region_rename(suite: Suite, report: Report) -> None:
 
 
 def check_region_rename(kubectl: Kubectl, directory: Path) -> None:
-    """folder: for a fleet of its own."""
+    """Create a fleet in `directory`, rename its region, and compare the predicted and the actual effects."""
     directory.mkdir()
     fleet = Repository(root=directory)
     fleet.novacron("init", "--environment", "lab", "--region", "old")
@@ -74,7 +74,7 @@ def _objects(directory: Path) -> Mapping[ObjectId, Object]:
 
 
 def _apply_and_classify(kubectl: Kubectl, object_id: ObjectId, desired: Object) -> str:
-    """What applying an object does; "" for nothing."""
+    """Apply an object and return the effect, or "" if nothing changed."""
     before = _live_object(kubectl, object_id)
     try:
         kubectl(*_APPLY, "-f", "-", stdin=as_list([desired]))

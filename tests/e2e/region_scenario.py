@@ -1,4 +1,7 @@
-"""Every region, one after the other: its tree in an empty cluster of its own."""
+"""Apply each region's manifests to a new, empty cluster, one region at a time, and check the result.
+
+This module also defines `Suite`, which all scenarios use to start clusters.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from tests.repository import Repository
 
 @dataclass(kw_only=True)
 class Suite:
-    """Where a run's clusters come from. `etcd` is the URL of one for all of them."""
+    """Starts the clusters of a run. `etcd` is the URL of the etcd that all of them share."""
 
     supervisor: Supervisor
     toolchain: Toolchain
@@ -43,7 +46,9 @@ class Suite:
         return load_third_party_crds(groups, mirror=self.mirror, go=self.toolchain.go)
 
     def all_crds(self, cluster: ControlPlane, report: Report) -> CrdSet:
-        """Third-party CRDs of every kind in the trees and of Argo CD's own; read once."""
+        """Return the third-party CRDs for all kinds in the manifests and for Argo CD. The result is
+        cached.
+        """
         if self._crds is None:
             groups = apply.third_party_groups(self.trees, cluster.kubectl) | {"argoproj.io"}
             self._crds = self.load_crds(groups)
@@ -53,7 +58,9 @@ class Suite:
     def prepare_cluster(
         self, cluster: ControlPlane, tree: RegionTree, report: Report, stack: ExitStack
     ) -> FakeMetricsApi:
-        """Give a cluster what a region's tree expects to find: definitions, nodes, metrics."""
+        """Install the prerequisites of a region's manifests: CRDs, add-on namespaces, nodes and metrics
+        APIs.
+        """
         crds = self.all_crds(cluster, report)
         own_crds = [file.object for file in tree.of_kind("CustomResourceDefinition")]
         apply.apply_crds(cluster.kubectl, [*crds.in_groups(tree.groups()), *own_crds])
@@ -75,10 +82,10 @@ class Suite:
 
 
 LARGEST_REGION = "production-us-east-1"
-"""The region on which everything is asked that need be asked only once."""
+"""The region that is used for checks that need to run only once."""
 
 KUBECTL_REGION = "example-local"
-"""The region that is delivered and removed as the deployment guide does it without Argo CD."""
+"""The region that is installed and uninstalled with the guide's kubectl commands, without Argo CD."""
 
 
 def run_regions(suite: Suite, report: Report) -> None:

@@ -1,4 +1,4 @@
-"""A region's part of the generated tree, in the order in which it is applied."""
+"""Read a region's generated manifests and order them by sync wave."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ WAVE_ANNOTATION = "argocd.argoproj.io/sync-wave"
 
 
 EARLY_KINDS = ("Namespace", "CustomResourceDefinition")
-"""Kinds that others of their wave need."""
+"""Kinds that other objects in the same wave depend on."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -35,13 +35,13 @@ class ManifestFile:
 
     @property
     def group(self) -> str:
-        """Its API group; empty for the core group."""
+        """The API group, or "" for the core group."""
         group, _, version = self.object["apiVersion"].rpartition("/")
         return group if version else ""
 
     @property
     def kubectl_args(self) -> tuple[str, ...]:
-        """What `kubectl get` needs to find it."""
+        """The arguments that identify this object to `kubectl get`."""
         metadata = self.object["metadata"]
         kind = f"{self.kind}.{self.group}" if self.group else self.kind
         namespace = ("-n", metadata["namespace"]) if "namespace" in metadata else ()
@@ -50,6 +50,8 @@ class ManifestFile:
 
 @dataclass(frozen=True, kw_only=True)
 class RegionTree:
+    """The generated manifests of one region."""
+
     environment: str
     region: str
     files: Sequence[ManifestFile]
@@ -59,7 +61,9 @@ class RegionTree:
         return f"{self.environment}-{self.region}"
 
     def waves(self) -> Iterator[tuple[int, list[ManifestFile]]]:
-        """What is applied at once, each with its wave. In it namespaces come first, then definitions."""
+        """Yield the batches of files to apply, each with its wave. Within a wave, namespaces come first, then
+        CRDs.
+        """
 
         def sort_key(file: ManifestFile) -> tuple[int, int]:
             return file.wave, EARLY_KINDS.index(file.kind) if file.kind in EARLY_KINDS else len(EARLY_KINDS)
@@ -71,13 +75,15 @@ class RegionTree:
         return [file for file in self.files if file.kind == kind]
 
     def addon_namespaces(self) -> list[str]:
-        """Namespaces that objects are in and that the tree doesn't make: those of the cluster's add-ons."""
+        """Return the namespaces that the manifests use but do not create. They belong to the cluster's
+        add-ons.
+        """
         used = {file.object["metadata"].get("namespace") for file in self.files} - {None}
         return sorted(used - {file.object["metadata"]["name"] for file in self.of_kind("Namespace")})
 
     @property
     def consensus_members(self) -> int:
-        """How many consensus members the fleet asks for: what the operator would scale to."""
+        """The number of consensus members that the fleet specifies, and that the operator would scale to."""
         (region,) = self.of_kind("NovaCronRegion")
         members: int = region.object["spec"]["dwcp"]["acp"]["nodes"]
         return members
@@ -93,7 +99,9 @@ class RegionTree:
 
 
 def read_regions(generated: Path) -> list[RegionTree]:
-    """Read `generated/<environment>/<region>/<part>/...`; regions sorted by environment and name."""
+    """Read `generated/<environment>/<region>/<layer>/...` and return the regions sorted by environment and
+    name.
+    """
     return [read_region(directory) for directory in sorted(generated.glob("*/*/"))]
 
 
@@ -106,7 +114,7 @@ _KEYS = ("ca.crt", "tls.crt", "tls.key")
 
 
 def certificate_secrets(tree: RegionTree) -> list[Object]:
-    """The certificates' Secrets, as cert-manager or the operator would issue them, with nothing in them."""
+    """Return placeholders for the TLS Secrets that cert-manager or the operator would issue."""
     generated = {_identity(file.object) for file in tree.of_kind("Secret")}
     return [
         {

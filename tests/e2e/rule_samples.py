@@ -1,6 +1,7 @@
-"""Every rule of the contract by example: settings that break it and settings that don't.
+"""Sample settings that violate or satisfy each validation rule of the contract.
 
-The API server judges a rule itself, the fleet reader by `contract.schema.cel`. The same samples go to both.
+The API server evaluates a rule with its own CEL engine, and the fleet reader evaluates it with
+`contract.schema.cel`. Both receive the same samples, so that their results can be compared.
 """
 
 from __future__ import annotations
@@ -153,7 +154,7 @@ SAMPLES: dict[type[Any], list[dict[str, Any]]] = {
     ],
     ImagePin: [{}, {"tag": "3.0.0"}, {"tag": "latest"}, {"tag": "latest-1"}],
 }
-"""By the class that declares the rules; each is that class's settings in outside spelling."""
+"""Keyed by the class that declares the rules. Each sample uses the key names of the fleet file."""
 
 SPECS: dict[str, tuple[type[Any], dict[str, Any]]] = {
     "NovaCronCluster": (NovaCronClusterSpec, {"version": "3.0.0", "regions": [{"name": "lab-1"}]}),
@@ -163,12 +164,12 @@ SPECS: dict[str, tuple[type[Any], dict[str, Any]]] = {
         {"peers": [{"region": "lab-1", "endpoint": "dwcp.lab.example:8888"}]},
     ),
 }
-"""By kind: the class of its spec, and the smallest valid one."""
+"""For each kind: the class of its spec, and a minimal valid spec."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Sample:
-    """An object for the API server, and what the contract says of it: messages of the rules it breaks."""
+    """An object to submit to the API server, and the messages of the contract rules that it violates."""
 
     object: Object
     violations: frozenset[str]
@@ -180,7 +181,7 @@ class Sample:
 
 
 def samples() -> list[Sample]:
-    """Each sample in each place of each custom resource where its class occurs."""
+    """Return every sample at every path of every custom resource where its settings class occurs."""
     result: list[Sample] = []
     for kind, (cls, minimal_spec) in SPECS.items():
         for inner, path in settings_paths(cls):
@@ -196,7 +197,10 @@ def samples() -> list[Sample]:
 def settings_paths(
     cls: Any, path: tuple[str | int, ...] = ()
 ) -> Iterator[tuple[type[Any], tuple[str | int, ...]]]:
-    """Every settings class in this one and where it is: keys, and 0 for a list. Base classes count too."""
+    """Yield each class with rules that is nested in `cls`, including base classes, and its path.
+
+    A path consists of keys, with 0 for a list element.
+    """
     for base in cls.__mro__:
         if "RULES" in vars(base):
             yield base, path

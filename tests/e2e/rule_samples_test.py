@@ -11,7 +11,7 @@ RULES = {
     f"{cls.__name__}: {rule.message}": (cls, rule.message)
     for cls in CLASSES
     for rule in vars(cls).get("RULES", ())
-    # The reader of a file has no older version of it to compare with.
+    # The fleet reader has no previous version of a file to compare with.
     if "oldSelf" not in rule.cel
 }
 

@@ -1,4 +1,4 @@
-"""Roles of people, the image policy and the audit log, judged by the API server itself."""
+"""Check the RBAC roles for users, the image policy and the audit log against a real API server."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.repository import Repository
 
 SECURITY_DOC = CHECKOUT / "docs/concepts/security-model.md"
 GROUPS = {"viewers": "staff", "operators": "platform"}
-"""By the role's column in the page."""
+"""The user group for each role, keyed by the role's column in the documentation."""
 
 READ_VERBS = ("get", "list", "watch")
 VERBS = (*READ_VERBS, "create", "update", "patch", "delete", "deletecollection")
@@ -43,11 +43,11 @@ SETTINGS = f"""\
 
 @dataclass(frozen=True, kw_only=True)
 class Resource:
-    """What somebody may or may not touch, as rights name it: `pods/exec`, `deployments.apps`."""
+    """An API resource as RBAC rules name it, such as `pods/exec` or `deployments.apps`."""
 
     group: str
     name: str
-    """With its subresource."""
+    """Includes the subresource, if any."""
     namespaced: bool
 
     def __str__(self) -> str:
@@ -123,7 +123,7 @@ def _start(suite: Suite, log: Path) -> Kubectl:
     apply.apply_crds(kubectl, list(crds.objects.values()))
     apply.create_addon_namespaces(kubectl, tree)
     apply.apply_tree(kubectl, tree)
-    # A policy holds a moment after it has been taken.
+    # An admission policy takes effect shortly after it is created.
     wait_until(
         "the image policy is enforced",
         lambda: kubectl.error_output(
@@ -135,7 +135,9 @@ def _start(suite: Suite, log: Path) -> Kubectl:
 
 
 def permission_rows(text: str) -> Iterator[tuple[str, list[str], dict[str, set[str]]]]:
-    """Each row of the page's tables of rights: where it holds, its resources, and by column the verbs."""
+    """Yield each row of the documented permission tables: its scope, its resources and the verbs by
+    column.
+    """
     for scope, table in re.findall(
         r"^\| Resources in ([a-z` ]+) \| Viewers.*\n\|[-|]+\n((?:\|.*\n)+)", text, re.MULTILINE
     ):
@@ -247,7 +249,10 @@ def _check_pinned_image_admitted(kubectl: Kubectl) -> None:
 
 
 def _check_backup_hooks_restricted(kubectl: Kubectl) -> None:
-    """Velero's command copies the template of a schedule, and writes its times otherwise."""
+    """Check that a Backup may use only the schedule's hooks.
+
+    The Velero CLI copies the template of a schedule, but formats its durations differently.
+    """
     schedule = kubectl.get("schedules.velero.io", names.HOURLY_BACKUP, "-n", names.VELERO_NAMESPACE)
     template = schedule["spec"]["template"]
     operator = ("--as=ann", "--as-group=platform", "--as-group=system:authenticated")
@@ -328,7 +333,7 @@ def _check_audit_log(kubectl: Kubectl, log: Path) -> None:
     reason = secret_get["annotations"]["authorization.k8s.io/reason"]
     if names.ACCESS_BREAK_GLASS not in reason:
         raise CheckError(f"the log does not name the authorizing binding: {reason}")
-    # kubectl writes base64.
+    # kubectl sends the value in base64.
     if "never-in-a-log" in log.read_text() or "bmV2ZXItaW4tYS1sb2c" in log.read_text():
         raise CheckError("a Secret's content is in the log")
     if noise := {entry["objectRef"]["resource"] for entry in entries() if "objectRef" in entry} & {"leases"}:

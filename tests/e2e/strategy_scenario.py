@@ -1,6 +1,6 @@
-"""New versions of the API under the real Argo Rollouts: they are judged, take over and are taken back.
+"""Test the API's rollout strategies with a real Argo Rollouts: analysis, promotion and rollback.
 
-And the way between a Deployment and a Rollout, which a live API has to survive.
+The scenario also switches between a Deployment and a Rollout, which must not interrupt a running API.
 """
 
 from __future__ import annotations
@@ -38,7 +38,9 @@ from tests.harness.wait import wait_until
 PODS = 6
 TIMEOUT_SECONDS = 120
 WAVE_DELAY_SECONDS = 2
-"""So long Argo CD waits after a wave. An admission policy needs a part of it until it holds."""
+"""Argo CD waits this long after each sync wave. An admission policy needs part of that time to take
+effect.
+"""
 GROUPS = {"argoproj.io", "networking.istio.io"}
 
 LAB = Region(
@@ -54,19 +56,19 @@ LAB = Region(
 
 @dataclass(kw_only=True)
 class LiveApi:
-    """A region's API, delivered as Argo CD does: only what has changed, in the order of the waves."""
+    """A region's running API, synced as Argo CD would: only changed objects, in sync wave order."""
 
     cluster: ControlPlane
     prometheus: JsonServer = field(init=False)
-    """Played: Argo Rollouts asks it how a new version does."""
+    """A fake Prometheus that Argo Rollouts queries to analyze a new version."""
     applied: list[Object] = field(default_factory=list)
     min_ready_pods: int = PODS
-    """Fewest ready pods that were ever seen behind the Service."""
+    """The lowest number of ready pods observed behind the Service."""
     error_ratio: float = 0.0
-    """The share of errors that Prometheus tells of."""
+    """The error ratio that the fake Prometheus reports."""
     queries: list[str] = field(default_factory=list)
     on_query: Callable[[], None] = lambda: None
-    """Called at each query."""
+    """Called on every Prometheus query."""
 
     def respond_to_query(self, _path: str, body: bytes) -> Object:
         (query,) = urllib.parse.parse_qs(body.decode())["query"]
@@ -98,8 +100,8 @@ class LiveApi:
         self.applied = desired
 
     def _apply(self, objects: list[Object]) -> None:
-        # A selector and a list of routes have one owner. The API server knows best whether objects are valid:
-        # kubectl would read all its schemas each time.
+        # Force conflicts, because a selector or a list of routes can have only one owner. Leave validation to
+        # the API server, because kubectl would read all of its schemas on every call.
         args = (
             "--server-side",
             "--force-conflicts",
@@ -112,7 +114,7 @@ class LiveApi:
         return next(iter(self.read("rollouts", "argoproj.io/v1alpha1")), {})
 
     def versions(self) -> list[str]:
-        """Of the ready pods that the Service leads to."""
+        """Return the version of each ready pod behind the Service."""
         ready = {
             endpoint["targetRef"]["name"]
             for each in self.read("endpointslices", "discovery.k8s.io/v1")
@@ -127,7 +129,7 @@ class LiveApi:
         ]
 
     def wait_for(self, description: str, predicate: Callable[[Object], object]) -> None:
-        """Wait until the Rollout is so, and count the pods that serve meanwhile."""
+        """Wait until the Rollout satisfies `predicate`, and track the lowest number of ready pods."""
 
         def probe() -> bool:
             self.min_ready_pods = min(self.min_ready_pods, len(self.versions()))
@@ -146,12 +148,15 @@ class LiveApi:
         )
 
     def check_serves(self, version: str) -> None:
-        """Only this one, and as many pods as ever all the time. Endpoints follow a Rollout a moment later."""
+        """Check that only this version serves, and that the number of ready pods never dropped.
+
+        This waits first, because the endpoints lag slightly behind the Rollout.
+        """
         self.wait_for(f"only {version} serves", lambda _: set(self.versions()) == {version})
         check_equal("minimum number of ready pods", PODS, self.min_ready_pods)
 
     def weights(self) -> list[int]:
-        """Percent of the requests for the old and the new version."""
+        """Return the percentages of traffic for the old and the new version."""
         (service,) = self.read("virtualservices", "networking.istio.io/v1")
         splits = {
             tuple(each.get("weight", 0) for each in route["route"]) for route in service["spec"]["http"]
@@ -188,7 +193,7 @@ def run_strategies(suite: Suite, report: Report) -> None:
 def _start(suite: Suite, stack: ExitStack) -> LiveApi:
     cluster = suite.start_cluster("strategies")
     crds = suite.load_crds(GROUPS)
-    # Argo CD's kinds are of the same group, and larger than all others.
+    # Skip Argo CD's CRDs. They are in the same API group and are larger than all the others.
     needed = [each for each in crds.in_groups(GROUPS) if not each["metadata"]["name"].startswith("app")]
     apply.apply_crds(cluster.kubectl, needed)
     start_nodes(suite.supervisor, cluster, nodes("lab-1", ["lab-1a"]))
@@ -218,7 +223,7 @@ def _start_rollouts(suite: Suite, cluster: ControlPlane) -> None:
 
 
 def _objects(region: Region, prometheus: str) -> list[Object]:
-    """The region's API, in which minutes are seconds."""
+    """Return the manifests of the region's API, with the delays shortened from minutes to seconds."""
     manifests: list[Any] = [
         *namespaces.manifests(region),
         *priority_classes.manifests(region),

@@ -1,4 +1,6 @@
-"""KubeVirt's machines are copied to another region's store, by the operator with exactly its own roles."""
+"""Test that the operator, with only its own RBAC roles, replicates KubeVirt VMs to another region's replica
+store.
+"""
 
 from __future__ import annotations
 
@@ -49,12 +51,14 @@ _KINDS = (
 
 @dataclass(kw_only=True)
 class VmContext:
+    """State shared by the steps."""
+
     suite: Suite
     cluster: ControlPlane
     kubevirt: FakeKubeVirt
     store: Path
     neighbor_objects: list[Object]
-    """What somebody else has beside the machines, with our labels."""
+    """Another application's objects in the VM namespace, which have the same labels as ours."""
     operator: Process | None = None
 
     def start_operator(self) -> None:
@@ -69,7 +73,7 @@ class VmContext:
     def kill_operator(self) -> None:
         assert self.operator is not None
         self.operator.kill()
-        # Nobody has to wait until its time is over.
+        # Delete the Lease, so that the next operator does not have to wait for it to expire.
         self.cluster.kubectl("delete", "lease", names.OPERATOR, "-n", names.SYSTEM_NAMESPACE)
 
     def status(self, name: str = "db") -> Object:
@@ -77,7 +81,9 @@ class VmContext:
         return matches[0].get("status") or {} if matches else {}
 
     def temporary_objects(self) -> list[str]:
-        """What lies in the namespace for copies."""
+        """Return the names of the snapshots, backups, PVCs and pods that the operator created for
+        replication.
+        """
         paths = (
             *(f"{SNAPSHOTS}/volumesnapshots", f"{BACKUPS}/virtualmachinebackups"),
             *("/api/v1/persistentvolumeclaims", "/api/v1/pods"),
@@ -91,14 +97,14 @@ class VmContext:
         return len(vm.points) if vm else 0
 
     def trigger_replication(self, *vm_names: str) -> None:
-        """Have one of each be due now."""
+        """Make a new recovery point due immediately for each of the VMs."""
         for name in vm_names or ("db",):
             path = f"/apis/{names.API_VERSION}/namespaces/{VM_NAMESPACE}/protectedvms/{name}/status"
             self.cluster.request(path, {"status": {"tried": None}})
         self.trigger_reconcile()
 
     def trigger_reconcile(self) -> None:
-        """Have the operator look now."""
+        """Change an annotation, so that the operator reconciles immediately."""
         path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions/here"
         self.cluster.request(path, {"metadata": {"annotations": {"looked-at": str(time.time())}}})
 
@@ -111,7 +117,7 @@ class VmContext:
 
     def wait(self, description: str, probe: Callable[[], object], *, seconds: float = 180) -> None:
         def safe_probe() -> bool:
-            # A kind that was defined just now answers 429.
+            # The API server returns 429 for a kind whose CRD was just created.
             with suppress(HTTPError):
                 return bool(probe())
             return False
@@ -183,7 +189,7 @@ def start(suite: Suite, stack: ExitStack) -> VmContext:
 
 
 def _regions(directory: Path, endpoint: str) -> tuple[Region, Region]:
-    """As a fleet file has them."""
+    """Write a fleet file with a source and a target region, and return both regions."""
     security = {"certificates": "cert-manager", "issuer": {"name": "ca"}}
     vms = [{"select": {"namespace": VM_NAMESPACE, "labels": PROTECTED_LABELS}, "to": "there"}]
     regions = [{"name": "here", "vms": vms}, {"name": "there", "network": {"dwcpEndpoint": endpoint}}]
@@ -205,7 +211,9 @@ def _write_tls_files(directory: Path, ca: trustme.CA, dns_names: tuple[str, ...]
 
 
 def _start_store(suite: Suite, directory: Path, ca: trustme.CA, target: Region, port: int) -> Path:
-    """The store as the other region's tree sets it up."""
+    """Start a replica store with the target region's generated configuration, and return its data
+    directory.
+    """
     (config,) = (each for each in dwcp.manifests(target) if each["kind"] == "ConfigMap")
     (directory / "store.yaml").write_text(config["data"][names.DWCP_CONFIG_FILE])
     tls = _write_tls_files(directory / "store-tls", ca, (agent_name("lab", "there"), "127.0.0.1"))
@@ -241,7 +249,7 @@ def _check_kubectl_columns(context: VmContext) -> None:
 
 
 def _check_snapshot_timeout(context: VmContext) -> None:
-    """One disk is cut, and the other one isn't."""
+    """Let the snapshot of one disk succeed while the other hangs. Then let all snapshots fail."""
     kubevirt, before = context.kubevirt, context.point_count()
     kubevirt.stuck.add("db-data")
     context.trigger_replication()
@@ -277,7 +285,7 @@ def _check_waits_for_snapshot(context: VmContext) -> None:
 
 
 def _check_crash_recovery(context: VmContext) -> None:
-    """After each thing that it does for a copy."""
+    """Kill the operator after each stage of creating a recovery point."""
     kubevirt = context.kubevirt
     moments: dict[str, Callable[[], object]] = {
         "the guest is frozen": lambda: kubevirt.events[-1] == "freeze db",
@@ -289,7 +297,7 @@ def _check_crash_recovery(context: VmContext) -> None:
     }
     for moment, has_reached in moments.items():
         before, newest = context.point_count(), context.status()["newestCopy"]
-        # Copies are told apart by whole seconds.
+        # Recovery point timestamps have a resolution of one second.
         time.sleep(1)
         context.trigger_replication()
         wait_until(moment, has_reached, seconds=60, details=context.details, interval=0.01)
@@ -304,7 +312,7 @@ def _check_crash_recovery(context: VmContext) -> None:
 
 
 def _create_neighbor_objects(cluster: ControlPlane) -> list[Object]:
-    """Objects that look like ours, as those that a backup brought back, and belong to nobody."""
+    """Create objects that have our labels but no owner, like objects restored from a backup."""
     copied_labels = {labels.APP: names.VMS, labels.VM_COPY: "20260101000000000"}
     size = {"requests": {"storage": "1Gi"}}
     pvc_spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": STORAGE_CLASS, "resources": size}
@@ -333,7 +341,7 @@ def _check_neighbor_unchanged(context: VmContext) -> None:
 
 
 def _check_label_selection(context: VmContext) -> None:
-    """By its labels alone."""
+    """Check that the labels of a VM alone decide whether it is protected."""
 
     def label(tier: str) -> None:
         context.cluster.kubectl(
@@ -373,7 +381,9 @@ def _check_changed_block_tracking(context: VmContext) -> None:
 
 
 def _check_role_is_minimal(context: VmContext) -> None:
-    """All that it asks for is allowed, all that is allowed is asked for, and without a rule it is stuck."""
+    """Check that the role allows every request, that every permission is used, and that every rule is
+    required.
+    """
     kubectl, role_args = context.cluster.kubectl, ("role", names.VMS, "-n", VM_NAMESPACE)
     role = kubectl.get(*role_args)
     head = {key: role["metadata"][key] for key in ("name", "namespace")}
@@ -411,7 +421,7 @@ def _check_role_is_minimal(context: VmContext) -> None:
 
 
 def _check_no_secret_access(context: VmContext) -> None:
-    """It may make pods, and a pod could have them."""
+    """Check that the operator cannot use its permission to create pods to read Secrets."""
     template = context.cluster.kubectl.get("podtemplate", names.vm_pods("there"), "-n", VM_NAMESPACE)[
         "template"
     ]
@@ -438,7 +448,7 @@ def _check_no_secret_access(context: VmContext) -> None:
 
 
 def _check_cleanup(context: VmContext) -> None:
-    """The tree's objects go, and with them the operator's rights."""
+    """Delete the generated objects, including the operator's permissions, during a replication."""
     context.kubevirt.unready.add("db-root")
     context.trigger_replication()
     context.wait("a replication is in progress", lambda: "copy" in context.status())

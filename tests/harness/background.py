@@ -1,4 +1,4 @@
-"""Work that goes on beside a block of a test."""
+"""Run a function in a background thread for the duration of a `with` block."""
 
 from __future__ import annotations
 
@@ -13,7 +13,12 @@ BackgroundTask = Callable[[threading.Event], object]
 
 @contextmanager
 def background(task: BackgroundTask) -> Iterator[None]:
-    """Run `work` beside the block, whose end sets its event. CheckError if it raised something."""
+    """Run `task` in a thread. When the block exits, set the event that was passed to `task` and join the
+    thread.
+
+    Raises:
+        CheckError: `task` raised an exception.
+    """
     stop = threading.Event()
     errors: list[Exception] = []
 

@@ -1,4 +1,4 @@
-"""The processes of one run: started, watched, and all gone afterwards, however the run ends."""
+"""Start and monitor the child processes of a test run, and clean them up however the run ends."""
 
 from __future__ import annotations
 
@@ -27,21 +27,23 @@ _LIBC = ctypes.CDLL(None)
 
 
 class ProcessDiedError(Exception):
-    """A process that should run has ended; the message holds the end of its log."""
+    """A process exited unexpectedly. The message includes the tail of its log."""
 
 
 class Interrupted(BaseException):
-    """The run was told to stop by SIGTERM or SIGHUP."""
+    """The run received SIGTERM or SIGHUP."""
 
 
 def die_with_parent() -> None:
-    """Have the kernel end this process when the one that started it ends, however that happens."""
-    # SIGKILL, because a parent that was killed itself leaves nobody who would wait for a gentle end.
+    """Ask the kernel to kill this process when its parent exits for any reason."""
+    # Use SIGKILL: if the parent was killed, no process is left to wait for a graceful shutdown.
     _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Process:
+    """A child process and its log file."""
+
     name: str
     handle: subprocess.Popen[bytes]
     log: Path
@@ -51,7 +53,9 @@ class Process:
         return "\n".join(f"    {line[:400]}" for line in text)
 
     def kill(self, signum: int = signal.SIGKILL) -> None:
-        """With all that it started, and by default without a chance to clean up."""
+        """Signal the whole process group and wait for the process to exit. The default signal prevents
+        cleanup.
+        """
         _signal_group(self, signum)
         self.handle.wait()
 
@@ -64,28 +68,28 @@ class Process:
 
 
 class Supervisor:
-    """Owns a temporary folder and every process that is started through it.
+    """Context manager that owns a temporary directory and all processes started through it.
 
-    Leaving the context ends the processes, last started first, and removes the folder. If this process is
-    killed, the kernel kills the processes and a janitor that outlives them removes the folder.
+    On exit, it stops the processes in reverse start order and removes the directory. If this process is
+    killed, the kernel kills the children, and a janitor process that outlives them removes the directory.
     """
 
     def __init__(self, *, keep: bool = False) -> None:
-        """`keep` leaves the folder with its logs behind, for looking into a failure."""
+        """Set `keep` to retain the directory and its logs for debugging."""
         self._keep = keep
         self._processes: list[Process] = []
         self._handlers: dict[int, object] = {}
 
     def __enter__(self) -> Supervisor:
         self.directory = Path(tempfile.mkdtemp(prefix="novacron-e2e-"))
-        # The end of its standard input is how the janitor learns that this process is gone.
+        # The janitor detects that this process has exited when its standard input closes.
         self._janitor = None if self._keep else _start_janitor(self.directory)
         for signum in (signal.SIGTERM, signal.SIGHUP):
             self._handlers[signum] = signal.signal(signum, _raise_interrupted)
         return self
 
     def __exit__(self, *_: object) -> None:
-        # A second Ctrl-C must not leave half of them running.
+        # Ignore signals during cleanup, so that a second Ctrl-C does not leave processes running.
         ignored = {
             signum: signal.signal(signum, signal.SIG_IGN) for signum in (signal.SIGINT, *self._handlers)
         }
@@ -108,7 +112,7 @@ class Supervisor:
         environment: Mapping[str, str] | None = None,
         cwd: Path | None = None,
     ) -> Process:
-        """Start a process in a session of its own, with its output in a log of its name."""
+        """Start a process in a new session, and write its output to `logs/NAME.log`."""
         log = self.directory / "logs" / f"{name}.log"
         log.parent.mkdir(exist_ok=True)
         with log.open("wb") as output:
@@ -127,12 +131,12 @@ class Supervisor:
         return process
 
     def start_runtime(self, name: str, *args: str | Path, module: str = RUNTIME) -> Process:
-        """Start `dwcp-runtime`, or another program of this checkout."""
+        """Start `dwcp-runtime`, or another Python module of this checkout."""
         command = [sys.executable, "-m", module, *args]
         return self.start(name, command, environment={"PYTHONPATH": str(CHECKOUT)})
 
     def wait_ready(self, process: Process, probe: Callable[[], object], *, seconds: float = 60) -> None:
-        """Wait until `look` finds something true; fail at once when the process ends instead."""
+        """Wait until `probe` returns a true value. Fail immediately if the process exits first."""
 
         def probe_while_running() -> bool:
             process.assert_running()
@@ -145,7 +149,7 @@ class Supervisor:
 
     @contextmanager
     def scope(self) -> Iterator[None]:
-        """Processes that are started inside end with the block, before the others."""
+        """Stop the processes that are started inside the block when the block exits."""
         count_before = len(self._processes)
         try:
             yield
@@ -160,6 +164,7 @@ class Supervisor:
 
     @contextmanager
     def paused(self, name: str) -> Iterator[None]:
+        """Suspend the named process with SIGSTOP for the duration of the block."""
         process = self.process_named(name)
         _signal_group(process, signal.SIGSTOP)
         try:
@@ -186,7 +191,7 @@ def _stop_processes(processes: Sequence[Process]) -> None:
             _signal_group(process, signal.SIGKILL)
             process.handle.wait()
     for process in processes:
-        # What it started itself and left behind.
+        # Kill any children that the process left behind.
         _signal_group(process, signal.SIGKILL)
 
 

@@ -1,4 +1,4 @@
-"""What a run says: a plain line per step while it goes on, and a summary at the end."""
+"""Run the steps of a suite, print one line for each step, and print a summary at the end."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ MAX_REASON_CHARACTERS = 6000
 
 
 class CheckError(Exception):
-    """An expectation did not hold; the message says what was expected and what there was."""
+    """A check failed. The message gives the expected and the actual result."""
 
 
 class StepSkippedError(Exception):
-    """A step cannot be run here; the message says why."""
+    """A step cannot run in this environment. The message gives the reason."""
 
 
 def check_equal(description: str, expected: object, actual: object) -> None:
@@ -35,7 +35,7 @@ def check_contains(message: str, output: str) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Step:
-    """A finished step; `name` is what holds if it passed."""
+    """A finished step. `name` describes what is true if the step passed."""
 
     name: str
     outcome: Outcome
@@ -45,11 +45,11 @@ class Step:
 
 @dataclass(kw_only=True)
 class Report:
-    """Runs steps in order and remembers how they went.
+    """Runs steps in order and records their outcomes.
 
     Attributes:
-        real: What took part as it is in production: name -> version or source.
-        played: What was imitated: name -> how.
+        real: Version or source of each real component in the run, by name.
+        simulated: Description of how each simulated component behaves, by name.
     """
 
     log: Callable[[str], None]
@@ -61,8 +61,15 @@ class Report:
         self._started_at = time.monotonic()
 
     def step(self, name: str, action: Callable[[], object], *, needs: str | None = None) -> bool:
-        """Run one step, whose name says what holds when `act` doesn't raise; returns whether it passed. A
-        failure is recorded, and the run goes on. If the step that it `needs` did not pass, it is not run."""
+        """Run one step and return whether it passed.
+
+        A failure is recorded and does not stop the run.
+
+        Args:
+            name: Describes what is true if `action` does not raise.
+            action: Performs the step.
+            needs: Name of an earlier step. This step is skipped unless that step passed.
+        """
         start = time.monotonic()
         outcome: Outcome = "passed"
         reason = ""
@@ -82,13 +89,13 @@ class Report:
         return outcome == "passed"
 
     def step_with_result(self, name: str, action: Callable[[], Result]) -> Result | None:
-        """Run a step that makes something, and return that; None if it did not pass."""
+        """Run a step and return the result of `action`, or None if the step did not pass."""
         results: list[Result] = []
         self.step(name, lambda: results.append(action()))
         return results[0] if results else None
 
     def skip(self, reasons: Mapping[str, str]) -> None:
-        """Name steps that cannot be run here, each with its reason."""
+        """Record steps that cannot run in this environment. `reasons` maps each step name to the reason."""
 
         def raise_skipped(reason: str) -> None:
             raise StepSkippedError(reason)

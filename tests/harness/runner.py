@@ -1,4 +1,4 @@
-"""What every run of scenarios has around it: its folder of logs, its summary and exit code."""
+"""Run an end-to-end suite: create its log directory, print its summary and return its exit code."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.harness.toolchain import MissingToolError, find_toolchain
 def run_suite(
     scenarios: Callable[[Supervisor, Report], None], versions: Mapping[str, str], *, keep: bool
 ) -> int:
-    """Exit code: 1 when a step failed, 130 when interrupted."""
+    """Run `scenarios` and return the exit code: 0 on success, 1 if a step failed, 130 if interrupted."""
     report = Report(log=lambda line: print(line, flush=True))
     report.real.update(versions)
     try:
@@ -34,9 +34,15 @@ def main(
     description: str,
     check: Callable[[], None] = lambda: None,
 ) -> int:
-    """Of a run without options of its own; exit 2 when nothing could be started. `group` is that of
-    `tools/build.py`, and what `python -m tests.` runs. `check` raises MissingToolError for what else is
-    missing."""
+    """Run a suite that has no options of its own. Return 2 if a tool is missing, otherwise the suite's exit
+    code.
+
+    Args:
+        group: Tool group in `tools/build.py`, which is also the name of the suite's package under `tests`.
+        scenarios: Runs the steps of the suite.
+        description: Text for `--help`.
+        check: Raises MissingToolError if an additional prerequisite is missing.
+    """
     parser = argparse.ArgumentParser(prog=f"python -m tests.{group}", description=description)
     parser.add_argument("--keep", action="store_true", help="keep the log directory")
     options = parser.parse_args()

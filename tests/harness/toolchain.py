@@ -1,4 +1,4 @@
-"""What this machine brings to a run: the built tools, and a Go for fetching definitions."""
+"""Locate the binaries that `tools/build.py` built, and a Go toolchain for downloading CRDs."""
 
 from __future__ import annotations
 
@@ -13,19 +13,23 @@ BINARIES = CHECKOUT / ".novacron" / "bin"
 
 
 class MissingToolError(Exception):
-    """A tool is not built; the message says how to build it."""
+    """A required tool is missing. The message explains how to build or install it."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Toolchain:
-    """`versions` are those that are pinned, by tool."""
+    """The Go binary, if one is installed, and the pinned version of each built tool."""
 
     go: Path | None
     versions: dict[str, str]
 
 
 def find_toolchain(*groups: str) -> Toolchain:
-    """Check that every tool of a group of `tools/build.py` is built."""
+    """Return the toolchain for the given tool groups of `tools/build.py`.
+
+    Raises:
+        MissingToolError: A tool of one of the groups has not been built.
+    """
     build = _load_build_script()
     tools = build.wanted(groups)
     missing = [tool.name for tool in tools if not (BINARIES / tool.name).exists()]
@@ -41,7 +45,7 @@ def find_toolchain(*groups: str) -> Toolchain:
 
 
 def _load_build_script() -> ModuleType:
-    # tools/ is no package: build.py runs before anything is installed.
+    # tools/ is not a package, because build.py runs before anything is installed.
     spec = importlib.util.spec_from_file_location("novacron_build", CHECKOUT / "tools" / "build.py")
     assert spec and spec.loader
     module = importlib.util.module_from_spec(spec)

@@ -1,4 +1,4 @@
-"""Waiting for something that other processes bring about."""
+"""Poll for conditions that other processes bring about, such as an open port or a healthy endpoint."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ POLL_INTERVAL_SECONDS = 0.25
 
 
 class WaitTimeoutError(TimeoutError):
-    """What was waited for did not happen; the message says what was seen last."""
+    """A condition was not met in time. The message includes the last observed state."""
 
 
 def wait_until(
@@ -26,8 +26,12 @@ def wait_until(
     details: Callable[[], object] = lambda: "",
     interval: float = POLL_INTERVAL_SECONDS,
 ) -> Result:
-    """Look until there is something else than None or False, and return it. Raises NotInTimeError with what
-    is waited for, and what is `seen` instead."""
+    """Call `probe` until it returns a value other than None or False, and return that value.
+
+    Raises:
+        WaitTimeoutError: `seconds` have passed. The message contains `description` and the result of
+            `details`.
+    """
     deadline = time.monotonic() + seconds
     while True:
         result = probe()
@@ -42,7 +46,7 @@ def wait_until(
 
 
 def responds_ok(url: str, *, token: str = "", context: ssl.SSLContext | None = None) -> bool:
-    """Whether there is a 200."""
+    """Return whether a GET request for `url` returns status 200."""
     request = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"} if token else {})
     try:
         with urllib.request.urlopen(request, timeout=3, context=context) as response:

@@ -1,4 +1,4 @@
-"""`python -m tests.pods`: the whole run, from a bare Git repository to pods that do their work."""
+"""Entry point of `python -m tests.pods`: start a cluster, deploy a region from Git and run the scenarios."""
 
 from __future__ import annotations
 
@@ -41,15 +41,15 @@ SCENARIOS: Final = {
     "night": run_incidents,
     "quorum": run_quorum,
 }
-"""What is done with the delivered pods, in this order."""
+"""Scenarios that run against the deployed region, in this order."""
 
 WITHOUT_GIT: Final = "without-git"
 TUTORIAL: Final = "week"
-"""Parts with a cluster of their own, where nothing is delivered before."""
+"""Scenarios that start from their own empty cluster."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run everything; exit 1 when a step failed, 2 when nothing could be started."""
+    """Run the suite. Return 1 if a step failed, or 2 if the suite could not start."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.pods",
         description="Real nodes and the real Argo CD: from a Git push to running pods.",
@@ -114,7 +114,7 @@ def _run_on_local_cluster(
     only: str | None,
     previous: Path | None,
 ) -> None:
-    """On nodes of the run's own. `name` is the run's."""
+    """Start local nodes and run the selected scenarios on them. `name` is the name of the run."""
     report.simulated.update(local_cluster.SIMULATED)
     with ExitStack() as stack:
         setup_step = f"a cluster with {local_cluster.NODES} real nodes is up"

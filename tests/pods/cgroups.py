@@ -1,4 +1,4 @@
-"""The control groups of a run, under a name of its own, so that they can be found and removed."""
+"""Create the cgroups of a run under a unique name, so that they can be found and removed afterwards."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ ROOT = Path("/sys/fs/cgroup")
 
 
 def hierarchies(root: Path = ROOT) -> list[Path]:
-    """Where groups are made: one folder with version 2, one for each controller with version 1."""
+    """Return the roots of the cgroup hierarchies: a single one for cgroup v2, one per controller for v1."""
     if (root / "cgroup.controllers").exists():
         return [root]
     return sorted(
@@ -21,7 +21,7 @@ def hierarchies(root: Path = ROOT) -> list[Path]:
 
 
 def create(name: str, root: Path = ROOT) -> None:
-    """Make the group `name`, such as `run/node-1`, with every controller that there is."""
+    """Create the cgroup `name`, such as `run/node-1`, with all available controllers."""
     for hierarchy in hierarchies(root):
         directory = hierarchy
         for part in Path(name).parts:
@@ -31,7 +31,7 @@ def create(name: str, root: Path = ROOT) -> None:
 
 
 def remove(name: str, root: Path = ROOT, *, seconds: float = 20) -> None:
-    """Remove the group and all below it, once their processes are gone."""
+    """Remove the cgroup and its descendants, waiting until their processes have exited."""
     wait_until(f"control group {name} is empty", lambda: _try_remove(name, root), seconds=seconds)
 
 
@@ -40,7 +40,9 @@ def names(prefix: str, root: Path = ROOT) -> set[str]:
 
 
 def _delegate_controllers(directory: Path) -> None:
-    """With version 2, groups have the controllers that the one above passes on."""
+    """Enable all controllers for the children. In cgroup v2, a group has only those that its parent
+    enables.
+    """
     subtree_control = directory / "cgroup.subtree_control"
     if not subtree_control.exists():
         return
@@ -48,14 +50,14 @@ def _delegate_controllers(directory: Path) -> None:
         try:
             subtree_control.write_text(f"+{controller}")
         except OSError:
-            # One that is in use elsewhere; the kubelet names it if it needs it.
+            # The controller is in use elsewhere. The kubelet reports an error if it needs the controller.
             continue
 
 
 def _try_remove(name: str, root: Path) -> bool:
     for hierarchy in hierarchies(root):
         top = hierarchy / name
-        # The kernel's own files in a group go with its folder.
+        # The kernel removes a cgroup's control files together with its directory.
         for directory in [*sorted(top.rglob("*/"), reverse=True), top]:
             try:
                 directory.rmdir()

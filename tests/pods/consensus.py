@@ -1,6 +1,6 @@
-"""A region's consensus group in its pods: it grows, loses its leader while clients write, and its majority.
+"""Test the etcd cluster in real pods: scale-up, loss of the leader under load, and recovery from quorum loss.
 
-One lost volume is a matter of `night_scenario`, and all else that can befall a group one of `tests/acp/`.
+`incident_scenario.py` covers the loss of a single volume, and `tests/acp/` covers all other faults.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ SCALE_UP_STEP = "consensus grows from 1 to 3 by an edit of the fleet file, synth
 
 
 def ensure_three_members(region: DeployedRegion) -> None:
-    """See that there are three members. No acknowledged write is lost on the way."""
+    """Scale up to three members if necessary, and check that no acknowledged write is lost."""
     if len(region.pods(names.CONSENSUS)) < VOTERS:
         with write_load(region):
             region.fleet.change("acp: {nodes: 1}", "acp: {nodes: 3}")
@@ -46,7 +46,7 @@ def ensure_three_members(region: DeployedRegion) -> None:
 
 
 def wait_for_voters(region: DeployedRegion, *, seconds: float = HEALTHY_TIMEOUT_SECONDS) -> None:
-    """Wait until three members vote, all of them answer, and every one of them says so."""
+    """Wait until each of the three members reports three healthy voters."""
 
     def healthy(member: int) -> bool:
         member_status = status(region, member)
@@ -63,7 +63,7 @@ def wait_for_voters(region: DeployedRegion, *, seconds: float = HEALTHY_TIMEOUT_
 
 
 def status(region: DeployedRegion, member: int = 0) -> dict[str, Any]:
-    """What a member knows of its group; empty while it doesn't answer."""
+    """Return the cluster status that a member reports, or an empty dict if the member does not respond."""
     try:
         with urllib.request.urlopen(_url(region, member, http_paths.CONSENSUS_STATUS), timeout=3) as response:
             return dict(json.load(response))
@@ -87,16 +87,19 @@ def _url(region: DeployedRegion, member: int, path: str) -> str:
 
 @contextmanager
 def write_load(region: DeployedRegion) -> Iterator[None]:
-    """Clients read and write keys beside the block, and read everything again after it: CheckError if a write
-    is lost that was acknowledged."""
-    # A member that isn't there yet only costs time.
+    """Read and write keys concurrently during the block, and read all of them back afterwards.
+
+    Raises:
+        CheckError: An acknowledged write was lost, or too few writes were acknowledged.
+    """
+    # Use only the existing members. Requests to a future member would only waste time.
     hosts = [region.cluster.member_host(member) for member in range(len(region.pods(names.CONSENSUS)))]
 
     async def work(stop: threading.Event) -> None:
-        # Pods come back with new addresses.
+        # Recreated pods have new IP addresses.
         connector = aiohttp.TCPConnector(limit=0, ttl_dns_cache=1)
         async with aiohttp.ClientSession(connector=connector) as session:
-            # It would send a PUT again by itself when its connection breaks.
+            # Otherwise aiohttp resends a PUT automatically when the connection breaks.
             session._retry_connection = False
             load = Load(ApiStore(session), lambda: hosts, seed=1)
             load.start()
@@ -157,7 +160,7 @@ def _recover_lost_quorum(region: DeployedRegion) -> None:
         try:
             return "quorum held" in run_runbook_command("consensus status")
         except CommandError:
-            # It says by its exit code, too, that the quorum is not held yet.
+            # The command also exits with a nonzero status while there is no quorum.
             return False
 
     plan_output = wait_until("a plan", save_plan, seconds=RECOVERY_TIMEOUT_SECONDS, interval=5)

@@ -1,4 +1,6 @@
-"""The way of a change: the fleet file, `novacron synth`, a push, Argo CD, pods."""
+"""Deploy changes the way a user does: edit the fleet file, run `novacron synth`, push, and wait for Argo
+CD.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ NAMESPACES = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
 
 @dataclass(frozen=True, kw_only=True)
 class DeployedRegion:
-    """A cluster, what is pushed for it, and the Argo CD that brings it there. `say` prints a detail."""
+    """A cluster, the fleet that describes it, and the Argo CD that syncs it. `log` prints a progress
+    message.
+    """
 
     cluster: Cluster
     fleet: ExampleFleet
@@ -33,19 +37,21 @@ class DeployedRegion:
         return self.cluster.kubectl
 
     def push(self, message: str, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> str:
-        """Publish the fleet file as it is now, and wait until the cluster has it; returns the commit."""
+        """Synthesize and push the current fleet file, wait until the cluster runs it, and return the
+        commit.
+        """
         revision = self.fleet.synth_and_push(message)
         self.wait_for_revision(revision, seconds=seconds)
         return revision
 
     def wait_for_revision(self, revision: str, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> None:
-        """Wait until every Application is at this commit, Synced and Healthy, and every pod Ready."""
+        """Wait until every Application is Synced and Healthy at this commit, and every pod is Ready."""
         self.argo.refresh()
         self.argo.wait_until_settled(self.fleet.applications, seconds=seconds, revision=revision)
         self.wait_for_pods(seconds=seconds)
 
     def pods(self, app: str = "") -> list[Object]:
-        """The pods of NovaCron, or those of one workload, by name."""
+        """Return NovaCron's pods, or only those of one workload, sorted by name."""
         selector = ("-l", f"app={app}") if app else ()
         matches = [
             pod for namespace in NAMESPACES for pod in self.kubectl.items("pods", "-n", namespace, *selector)
@@ -53,14 +59,14 @@ class DeployedRegion:
         return sorted(matches, key=lambda pod: str(pod["metadata"]["name"]))
 
     def kill_container(self, name: str) -> None:
-        """End the processes of a pod's container at once, as a crash does. The kubelet starts it again."""
+        """Kill the processes in a pod's container to simulate a crash. The kubelet restarts the container."""
         (pod,) = (pod for pod in self.pods() if pod["metadata"]["name"] == name)
         (node,) = (node for node in self.cluster.nodes if node.name == pod["spec"]["nodeName"])
         (container,) = pod["status"]["containerStatuses"]
         node.kill(container["containerID"].removeprefix("containerd://"))
 
     def wait_for_reason(self, *, reason: str, seconds: float) -> str:
-        """Wait until the region's status gives this reason, and return its message."""
+        """Wait until the region's Ready condition has this reason, and return its message."""
 
         def ready_condition() -> dict[str, str]:
             region = self.kubectl.find("novacronregion", REGION, "-n", names.NAMESPACE)
@@ -75,7 +81,7 @@ class DeployedRegion:
         )
 
     def lose_volume(self, member: str) -> None:
-        """As when its disk is gone for good: the claim stays, and its pod can't start."""
+        """Simulate the permanent loss of a member's disk: the PVC remains, and the pod cannot start."""
         pvc = self.kubectl.get("pvc", names.consensus_claim(member), "-n", names.NAMESPACE)
         volume = pvc["spec"]["volumeName"]
         self.kubectl("delete", "pv", volume, "--wait=false")
@@ -83,7 +89,7 @@ class DeployedRegion:
         self.kubectl("delete", "pod", member, "-n", names.NAMESPACE)
 
     def simulate_load_balancer(self) -> None:
-        """Give the gateway an address, as a cloud's controller would."""
+        """Assign an address to the gateway Service, as a cloud controller would."""
         gateway = ("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
 
         def is_load_balancer() -> bool:
@@ -97,7 +103,7 @@ class DeployedRegion:
         self.kubectl("patch", *gateway, "--subresource=status", "--type=merge", "-p", status)
 
     def wait_for_pods(self, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> None:
-        """Wait until there are pods in both namespaces, each Running and Ready and none on its way out."""
+        """Wait until both namespaces have pods, and all of them are Running, Ready and not terminating."""
 
         def ready() -> bool:
             pods = self.pods()
@@ -116,10 +122,11 @@ DEPLOY_STEP = "fleet/example.yaml is Synced and Healthy, and all pods are Ready 
 def deploy_example(
     cluster: Cluster, crds: CrdSet, report: Report, directory: Path | None = None, host: str = ""
 ) -> DeployedRegion | None:
-    """Start Argo CD beside the cluster and deliver the example; None if it did not arrive.
+    """Start Argo CD and deploy the example region. Return None if either step fails.
 
-    folder: where the fleet's repository is made, if not among what the run removes.
-    host: who may bring copies of its machines, if anybody.
+    Args:
+        directory: Location of the fleet's Git repository. The default is in the run's temporary directory.
+        host: Name of a hypervisor host to enroll, if any.
     """
 
     def start() -> DeployedRegion:
@@ -153,7 +160,7 @@ def deploy(region: DeployedRegion, revision: str, *, load_balancer: bool) -> Non
 
 
 def pod_problem(pod: Object) -> str:
-    """Why a pod is not Running and Ready; empty if it is."""
+    """Return the reason why a pod is not Running and Ready, or "" if it is."""
     name, status = pod["metadata"]["name"], pod.get("status", {})
     if "deletionTimestamp" in pod["metadata"]:
         return f"{name}: is being deleted"

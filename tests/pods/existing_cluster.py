@@ -1,4 +1,4 @@
-"""`KUBECONFIG=...`: a cluster that somebody else runs, such as one of kind or k3d."""
+"""Run the suite on the existing cluster that `KUBECONFIG` selects, such as a kind or k3d cluster."""
 
 from __future__ import annotations
 
@@ -28,20 +28,21 @@ SKIPPED_STEPS = {
     "disk image transfer between regions": "pods of your cluster cannot reach an agent on this computer",
     "rollout of a new version": "your nodes have only one version of the images",
 }
-"""What a run on a user's cluster leaves out, and why."""
+"""The reason for each step that is skipped on an existing cluster."""
 
 _RESTART_LOOP = 'while :; do "$@"; sleep 0.3; done'
-"""A forwarded port ends with its pod."""
+"""`kubectl port-forward` exits when its pod does, so it runs in a loop."""
 
 
 @contextmanager
 def use_existing_cluster(
     supervisor: Supervisor, kubeconfig: str, crds: CrdSet, report: Report
 ) -> Iterator[Cluster]:
-    """The cluster of KUBECONFIG; what a run brought there goes again.
+    """Yield the cluster that KUBECONFIG selects, and afterwards remove everything that the run installed.
 
     Raises:
-        UnfitClusterError: It doesn't answer, has NovaCron or Argo CD already, or lacks what the region needs.
+        UnfitClusterError: The cluster is unreachable, already has NovaCron or Argo CD, or lacks a
+            prerequisite.
     """
     cluster = ExistingCluster.connect(kubeconfig, supervisor.directory / "cache")
     if cluster.kubectl.find("namespace", argo.NAMESPACE):
@@ -50,7 +51,7 @@ def use_existing_cluster(
             "its own Argo CD and would delete yours afterwards. Use a cluster without one"
         )
     report.real[f"the cluster of KUBECONFIG, context {cluster.context}"] = cluster.version
-    # One file with one context, whatever the user's is made of.
+    # Reduce the user's kubeconfig, which can span several files, to one file with one context.
     run_kubeconfig = supervisor.directory / "kubeconfig"
     run_kubeconfig.touch(mode=0o600)
     run_kubeconfig.write_text(cluster.kubectl("config", "view", "--raw", "--flatten", "--minify"))
@@ -71,7 +72,12 @@ def use_existing_cluster(
 
 
 def _run_doctor(kubeconfig: Path) -> None:
-    """UnfitClusterError if the region lacks something there: Argo CD would wait for it in vain."""
+    """Fail early if the cluster lacks a prerequisite of the region, which Argo CD would wait for
+    indefinitely.
+
+    Raises:
+        UnfitClusterError: `novacron doctor --cluster` failed.
+    """
     result = subprocess.run(
         [sys.executable, "-m", "charts_py.cli", "doctor", "--cluster", f"{ENVIRONMENT}/{REGION}"],
         cwd=CHECKOUT,
@@ -112,7 +118,9 @@ def _forward(supervisor: Supervisor, kubectl: Kubectl, member: int) -> None:
 
 
 def _uninstall(kubectl: Kubectl, crds: CrdSet) -> None:
-    """Applications first, so that nobody brings back what is deleted."""
+    """Remove everything that the run installed. Delete the Applications first, so that Argo CD recreates
+    nothing.
+    """
     selector = f"app.kubernetes.io/part-of={names.PRODUCT}"
     if kubectl.find("namespace", argo.NAMESPACE):
         kubectl("delete", "namespace", argo.NAMESPACE, "--timeout=120s")

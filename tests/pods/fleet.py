@@ -1,4 +1,4 @@
-"""`fleet/example.yaml` in a Git repository of its own, as somebody has it who begins with NovaCron."""
+"""A copy of `fleet/example.yaml` in its own Git repository, as a new user of NovaCron would have it."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ from tests.repository import ROOT, Repository
 ENVIRONMENT, REGION = "example", "local"
 FILE = f"fleet/{ENVIRONMENT}.yaml"
 GATEWAY = f"{names.DWCP_GATEWAY}.{names.NAMESPACE}.svc.{CLUSTER_DOMAIN}:{ports.DWCP_TRANSPORT.number}"
-"""Where hosts and other regions reach it, from anywhere in the run's own network."""
+"""The endpoint that hosts and other regions connect to. It is reachable from the run's whole network."""
 
 ARGOCD = Path("argocd", ENVIRONMENT, REGION)
 
 
 @dataclass(frozen=True, kw_only=True)
 class ExampleFleet:
-    """A copy of the fleet file and what is made of it, in the working copy of a repository."""
+    """The fleet file and its generated manifests, in the working tree of a Git repository."""
 
     repository: Repository
     git: GitRepository
 
     @classmethod
     def create(cls, directory: Path, *, release: Path = ROOT) -> ExampleFleet:
-        """Copy the example, and say that its cluster's own Argo CD follows a new repository.
+        """Copy the example, and configure a per-cluster Argo CD that tracks a new repository.
 
-        Clients of the run write keys without a certificate, as programs may that know no TLS.
+        This enables `plainKeys`, because the test clients write keys without a certificate.
         """
         directory.mkdir()
         git = GitRepository(directory)
@@ -41,7 +41,7 @@ class ExampleFleet:
         repository.change(
             FILE, "\nregions:\n", f"\nargocd: {{mode: per-cluster, repoURL: '{git.url}'}}\n\nregions:\n"
         )
-        # As the images are called that the run brings to its nodes.
+        # Match the names of the images that the run imports into its nodes.
         repository.change(FILE, "registry: ghcr.io/novacron", "registry: docker.io")
         repository.change(FILE, "    consensus:\n", "    consensus:\n      plainKeys: true\n")
         return cls(repository=repository, git=git)
@@ -53,7 +53,7 @@ class ExampleFleet:
 
     @property
     def applications(self) -> list[str]:
-        """What Argo CD should hold: the roots that are applied by hand, and what they deliver."""
+        """The names of the expected Applications: the manually applied roots and their children."""
         objects = [
             each
             for file in sorted((self.repository.root / ARGOCD).rglob("*.yaml"))
@@ -67,7 +67,7 @@ class ExampleFleet:
 
     @property
     def root_applications(self) -> list[Path]:
-        """What is applied by hand after them, once."""
+        """The files to apply manually, once, after `argocd_settings`."""
         return sorted((self.repository.root / ARGOCD).glob("*.yaml"))
 
     def change(self, old: str, new: str) -> None:
@@ -77,7 +77,7 @@ class ExampleFleet:
         self.change("\n    security:", f"\n    network: {{dwcpEndpoint: '{GATEWAY}'}}\n    security:")
 
     def enroll_host(self, host: str) -> None:
-        """Let a host bring copies of its machines."""
+        """Allow a hypervisor host to replicate its VMs to the region."""
         self.open_gateway()
         self.change("\n    store:\n", f"\n    store:\n      hosts: [{{name: {host}}}]\n")
 
@@ -86,6 +86,6 @@ class ExampleFleet:
         path.write_text(path.read_text().rstrip("\n") + text)
 
     def synth_and_push(self, message: str) -> str:
-        """`novacron synth`, commit, push; returns the commit."""
+        """Run `novacron synth`, commit and push. Return the commit hash."""
         self.repository.synth()
         return self.git.push(message)

@@ -1,4 +1,4 @@
-"""The commands of the pages that need pods which run, word for word."""
+"""Run the documented commands that need running pods, verbatim."""
 
 from __future__ import annotations
 
@@ -37,7 +37,9 @@ def run_guide(region: DeployedRegion, report: Report) -> None:
 
 
 def _check_doctor_network_policies(region: DeployedRegion) -> None:
-    """`novacron doctor` tries network policies. A user's cluster may not enforce them."""
+    """Run the NetworkPolicy test of `novacron doctor`. An existing cluster is allowed not to enforce
+    policies.
+    """
     cluster = region.cluster
     result = subprocess.run(
         [sys.executable, "-m", "charts_py.cli", "doctor", "--cluster", "example/local", "--json", OPTION],
@@ -58,7 +60,7 @@ def _check_doctor_network_policies(region: DeployedRegion) -> None:
 
 
 def _check_port_forward(region: DeployedRegion) -> None:
-    """The API's own health by way of the forwarded port."""
+    """Query the API's readiness endpoint through a forwarded port."""
     command = [BINARIES / "kubectl", *FORWARD.split()[1:]]
     with region.cluster.supervisor.scope():
         region.cluster.supervisor.start("port-forward", command, environment=region.kubectl.environment)

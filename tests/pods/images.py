@@ -1,4 +1,4 @@
-"""The images that pods run, brought to the nodes without a registry."""
+"""Import container images into the nodes without a registry."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def find_archives(directory: Path = STATE_DIR) -> list[Path]:
 
 @contextmanager
 def loading(nodes: Sequence[Node], archives: Sequence[Path]) -> Iterator[None]:
-    """Give every node all of these images during the block."""
+    """Import the images into every node in the background, and wait for the imports when the block exits."""
     with ThreadPoolExecutor(len(nodes)) as pool:
         futures = [pool.submit(_load, node, archives) for node in nodes]
         yield
@@ -33,7 +33,7 @@ def loading(nodes: Sequence[Node], archives: Sequence[Path]) -> Iterator[None]:
 
 
 def write_pause_image(target: Path) -> None:
-    """The image of a pod's first process, made here: no registry is asked for it."""
+    """Build the pause image locally, so that the nodes do not have to pull it."""
     architecture = native()
     assert architecture
     packed = file_tree.pack({"pause": file_tree.file((BINARIES / "pause").read_bytes(), mode=0o755)})
@@ -52,7 +52,7 @@ def write_pause_image(target: Path) -> None:
 
 
 def tag(nodes: Sequence[Node], version: str, new: str) -> None:
-    """Call the images of a version by another one's name, too."""
+    """Tag the images of `version` as version `new` on every node."""
     for node in nodes:
         for role in ROLES:
             node.ctr("images", "tag", "--force", image_name(role, version), image_name(role, new))

@@ -1,4 +1,4 @@
-"""What goes wrong at three in the morning: each is done on purpose, and undone as the pages say."""
+"""Cause typical on-call incidents, and resolve them as the status messages and the runbooks instruct."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ REINITIALIZED_RUNBOOK = "docs/runbooks/novacron-consensus-founded-anew.md"
 
 
 def run_incidents(region: DeployedRegion, report: Report) -> None:
-    """Each step leaves a region that is well."""
+    """Run the incidents. Each step leaves the region healthy."""
     report.step("consensus has three voters", lambda: ensure_three_members(region))
     report.step(
         "large values neither crash a member nor prevent a snapshot", lambda: _write_large_values(region)
@@ -69,7 +69,7 @@ def _scale_api_to_zero(region: DeployedRegion) -> None:
 
 
 def _stop_operator(region: DeployedRegion) -> None:
-    # Argo CD would bring it back at once.
+    # Pause Argo CD, which would otherwise scale the operator up again immediately.
     with region.cluster.supervisor.paused("argocd-application-controller"):
         region.kubectl("scale", f"deployment/{names.OPERATOR}", "--replicas=0", "-n", names.SYSTEM_NAMESPACE)
         region.wait_for_reason(reason="OperatorAway", seconds=DETECTION_TIMEOUT_SECONDS)
@@ -85,7 +85,7 @@ def _lose_volume(region: DeployedRegion) -> None:
 
 
 def _follow_status_message(region: DeployedRegion, reason: str) -> None:
-    """Run the commands of the region's message, and wait until it is ready."""
+    """Run the kubectl commands in the region's status message, and wait until the region is ready."""
     commands = re.findall(
         "`(kubectl .+?)`", region.wait_for_reason(reason=reason, seconds=DETECTION_TIMEOUT_SECONDS)
     )

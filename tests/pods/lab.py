@@ -1,6 +1,6 @@
-"""`make lab`: a region that runs on this machine, to look at, to change by a push, and to break.
+"""`make lab`: run a local region that you can inspect, change with a Git push, and break.
 
-It is the cluster of `make e2e-pods` with `fleet/example.yaml` in it, up until Ctrl-C.
+This starts the cluster of `make e2e-pods`, deploys `fleet/example.yaml`, and runs until you press Ctrl-C.
 """
 
 from __future__ import annotations
@@ -37,14 +37,16 @@ from tests.pods.sandbox import run_sandboxed
 from tests.vm.guest import Guest
 
 LAB_DIR: Final = Path(tempfile.gettempdir(), "novacron-lab")
-"""Not in this checkout: `novacron` would take a fleet in there for a part of it."""
+"""Outside this checkout, because `novacron` would treat a fleet inside it as part of the checkout."""
 
 CLUSTER_PORT, ARGO_PORT, API_PORT = 6443, 8081, 8080
-"""The ports that its doors have where nobody else has them."""
+"""The preferred local ports. If one is in use, the lab picks a free port instead."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Start it, and keep it up; exit 1 when it did not come up, 2 when nothing could be started."""
+    """Run the lab until interrupted. Return 1 if the region did not come up, or 2 if the lab could not
+    start.
+    """
     parser = argparse.ArgumentParser(
         prog="make lab",
         description="Run fleet/example.yaml as a three-node region on this computer until you press Ctrl-C.",
@@ -123,8 +125,11 @@ SERVER_JSONPATH: Final = "jsonpath={.clusters[0].cluster.server}"
 
 
 def _listen(preferred_port: int) -> socket.socket:
-    """Listen on the wished port of this machine, or on any other if that is taken. A socket belongs to the
-    network in which it was made, so these are made outside, and lead inside."""
+    """Listen on the preferred loopback port, or on any free port if it is in use.
+
+    A socket stays in the network namespace where it was created. Creating it before entering the sandbox lets
+    clients outside reach the lab.
+    """
     try:
         return socket.create_server(("127.0.0.1", preferred_port))
     except OSError:
@@ -137,7 +142,7 @@ def _address(listener: socket.socket) -> str:
 
 
 async def _proxy(targets: Mapping[socket.socket, str]) -> None:
-    """Connect whoever comes to a door with its place, until cancelled."""
+    """Forward connections from each listener to its target until cancelled."""
     async with asyncio.TaskGroup() as group:
         for listener, target in targets.items():
             group.create_task(balance(listener, [target]))
@@ -145,7 +150,7 @@ async def _proxy(targets: Mapping[socket.socket, str]) -> None:
 
 def _write_kubeconfig(region: DeployedRegion, listener: socket.socket) -> Path:
     config = yaml.safe_load(region.kubectl("config", "view", "--raw", "--flatten"))
-    # The certificate is for the address inside.
+    # The server's certificate is issued for its address inside the sandbox.
     config["clusters"][0]["cluster"] |= {
         "server": f"https://{_address(listener)}",
         "tls-server-name": "kubernetes",
@@ -161,7 +166,7 @@ def _write_secret(path: Path, text: str) -> None:
 
 
 def _chown_to_sudo_user(directory: Path) -> None:
-    """To whoever called `sudo`, so that they can edit and push."""
+    """Transfer ownership to the user who ran `sudo`, so that they can edit and push."""
     user, group = (int(os.environ.get(name, "0")) for name in ("SUDO_UID", "SUDO_GID"))
     if user:
         for path in (directory, *directory.rglob("*")):

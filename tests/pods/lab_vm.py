@@ -1,4 +1,4 @@
-"""A small machine beside the lab, protected as a company's are: its host is let in, and its copies arrive."""
+"""Run a small VM next to the lab, enroll its host, and replicate the VM to the lab region."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ HOST: Final = "kvm-1"
 VM_NAME: Final = "web-1"
 PROGRAMS: Final = CHECKOUT / ".venv/bin"
 CERTIFICATE_TIMEOUT_SECONDS: Final = 120
-"""The operator issues it soon after the push."""
+"""The operator issues the host's certificate shortly after the push."""
 
 
 def find_guest() -> Guest | None:
-    """What a machine is made of. Where that can't be had, a line says so, and the lab does without."""
+    """Return the files that the VM boots from. If they are unavailable, print the reason and return None."""
     reason = missing_requirements()
     if reason is None:
         try:
@@ -33,7 +33,7 @@ def find_guest() -> Guest | None:
 
 
 def start(region: DeployedRegion, guest_files: Guest) -> None:
-    """Let the host in, and go on without waiting for the first copy."""
+    """Start the VM, enroll its host and start replication, without waiting for the first recovery point."""
     supervisor = region.cluster.supervisor
     directory = supervisor.directory / HOST
     directory.mkdir()

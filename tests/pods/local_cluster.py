@@ -1,4 +1,4 @@
-"""A cluster whose pods run, on this machine alone."""
+"""Start a local Kubernetes cluster with real nodes that run pods."""
 
 from __future__ import annotations
 
@@ -19,23 +19,28 @@ from tests.pods.node import DISK, Node, join, start_node, wait_until_joined
 from tests.pods.policy_enforcer import start_enforcer
 
 NODES = 3
-"""As many as three consensus members need, each on a node of its own."""
+"""One node for each of the three consensus members."""
 
 SIMULATED = {
     "PersistentVolume": "local directories, created in advance instead of by a provisioner",
     "disk of the nodes": f"{DISK} each, patched into the node status",
     "metrics.k8s.io": "a fixed load per pod, for the autoscaler and kubectl top",
 }
-"""What a real cluster has and this one imitates -> how."""
+"""The components of a real cluster that this one simulates, with a description of each."""
 
 VOLUMES = 20
-"""Some are lost on purpose, and those of a deleted namespace stay with what was in it."""
+"""Includes spares: the tests lose some volumes on purpose, and those of a deleted namespace are retained with
+their data.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Cluster:
-    """The cluster that scenarios work on. `member` says where a consensus member's HTTP port is reached from
-    here, by the member's number. `nodes` are those of the run's own; none in a cluster of the user's."""
+    """The cluster that the scenarios run against.
+
+    `member_host` maps the ordinal of a consensus member to the host name or address of its HTTP port. `nodes`
+    are the nodes that this run started, and is empty for an existing cluster.
+    """
 
     kubectl: Kubectl
     member_host: Callable[[int], str]
@@ -81,10 +86,10 @@ def start(
 
 
 def host_path_volume(directory: Path, number: int, size: str = "5Gi") -> Object:
-    """A volume that any claim may take, as a provisioner would make it for one."""
+    """Return a hostPath PersistentVolume that any PVC can bind, in place of a dynamically provisioned one."""
     path = directory / str(number)
     path.mkdir(parents=True)
-    # The kubelet gives other volumes to the pod's group, but not folders of the node.
+    # The kubelet applies the pod's fsGroup to other volume types, but not to hostPath volumes.
     path.chmod(0o770)
     os.chown(path, USER_ID, USER_ID)
     return {

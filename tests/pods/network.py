@@ -1,7 +1,7 @@
-"""The addresses of a run, the lines between its nodes, and the names that its DNS knows.
+"""Set up the network of a run: IP addresses, the bridge between the nodes, and cluster DNS.
 
-All of it is inside the run's own network. CoreDNS is a process beside the nodes, behind the Service that pods
-ask.
+Everything is inside the run's network namespace. CoreDNS runs as a process outside the nodes, behind the
+`kube-dns` Service.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tests.harness.toolchain import BINARIES
 from tests.harness.wait import is_listening
 
 BRIDGE_ADDRESS = "10.77.0.1"
-"""Where control planes, DNS and clients are."""
+"""The address of the control plane, CoreDNS and the test clients."""
 
 POD_CIDR = "10.79.0.0/16"
 
@@ -35,7 +35,7 @@ _COREFILE = """.:53 {{
   }}
 }}
 """
-"""It forwards nothing: a name of somewhere else is refused."""
+"""There is no forwarding, so queries for external names are refused."""
 
 
 def node_address(number: int) -> str:
@@ -51,12 +51,12 @@ def create_bridge() -> None:
 
 
 def connect_node(number: int, pid: int, enter: Sequence[str]) -> None:
-    """Join a node to the bridge, and tell both sides which pods are where.
+    """Connect a node to the bridge, and add the routes to the pod networks on both sides.
 
     Args:
-        number: The node's.
-        process: One that is in its network.
-        enter: What runs a command in there.
+        number: Number of the node.
+        pid: A process in the node's network namespace.
+        enter: Command prefix that runs a command in the node's namespaces.
     """
     interface = f"node-{number}"
     ip_batch(
@@ -67,15 +67,15 @@ def connect_node(number: int, pid: int, enter: Sequence[str]) -> None:
         "link set lo up",
         f"addr add {node_address(number)}/24 dev eth0",
         "link set eth0 up",
-        # Other nodes' pods, and nothing beyond: the site leads nowhere else.
+        # This reaches only the pods of other nodes, because the bridge has no route to the outside.
         f"route add default via {BRIDGE_ADDRESS}",
         enter=enter,
     )
     ip_batch(f"route add {node_pod_cidr(number)} via {node_address(number)}")
     settings = {
         "net.ipv4.ip_forward": 1,
-        # A pod that asks a Service may be answered by one on the same bridge; the answer, too, must pass the
-        # packet filter, which undoes what it did to the question.
+        # A Service can route a request to a pod on the same bridge. The reply must also pass through
+        # iptables, which reverses the NAT.
         "net.bridge.bridge-nf-call-iptables": 1,
     }
     run([*enter, "sysctl", "-qw", *(f"{name}={value}" for name, value in settings.items())])
@@ -83,7 +83,7 @@ def connect_node(number: int, pid: int, enter: Sequence[str]) -> None:
 
 @contextmanager
 def disconnected(number: int) -> Iterator[None]:
-    """Leave a node without a network during the block. To everybody else it is dead."""
+    """Take a node's network link down during the block, so that the node appears dead to all others."""
     ip_batch(f"link set node-{number} down")
     try:
         yield
@@ -97,7 +97,7 @@ def route_services(number: int) -> None:
 
 
 def ip_batch(*lines: str, enter: Sequence[str] = ()) -> None:
-    """Run commands of `ip`, one a line."""
+    """Run `ip` commands, one per argument."""
     run([*enter, "ip", "-batch", "-"], stdin="\n".join(lines))
 
 
@@ -129,8 +129,8 @@ def start_dns(supervisor: Supervisor, cluster: ControlPlane) -> None:
 
 
 def use_cluster_dns(file: Path) -> None:
-    """Let clients at the site find Services and pods by the names that pods use."""
+    """Make the test clients resolve Services and pods by the same DNS names that pods use."""
     search = " ".join((f"{names.NAMESPACE}.svc.{CLUSTER_DOMAIN}", f"svc.{CLUSTER_DOMAIN}", CLUSTER_DOMAIN))
     file.write_text(f"nameserver {BRIDGE_ADDRESS}\nsearch {search}\noptions ndots:5\n")
-    # The mounts are this run's own: nobody else sees another file there.
+    # The run has its own mount namespace, so other processes still see the original file.
     run(["mount", "--bind", file, Path("/etc/resolv.conf").resolve()])

@@ -1,4 +1,4 @@
-"""A real node: containerd, runc, kubelet and kube-proxy, in namespaces of its own."""
+"""Run a real Kubernetes node (containerd, runc, kubelet and kube-proxy) in its own Linux namespaces."""
 
 from __future__ import annotations
 
@@ -32,13 +32,18 @@ done
 touch "$1"
 exec sleep infinity
 """
-"""Some paths of a kubelet and of network plugins can't be chosen. What is written there is this node's."""
+"""The kubelet and the CNI plugins have hard-coded paths. This script gives each node private copies of
+them.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Node:
-    """A running node. Its addresses follow from its number. `enter` runs a command there, and `socket` is
-    where containerd listens."""
+    """A running node.
+
+    Its IP addresses are derived from `number`. `enter` is a command prefix that runs a command on the node,
+    and `socket` is containerd's socket.
+    """
 
     name: str
     number: int
@@ -50,12 +55,12 @@ class Node:
         return run(command, seconds=seconds)
 
     def kill(self, container_id: str) -> None:
-        """End a container's processes at once, as a crash does. The kubelet starts it again."""
+        """Kill a container's processes to simulate a crash. The kubelet restarts the container."""
         self.ctr("tasks", "kill", "-s", "SIGKILL", "--all", container_id)
 
 
 def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
-    """A machine with containerd that no cluster has yet."""
+    """Create a node's namespaces and start containerd, without joining a cluster."""
     name = f"node-{number}"
     directory = supervisor.directory / name
     directory.mkdir()
@@ -74,7 +79,7 @@ def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
     containerd = supervisor.start(
         f"{name}-containerd",
         [*enter, BINARIES / "containerd", "--config", directory / "containerd.toml"],
-        # It looks for its shim there.
+        # containerd searches PATH for its shim.
         environment={"PATH": f"{BINARIES}:/usr/sbin:/usr/bin:/sbin:/bin"},
     )
     supervisor.wait_ready(containerd, lambda: _containerd_responds(node))
@@ -82,7 +87,7 @@ def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
 
 
 def join(supervisor: Supervisor, node: Node, cluster: ControlPlane, run_name: str) -> Process:
-    """Begin to make a machine a node of a cluster; returns its kubelet."""
+    """Start the kubelet and kube-proxy so that the node joins the cluster. Return the kubelet process."""
     directory = supervisor.directory / node.name
     kubelet, proxy = directory / "kubelet.yaml", directory / "kube-proxy.yaml"
     kubelet.write_text(yaml.safe_dump(_kubelet_config(node, f"/{run_name}/{node.name}")))
@@ -115,7 +120,8 @@ def wait_until_joined(supervisor: Supervisor, node: Node, kubelet: Process, clus
         return manifest is not None and is_ready(manifest)
 
     supervisor.wait_ready(kubelet, ready)
-    # Without isolation the kubelet tells of no disk, and the scheduler would give none away.
+    # Without localStorageCapacityIsolation, the kubelet reports no ephemeral storage, so the scheduler could
+    # not allocate any.
     disk = {"ephemeral-storage": DISK}
     status = json.dumps({"status": {"capacity": disk, "allocatable": disk}})
     cluster.kubectl("patch", "node", node.name, "--subresource=status", "--type=merge", "-p", status)
@@ -169,7 +175,7 @@ def _kubelet_config(node: Node, cgroup: str) -> dict[str, object]:
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
-        # Nobody but this run reaches it.
+        # Only this run can reach the kubelet.
         "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
         "authorization": {"mode": "AlwaysAllow"},
         "containerRuntimeEndpoint": f"unix://{node.socket}",
@@ -177,15 +183,15 @@ def _kubelet_config(node: Node, cgroup: str) -> dict[str, object]:
         "cgroupRoot": cgroup,
         "failCgroupV1": False,
         "failSwapOn": False,
-        # It can't tell how large this machine's disk is.
+        # The kubelet cannot determine the size of the host's disk.
         "localStorageCapacityIsolation": False,
-        # The disk is the machine's, and how full it is not this run's business.
+        # The disk belongs to the host, and its usage should not affect this run.
         "evictionHard": {"nodefs.available": "1%", "imagefs.available": "1%"},
         "imageGCHighThresholdPercent": 100,
         "clusterDNS": [network.CLUSTER_DNS],
         "clusterDomain": CLUSTER_DOMAIN,
         "resolvConf": "",
-        # How soon a pod sees a changed Secret or ConfigMap; the default is a minute.
+        # Determines how soon a pod sees a changed Secret or ConfigMap. The default is one minute.
         "syncFrequency": "10s",
     }
 
@@ -198,6 +204,6 @@ def _kube_proxy_config(node: Node, cluster: ControlPlane) -> dict[str, object]:
         "clientConnection": {"kubeconfig": str(cluster.kubeconfig)},
         "hostnameOverride": node.name,
         "clusterCIDR": network.POD_CIDR,
-        # A network of its own can't set the machine's limits.
+        # The host's conntrack limits cannot be set from inside a network namespace.
         "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
     }

@@ -1,4 +1,4 @@
-"""Runs kube-router on each node to enforce NetworkPolicies, which the bridge CNI plugin ignores."""
+"""Run kube-router on each node to enforce NetworkPolicies, which the bridge CNI plugin ignores."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks that the generated NetworkPolicies refuse unlisted connections, and that `allow_from` opens one."""
+"""Check that the generated NetworkPolicies refuse unlisted connections, and that `allow_from` opens one."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What a node needs of the machine beside the built tools.
+"""Check the system requirements for running nodes, other than the tools that `tools/build.py` builds.
 
-`python -m tests.pods.prerequisites` looks before anything is built, which takes a while.
+The Makefile runs `python -m tests.pods.prerequisites` first, because building those tools takes a while.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pathlib import Path
 from tests.harness.toolchain import MissingToolError
 
 CNI_DIRS = ("/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni")
-"""Where distributions put the plugins that give pods a network."""
+"""The directories where Linux distributions install CNI plugins."""
 
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
 
@@ -27,13 +27,18 @@ COMMANDS = {
     "nsenter": "util-linux",
     "unshare": "util-linux",
 }
-"""Command -> the Debian package that brings it."""
+"""The Debian package that provides each required command."""
 
 _PATH = os.pathsep.join((os.environ.get("PATH", ""), "/usr/sbin", "/sbin"))
 
 
 def check() -> None:
-    """MissingToolError with the one command that installs what is missing, or for someone who isn't root."""
+    """Check that the user is root and that all required packages are installed.
+
+    Raises:
+        MissingToolError: A requirement is not met. The message includes the command that installs missing
+            packages.
+    """
     if os.geteuid():
         raise MissingToolError(
             "starting nodes requires root; run the make target with sudo. `make e2e-pods` can also use an "
@@ -50,7 +55,7 @@ def check() -> None:
 
 
 def find_cni_dir() -> Path | None:
-    """The folder with every network plugin that a node uses, or None."""
+    """Return the directory that contains all required CNI plugins, or None."""
     for directory in map(Path, CNI_DIRS):
         if all((directory / plugin).is_file() for plugin in CNI_PLUGINS):
             return directory

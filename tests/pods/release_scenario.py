@@ -1,4 +1,4 @@
-"""A new version goes through all pods while clients ask, and a revert brings the old one back."""
+"""Roll out a new version to all pods under request load, then roll it back with `git revert`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,6 @@ ROLLOUT_TIMEOUT_SECONDS = 300
 TOKEN_TIMEOUT_SECONDS = 120
 REGION_URL = f"http://{names.API}{http_paths.API_REGION}"
 REQUESTS_PER_SECOND = 200
-"""Requests a second."""
 
 REQUEST_TIMEOUT_SECONDS = 10
 OK_STATUS = "200 OK"
@@ -45,7 +44,7 @@ def run_release(region: DeployedRegion, report: Report) -> None:
 
 
 def create_token(region: DeployedRegion, role: tokens.Role = tokens.Role.READER) -> str:
-    """A token that may look, as somebody makes one who installs NovaCron; it is valid when this returns."""
+    """Create an API token as an administrator would, and wait until the API accepts it."""
     issued = tokens.issue_token("e2e", role)
     region.kubectl.apply(
         [
@@ -57,7 +56,7 @@ def create_token(region: DeployedRegion, role: tokens.Role = tokens.Role.READER)
             }
         ]
     )
-    # A new Secret is in the pods when the kubelet has looked.
+    # The pods see a new Secret only after the kubelet's next sync.
     wait_until(
         "the new token is accepted",
         lambda: responds_ok(REGION_URL, token=issued.token),
@@ -100,10 +99,13 @@ def wait_for_version(region: DeployedRegion, version: str) -> None:
 
 @contextmanager
 def request_load(url: str, token: str) -> Iterator[Counter[str]]:
-    """Ask during the block; how often each answer came. CheckError if a single request has failed.
+    """Send requests during the block, and yield a counter of the responses by status.
 
-    Requests don't wait for each other's answers. Every other one goes by a connection that is kept, as those
-    of a proxy do, the rest by new ones.
+    Requests do not wait for earlier responses. Half of them use keep-alive connections, as a proxy would, and
+    the other half open new connections.
+
+    Raises:
+        CheckError: At least one request failed.
     """
     responses: Counter[str] = Counter()
     with background(lambda stop: asyncio.run(_send_requests(url, token, responses, stop))):
@@ -125,7 +127,7 @@ async def _send_requests(url: str, token: str, responses: Counter[str], stop: th
         ) as one_shot,
         asyncio.TaskGroup() as tasks,
     ):
-        # A client that tries again by itself would hide what is looked for.
+        # Automatic retries would hide the failures that this test looks for.
         keep_alive._retry_connection = one_shot._retry_connection = False
         loop = asyncio.get_running_loop()
         start = loop.time()

@@ -1,8 +1,8 @@
-"""A corner of this machine that a run has to itself, and that vanishes with it.
+"""Isolate a test run in its own mount, PID and network namespaces.
 
-A run makes bridges, packet filters, mounts and processes that detach themselves. So it has namespaces of its
-own for all of these. When its first process ends, in whatever way, the kernel ends the others and takes
-mounts and networks away. The network has no way out: what listens or asks in there meets only this machine.
+A run creates bridges, packet filters, mounts and daemonized processes. When the first process in the
+namespaces exits for any reason, the kernel kills the other processes and removes the mounts and networks. The
+network has no route to the outside.
 """
 
 from __future__ import annotations
@@ -29,15 +29,15 @@ _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def run_sandboxed(action: Callable[[str], int], *, keep: bool = False) -> int:
-    """Run `act` in a process of its own, inside, and return its exit code.
+    """Run `action` in a child process inside new namespaces, and return its exit code.
 
     Args:
-        act: Gets the run's name, which is also that of its control group. Temporary files go to a folder
-            that is removed afterwards.
-        keep: Leave the folder behind.
+        action: Receives the name of the run, which is also the name of its cgroup. Its temporary files go to
+            a directory that is removed afterwards.
+        keep: Do not remove that directory.
 
     Raises:
-        KeyboardInterrupt, Interrupted: Everything inside has been ended.
+        KeyboardInterrupt, Interrupted: The run was interrupted, and all of its processes have been killed.
     """
     remove_stale_runs()
     name = f"{PREFIX}{os.getpid()}"
@@ -64,7 +64,7 @@ def run_sandboxed(action: Callable[[str], int], *, keep: bool = False) -> int:
 
 
 def remove_stale_runs() -> None:
-    """Remove what runs left behind whose process was killed before it could."""
+    """Remove the directories and cgroups of earlier runs that were killed before they could clean up."""
     directories = {path.name for path in Path(tempfile.gettempdir()).glob(f"{PREFIX}*/")}
     for name in directories | cgroups.names(PREFIX):
         owner = name.removeprefix(PREFIX)
@@ -87,11 +87,15 @@ def _kill(pid: int) -> None:
 
 
 def _enter_namespaces(action: Callable[[], int], directory: Path) -> None:
-    """Never returns. The process that makes the namespaces stays outside of the one for processes: its child
-    is the first one in there, and ends with it."""
+    """Create the namespaces and run `action` in them. Never returns.
+
+    The process that creates a PID namespace stays outside it. Its child becomes PID 1 there and is killed
+    when the parent exits.
+    """
     code = 1
     try:
-        # Ctrl-C in a terminal reaches the process that waits, and that one ends everything in here.
+        # Leave the terminal's session, so that Ctrl-C reaches only the waiting parent, which then kills the
+        # sandbox.
         os.setsid()
         die_with_parent()
         if _LIBC.unshare(_CLONE_NEWNS | _CLONE_NEWPID | _CLONE_NEWNET):

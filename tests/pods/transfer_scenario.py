@@ -1,8 +1,7 @@
-"""Images go from one region to another while agents on both sides are killed, and what arrives stays.
+"""Transfer disk images between two regions while the agents on both sides are killed, and verify the result.
 
-The second region is not a cluster of its own, but the agent that it would run, as a process at the site. It
-runs with what the generator made for the region. Its certificate is signed by the first region's authority,
-as where both share one.
+The second region is not a cluster. It is a single DWCP agent that runs as a local process with the region's
+generated configuration. The first region's CA signs its certificate, as if both regions shared one CA.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ REMOTE_REGION_ENTRY = f"""
     network: {{dwcpEndpoint: '{BRIDGE_ADDRESS}:{ports.DWCP_TRANSPORT.number}'}}
     security: {{certificates: self-signed}}
 """
-"""What makes it a region of the fleet file."""
+"""The fleet file entry of the second region."""
 
 IMAGE_MIB = 512
 RETURN_IMAGE = "back.img"
@@ -51,12 +50,14 @@ PEER_TIMEOUT_SECONDS = 120
 TRANSFER_TIMEOUT_SECONDS = 180
 JOIN_STEP = "a second region joins by an edit and a push, and the running agents know it"
 SECRETS = {names.tls_secret(app): app for app in (names.CONSENSUS, names.DWCP)}
-"""Secret -> the workload whose pods mount it."""
+"""The workload that mounts each TLS Secret."""
 
 RENEWAL_TIMEOUT_SECONDS = 90
 
 AdminRequest = Callable[[str, dict[str, str] | None], Any]
-"""Path and, for an order, its body -> the answer; None while nobody answers."""
+"""Sends a request to an agent's admin API. It takes the path and an optional job to submit, and returns the
+decoded response, or None if the agent does not respond.
+"""
 
 
 def run_transfers(region: DeployedRegion, report: Report) -> None:
@@ -165,6 +166,8 @@ def _send_back(region: DeployedRegion, remote: RemoteAgent) -> dict[str, Any]:
 
 
 class RemoteAgent:
+    """The DWCP agent of the second region, running as a local process."""
+
     def __init__(self, region: DeployedRegion) -> None:
         self._supervisor = region.cluster.supervisor
         directory = self._supervisor.directory / REMOTE_REGION
@@ -191,7 +194,7 @@ class RemoteAgent:
         return f"http://127.0.0.1:{ports.DWCP_ADMIN.number}"
 
     def start(self) -> None:
-        """Start it and wait until it takes orders."""
+        """Start the agent and wait until it is ready."""
         self._process = self._supervisor.start_runtime(
             f"{REMOTE_REGION}-agent",
             *(*commands.role_arguments("network"), "--config", self._config, "--tls", self._tls),
@@ -201,25 +204,27 @@ class RemoteAgent:
         self._supervisor.wait_ready(self._process, lambda: responds_ok(f"{self.admin}/ready"))
 
     def kill(self) -> None:
-        """kill -9, as when its machine loses power."""
+        """Kill the agent with SIGKILL, as if its host had lost power."""
         assert self._process
         self._process.kill()
 
 
 @dataclass(frozen=True, kw_only=True)
 class PodAgent:
+    """A DWCP agent in a pod, controlled with `kubectl exec`."""
+
     kubectl: Kubectl
     pod: str
 
     def run(self, script: str) -> str:
-        """What a script prints that bash runs in the container."""
+        """Run a bash script in the container and return its output."""
         return self.kubectl("exec", "-n", names.NAMESPACE, self.pod, "--", "bash", "-ec", script)
 
     def request(self, path: str, job: dict[str, str] | None = None) -> Any:
         command = f"curl -s http://localhost:{ports.DWCP_ADMIN.number}{path}"
         if job is not None:
             command += f" -H 'Content-Type: application/json' -d '{json.dumps(job)}'"
-            # The store takes orders from whoever has its token.
+            # The replica store requires its token to accept a job.
             command += (
                 f' -H "Authorization: Bearer $(cat {commands.AGENT_TOKEN_MOUNT}/{names.DWCP_TOKEN_KEY})"'
             )
@@ -229,7 +234,7 @@ class PodAgent:
             return None
 
     def create_image(self, name: str, mebibytes: int) -> str:
-        """Fill a file with what can't be compressed; returns its digest."""
+        """Create a file of incompressible data and return its SHA-256 digest."""
         path = f"{commands.DATA_MOUNT}/{name}"
         return self.run(f"head -c {mebibytes}M /dev/urandom > {path}; sha256sum < {path}").split()[0]
 
@@ -238,7 +243,7 @@ class PodAgent:
 
 
 def request_local_agent(admin: str, path: str, job: dict[str, str] | None = None) -> Any:
-    """See `AdminRequest`; for an agent that is a process here."""
+    """Implement `AdminRequest` for an agent that runs as a local process."""
     body = None if job is None else json.dumps(job).encode()
     request = urllib.request.Request(admin + path, body, {"Content-Type": "application/json"})
     try:
@@ -258,8 +263,11 @@ def digest_of(path: Path) -> str:
 def send(
     request: AdminRequest, name: str, peer: str, *, seconds: float, watch: Callable[[float], None]
 ) -> dict[str, Any]:
-    """Have an agent send a file to a region, and order it again where the agent has forgotten it, until it is
-    there. `watch` is called with the share that has arrived, again and again. Returns the last progress."""
+    """Make an agent send a file to a region, and return the final status of the transfer.
+
+    The job is submitted again if it fails or the agent loses it. `watch` is called repeatedly with the
+    fraction that has arrived.
+    """
     job = {"path": name, "name": name, "peer": peer}
     last: Any = None
 
@@ -288,14 +296,14 @@ def send(
 
 
 class CertificateRenewal:
-    """Puts certificates into the Secrets that end within a month, which the operator doesn't let stand."""
+    """Forces the operator to renew certificates, by replacing them with ones that expire within a month."""
 
     def __init__(self, region: DeployedRegion) -> None:
         self._region = region
         self._expiring: dict[str, str] = {}
 
     def begin(self) -> None:
-        """Return at once, whatever becomes of it."""
+        """Write the expiring certificates to the Secrets, without waiting for the renewal."""
         ca = read_ca(self._region.kubectl)
         issued_at = timedelta(seconds=time.time()) - LIFETIME + RENEW_BEFORE - timedelta(days=1)
         for name in SECRETS:
@@ -311,7 +319,7 @@ class CertificateRenewal:
             self._expiring[name] = data["tls.crt"]
 
     def wait(self) -> None:
-        """Until new certificates are in every pod."""
+        """Wait until every pod has the renewed certificates."""
         wait_until(
             "certificates are renewed in every pod",
             self._is_complete,
@@ -336,7 +344,7 @@ class CertificateRenewal:
 
 
 def read_ca(kubectl: Kubectl) -> certificate_issuer.KeyPair:
-    """Read from the operator's own namespace, which only an administrator can."""
+    """Read the CA from the operator's namespace, which only an administrator can access."""
     data = kubectl.get("secret", names.OPERATOR_AUTHORITY, "-n", names.SYSTEM_NAMESPACE)["data"]
     return certificate_issuer.KeyPair(
         certificate=base64.b64decode(data["tls.crt"]), key=base64.b64decode(data["tls.key"])

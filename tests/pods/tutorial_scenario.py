@@ -1,4 +1,6 @@
-"""The first week, word for word, in one region: the page's commands end in pods, and take them away."""
+"""Follow the first deployment tutorial verbatim in one region, from an empty cluster to running pods and
+back.
+"""
 
 from __future__ import annotations
 
@@ -34,24 +36,26 @@ from tests.tutorial import FLEET_FILE, VERSIONS, Block, TutorialUser, blocks
 
 REGION: Final = "eu-west-1"
 UNSUPPORTED_KEYS: Final = ("provider", "security", "addOns")
-"""Settings of the page that ask for more than this cluster has."""
+"""Fleet keys in the tutorial that need add-ons which this cluster does not have."""
 MONITORING_GROUP: Final = "monitoring.coreos.com"
-"""The kinds of the Prometheus Operator, which the page's add-ons would bring."""
+"""The API group of the Prometheus Operator, which the tutorial's add-ons would install."""
 SKIPPED_STEPS: Final = {
     "8. Enable backups and test a restore": "it needs a bucket",
     "9. Add a second region": "it needs a second cluster",
     "10. Replicate a VM": "it needs a host with VMs",
 }
-"""By its heading, why a step is not followed here."""
+"""The reason for each skipped tutorial step, keyed by its heading."""
 TIMEOUT_SECONDS: Final = 600
 
 
 @dataclass(kw_only=True)
 class TutorialRun:
+    """Runs the tutorial's code blocks as a user would."""
+
     cluster: Cluster
     user: TutorialUser
     push_log: Path
-    """What skopeo was told, a line for each image."""
+    """A file with the arguments of each skopeo call, one line per image."""
     token: str = ""
 
     def follow(self, steps: Sequence[Block]) -> None:
@@ -86,7 +90,9 @@ class TutorialRun:
         )
 
     def _provide_images(self, block: Block) -> None:
-        """The first time they are built. The next version is the same images by another name."""
+        """Build the images for the first version. For the next version, reuse the same images under a new
+        tag.
+        """
         built = self.user.directory / ".novacron/images"
         if self.token:
             digests = dict(re.findall(r"--digest=(\S+)=(\S+)", (built / "release.txt").read_text()))
@@ -97,7 +103,7 @@ class TutorialRun:
             self._import_pushed_images()
 
     def _link_build_cache(self) -> None:
-        """Debian's packages, and the finished layers, of this checkout's last build."""
+        """Reuse the Debian packages and image layers from this checkout's last build."""
         directory = self.user.directory / ".novacron/images"
         directory.mkdir(exist_ok=True)
         for name in ("debian", "layers"):
@@ -105,7 +111,7 @@ class TutorialRun:
                 (directory / name).symlink_to(STATE_DIR / name)
 
     def _import_pushed_images(self) -> None:
-        """What was pushed, into the nodes, as if they had pulled it."""
+        """Import the pushed images into the nodes, as if the nodes had pulled them."""
         pushed = [line.split()[-2:] for line in self.push_log.read_text().splitlines()]
         archives = [Path(archive.partition(":")[2]) for archive, _ in pushed]
         with images.loading(self.cluster.nodes, archives):
@@ -163,7 +169,7 @@ def _set_up(cluster: Cluster, crds: CrdSet) -> TutorialRun:
         "KUBECONFIG": str(kubeconfig),
         "ARGOCD_OPTS": f"--plaintext --server {argo.server}",
         "PATH": os.pathsep.join(path),
-        # No packet leaves the machine, and all packages are here.
+        # The sandbox has no network access, and all packages are available locally.
         "UV_OFFLINE": "1",
     }
     user = TutorialUser(directory=directory / "work", origin=origin.as_uri(), environment=environment)
@@ -171,7 +177,7 @@ def _set_up(cluster: Cluster, crds: CrdSet) -> TutorialRun:
 
 
 def _dns_placeholder_pod() -> Object:
-    """Where clusters have theirs: that of the site is no pod."""
+    """Return a placeholder pod where clusters usually run CoreDNS. This cluster's DNS server is not a pod."""
     return {
         "apiVersion": "v1",
         "kind": "Pod",

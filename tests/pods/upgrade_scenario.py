@@ -1,4 +1,4 @@
-"""Follows the upgrade guide on a running region that an earlier release generated and deployed.
+"""Follow the upgrade guide on a running region that an earlier release generated and deployed.
 
 The earlier release's generator, images and `dwcp` create the repository, the pods and the recovery points.
 """

@@ -1,4 +1,4 @@
-"""A cluster gets its region by one object that is applied by hand: real pods, and neither Git nor Argo CD."""
+"""Deploy a region with real pods from one manually applied NovaCronCluster, without Git or Argo CD."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ CLUSTER_NAME, REGION = "small", "local"
 NEW_VERSION = "3.1.1"
 TIMEOUT_SECONDS = 600
 VOLUMES = 5
-"""As a provisioner would make them for claims of the default size."""
+"""The number of volumes to create for PVCs of the default size, in place of a provisioner."""
 
 NAMESPACE_ARGS = ("-n", names.NAMESPACE)
 
@@ -37,7 +37,7 @@ def _install(cluster: Cluster) -> None:
     )
     for part in ("definitions", "deployment"):
         kubectl("apply", "-f", "-", stdin=operator_manifests(part))
-    # The page's own commands.
+    # These are the commands from the guide.
     config = kubectl("config", "view", "--raw", "--minify", "--flatten")
     secret_args = (REGION, "-n", names.SYSTEM_NAMESPACE)
     kubectl("create", "secret", "generic", *secret_args, "--from-file=kubeconfig=/dev/stdin", stdin=config)
@@ -62,7 +62,7 @@ def _apply(cluster: Cluster, version: str) -> None:
 
 
 def _wait_until_ready(cluster: Cluster, version: str) -> None:
-    """Ready speaks of the newest spec, and so do the pods."""
+    """Wait until the Ready condition is true for the latest spec, and all pods run this version."""
 
     def status() -> Object:
         manifest: Object = cluster.kubectl.get("novacroncluster", CLUSTER_NAME, *NAMESPACE_ARGS)
@@ -89,7 +89,9 @@ def _wait_until_ready(cluster: Cluster, version: str) -> None:
 
 
 def _pod_problems(cluster: Cluster, version: str) -> str:
-    """What is wrong with the region's pods. An old one of the API may still end what it was asked."""
+    """Describe the pods that are outdated or not ready. An old API pod may still be finishing its
+    requests.
+    """
     pods = cluster.kubectl.items("pods", *NAMESPACE_ARGS)
     old = [
         f"{pod['metadata']['name']} is old"

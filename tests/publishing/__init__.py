@@ -1,1 +1,5 @@
-"""A release as the workflow makes it, from a tag to the pull request, with a registry of the run's own."""
+"""Test the release workflow from a tag to the deployment pull request, against a local registry.
+
+Run it with `make e2e-publishing`. Start reading at `scenario.py`. `workflow.py` runs the steps of a GitHub
+Actions job, and `registry.py` starts the registry.
+"""

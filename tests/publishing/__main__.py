@@ -1,4 +1,4 @@
-"""`python -m tests.publishing`: from built images to a pull request, as a tag starts it."""
+"""Entry point of `python -m tests.publishing`: run the release steps that a pushed tag triggers."""
 
 import shutil
 import sys

@@ -1,4 +1,4 @@
-"""A registry that takes images from whoever logs in."""
+"""A local container registry with TLS and password authentication."""
 
 from __future__ import annotations
 
@@ -16,13 +16,16 @@ from tests.harness.wait import is_listening
 
 USER, PASSWORD = "releaser", "rehearsal"
 _HTPASSWD_LINE = f"{USER}:$2b$05$abcdefghijklmnopqrstuuJJJe5RxCDT7k6nKby9oXQblnVsj3UvG\n"
-"""As `htpasswd -B` writes it for that password."""
+"""The output of `htpasswd -B` for this user and password."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Registry:
-    """A running registry. `host` is what image names begin with, `authorities` a PEM file of who vouches for
-    it, and of all that this machine trusts."""
+    """A running registry.
+
+    `host` is the prefix of its image names. `ca_bundle` is a PEM file with the registry's CA and the system's
+    trusted CAs.
+    """
 
     host: str
     ca_bundle: Path

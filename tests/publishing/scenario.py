@@ -1,4 +1,4 @@
-"""A version is built for both kinds of processors, published, signed, and proposed for deployment."""
+"""Build a version for amd64 and arm64, then publish it, sign it and open its deployment pull request."""
 
 import json
 import os
@@ -31,7 +31,7 @@ BRANCH: Final = f"deploy-v{VERSION}"
 
 @dataclass(frozen=True, kw_only=True)
 class Runner:
-    """What a runner of GitHub has: a checkout, the artifacts of the jobs before, and credentials."""
+    """The state of a GitHub runner: a checkout, the artifacts of earlier jobs, and credentials."""
 
     directory: Path
     registry: Registry
@@ -82,7 +82,7 @@ def _environment(directory: Path, registry: Registry) -> dict[str, str]:
         each.mkdir()
     write_program(programs / "gh", 'printf "%s\\n" "$*" >"$GH_ARGS_FILE"')
     run([BINARIES / "cosign", "generate-key-pair"], environment={"COSIGN_PASSWORD": ""}, cwd=keys)
-    # Without any service, it names no log.
+    # A signing config without services disables the transparency log.
     run([BINARIES / "cosign", "signing-config", "create", "--out", keys / "signing.json"])
     return {
         **GIT_ENVIRONMENT,
@@ -99,9 +99,9 @@ def _environment(directory: Path, registry: Registry) -> dict[str, str]:
 
 
 def _build_and_check_out(runner: Runner) -> None:
-    """A clone of what is committed, with the artifacts of the job `build`."""
+    """Build the artifacts of the `build` job, and place them in a clone of the current commit."""
     native = architecture_of_this_machine()
-    # This machine's last: its images stay where other runs look for them.
+    # Build the native architecture last, so that its images remain where other suites expect them.
     for architecture in sorted(ARCHITECTURES, key=lambda each: native is not None and each == native.name):
         run(["make", "images", f"ARCH={architecture}"], cwd=CHECKOUT, seconds=BUILD_TIMEOUT_SECONDS)
         built = runner.directory / "built" / f"images-{architecture}"
@@ -150,7 +150,7 @@ def _verify_pull_request(runner: Runner) -> None:
 
 
 def _run_logged_in(runner: Runner, *command: str) -> str:
-    """What a program says to somebody who has logged in."""
+    """Run a command with the registry credentials, and return its output."""
     login = {
         "REGISTRY_AUTH_FILE": f"{runner.directory}/temp/config.json",
         "DOCKER_CONFIG": f"{runner.directory}/temp",

@@ -1,4 +1,4 @@
-"""Steps of the workflows in cases that a first release doesn't meet."""
+"""Test workflow steps in situations that do not occur in a first release."""
 
 import os
 
@@ -20,7 +20,7 @@ def checkout(tmp_path):
 
 
 def job(workflow, name, checkout, **environment):
-    """Its programs are those in `bin` beside the checkout, and those of this machine."""
+    """Return a workflow job whose PATH starts with the `bin` directory next to the checkout."""
     runner = {
         "GITHUB_ACTOR": "ann",
         "GITHUB_REF_NAME": "v3.1.0",
@@ -44,11 +44,11 @@ done
 echo "reading manifest: $ANSWER" >&2
 exit 1
 """
-"""Plays a registry that has the versions $PUBLISHED, and says $ANSWER of others."""
+"""Simulates a registry that has the versions in $PUBLISHED, and fails with $ANSWER for all others."""
 
 
 def run_scan(checkout, published, error_message="manifest unknown"):
-    """What the weekly scan is to look into, of a project with three tags."""
+    """Run the weekly scan's image selection in a repository with three tags, and return the job's output."""
     for tag in ("v3.9.0", "v3.10.0-rc.1", "v3.10.0"):
         git(checkout, "tag", tag)
     output = checkout.parent / "output"

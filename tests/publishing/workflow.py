@@ -1,4 +1,4 @@
-"""Runs the steps of a workflow's job here, word for word, as GitHub's runner runs them."""
+"""Run the script steps of a GitHub Actions job locally, as GitHub's runner would."""
 
 import os
 import re
@@ -17,7 +17,7 @@ _EXPRESSION = re.compile(r"\$\{\{\s*(.+?)\s*\}\}")
 
 @dataclass(frozen=True, kw_only=True)
 class Step:
-    """A step that runs a script; the others use somebody's action."""
+    """A `run` step. Steps that use an action are not represented."""
 
     name: str
     script: str
@@ -29,8 +29,8 @@ class Job:
     """One job of a workflow file.
 
     Attributes:
-        values: What stands for an expression such as `github.token`.
-        environment: What the runner tells its steps. What a job sets itself may be set otherwise in here.
+        values: The value of each expression, such as `github.token`.
+        environment: Variables that the runner passes to the steps. They override the job's own `env`.
     """
 
     file: Path
@@ -41,14 +41,18 @@ class Job:
     _exported: dict[str, str] = field(default_factory=dict)
 
     def steps(self) -> Iterator[Step]:
-        """Those that run a script, in their order."""
+        """Yield the steps that run a script, in order."""
         for step in self._job()["steps"]:
             if script := step.get("run"):
                 name = step.get("name", str(script).splitlines()[0])
                 yield Step(name=name, script=self._expand(script), environment=self._env_of(step))
 
     def run(self, step: Step) -> str:
-        """Run a step; returns what it prints. CheckError if it fails."""
+        """Run a step and return its output.
+
+        Raises:
+            CheckError: The step failed.
+        """
         env_file = self.directory.parent / "github-env"
         env_file.touch()
         result = subprocess.run(
@@ -81,5 +85,5 @@ class Job:
         return {name: self._expand(str(value)) for name, value in section.get("env", {}).items()}
 
     def _expand(self, text: str) -> str:
-        """The text with a value for each expression; KeyError for one that nobody has thought of."""
+        """Replace each `${{ ... }}` expression with its value. Raise KeyError for an unknown expression."""
         return _EXPRESSION.sub(lambda match: self.values[match[1]], text)

@@ -1,4 +1,4 @@
-"""`python -m tests.recovery`: the whole run, from an empty machine to its summary."""
+"""Entry point of `python -m tests.recovery`: run the backup and restore scenario and print a summary."""
 
 import sys
 

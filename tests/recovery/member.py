@@ -1,4 +1,4 @@
-"""The region's only member of consensus, as a process of this machine."""
+"""Run the region's only consensus member as a local process."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NAME = "lab-0"
 
 
 class Member:
-    """Its data folder can be lost, and a new process takes its place."""
+    """A consensus member whose data directory can be destroyed and whose process can be restarted."""
 
     def __init__(self, supervisor: Supervisor) -> None:
         self._supervisor = supervisor
@@ -37,7 +37,7 @@ class Member:
         return self.agent(ordinal), None
 
     def start(self) -> None:
-        """With what its data folder holds, until it answers."""
+        """Start the member on its current data directory, and wait until it responds."""
         args = ("consensus", *self._args, "--unsafe-no-fsync")
         self._process = self._supervisor.start_runtime("member", *args, module="tests.fast_agent")
         self._supervisor.wait_ready(self._process, self.status)
@@ -48,7 +48,7 @@ class Member:
         shutil.rmtree(self._data)
 
     def recover(self, snapshot: Path, plan: Path) -> None:
-        """As the runbook does it."""
+        """Restore the member from a snapshot with the runbook's commands."""
         command = [sys.executable, "-m", "dwcp_runtime.cli.runtime", "consensus", "recover", *self._args]
         run([*command, "--snapshot", snapshot, "--save", plan], cwd=CHECKOUT)
         run([*command, "--execute", plan], cwd=CHECKOUT)

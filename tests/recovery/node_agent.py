@@ -1,7 +1,7 @@
-"""Velero's node agent, played: it copies the volumes of pods, which here are folders of this machine.
+"""Simulate Velero's node agent, which copies pod volumes. Here the volumes are local directories.
 
-The real one needs a kubelet whose pods have volumes. Everything that the server does with it is real: it
-looks for the agent's pod, orders each copy by an object, and waits for its status.
+The real agent needs a kubelet whose pods have volumes. The Velero server's side is real: it looks for the
+agent's pod, creates a PodVolumeBackup or PodVolumeRestore, and waits for its status.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ DAEMON_SET: Object = {
 
 
 class FakeNodeAgent:
-    """`volumes` has a folder for each namespace."""
+    """Backs up and restores `volumes`, which has one directory for each namespace."""
 
     def __init__(self, cluster: ControlPlane, volumes: Path, backups: Path) -> None:
         self._cluster = cluster
@@ -40,7 +40,7 @@ class FakeNodeAgent:
         backups.mkdir()
 
     def run(self, stop: threading.Event) -> None:
-        """Answer the server's orders."""
+        """Process the Velero server's requests until `stop` is set."""
         while not stop.wait(0.3):
             for request in self._pending("podvolumebackups"):
                 name = request["metadata"]["name"]

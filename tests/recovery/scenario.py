@@ -1,4 +1,6 @@
-"""What a user goes through: a drill, the loss of everything, and the way back that `restore plan` prints."""
+"""Back up a region, run a restore test, delete the region, and restore it as `novacron restore plan`
+instructs.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +56,7 @@ TOKENS_SECRET: Object = {
     "metadata": {"name": names.API_TOKENS, "namespace": names.NAMESPACE},
     "data": {"ann": "bGluZQ=="},
 }
-"""What people made and Git never had."""
+"""A Secret that an administrator created and that is not in Git."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -205,7 +207,7 @@ def _check_drill_account_restricted(context: RecoveryContext) -> None:
 
 
 def _destroy_region(context: RecoveryContext) -> None:
-    # A write after the backup is what is lost for good.
+    # A write after the backup is lost permanently.
     context.member.put("vm/2", b"too late")
     context.member.destroy()
     shutil.rmtree(context.volumes / names.NAMESPACE)
@@ -213,7 +215,9 @@ def _destroy_region(context: RecoveryContext) -> None:
 
 
 def _restore(context: RecoveryContext) -> None:
-    """Type what the plan says. Argo CD is not here, so its step is the apply that stands for it."""
+    """Run the commands of the plan. There is no Argo CD in this suite, so apply the manifests in place of its
+    sync.
+    """
     kubectl, file = context.cluster.kubectl, context.supervisor.directory / "restore.yaml"
     args = ("restore", "plan", context.tree.region, "--after", "namespace", "--output", str(file), "--json")
     planned = context.repository.novacron(*args)

@@ -1,4 +1,4 @@
-"""A real Velero server, and the S3 store that it backs up to, as processes of this machine."""
+"""Run a real Velero server and the S3 server that it backs up to as local processes."""
 
 from __future__ import annotations
 
@@ -30,16 +30,16 @@ DEPLOYMENT: Object = {
         },
     },
 }
-"""What the server would come from. A restore of volumes takes the image of its helper from there."""
+"""A stand-in for the server's Deployment. A volume restore derives its helper image from this object."""
 
 
 def velero(cluster: ControlPlane, *args: str) -> str:
-    """What a command prints. CommandError if it fails."""
+    """Run a `velero` command and return its output. Raise CommandError if it fails."""
     return run([BINARIES / "velero", "--kubeconfig", cluster.kubeconfig, *args])
 
 
 def start_s3_server(supervisor: Supervisor) -> str:
-    """Start an S3 store with two empty buckets; its URL."""
+    """Start an S3 server with two empty buckets, and return its URL."""
     port, directory = worker.port(), supervisor.directory / "s3"
     for bucket in (BUCKET, CROSS_REGION_BUCKET):
         (directory / bucket).mkdir(parents=True)
@@ -53,11 +53,11 @@ def start_s3_server(supervisor: Supervisor) -> str:
 
 
 def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
-    """Install its definitions and start its server, as `velero install` would in a pod."""
+    """Install Velero's CRDs and start its server, which `velero install` would run in a pod."""
     home = supervisor.directory / "velero"
     plugins = home / "plugins"
     plugins.mkdir(parents=True)
-    # Velero takes no links for plugins.
+    # Velero does not load plugins through symlinks.
     shutil.copy(BINARIES / "velero-plugin-for-aws", plugins)
     credentials = home / "aws-credentials"
     credentials.write_text(

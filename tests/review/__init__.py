@@ -1,1 +1,5 @@
-"""Example manifests, mutations and pull requests for the tests and the picture of `novacron diff`."""
+"""Test data for `novacron diff` and for its screenshot in the docs.
+
+`shop/` is an example application, `mutations.py` edits manifests randomly, `pull_requests.py` creates example
+pull requests, and `picture.py` renders their comments.
+"""

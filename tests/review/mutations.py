@@ -33,7 +33,9 @@ def shop_manifests() -> list[Manifest]:
 def mutated(
     manifest: Manifest, kind: str, rng: random.Random, prefix: KeyPath = ()
 ) -> tuple[Manifest, str] | None:
-    """A copy with one of the `MUTATIONS`, and its path; None if the object has no place for it."""
+    """Return a copy with one of the `MUTATIONS` applied, and the changed path. Return None if no field
+    qualifies.
+    """
     applies, mutate = MUTATIONS[kind]
     new = copy.deepcopy(manifest)
     candidates = [
@@ -57,7 +59,7 @@ def _walk(value: Any, steps: KeyPath) -> Iterator[tuple[KeyPath, Any]]:
 
 
 def _different_value(value: Any) -> Any:
-    """A different value that is likely to be valid in the same field."""
+    """Return a different value that is likely to be valid in the same field."""
     if isinstance(value, bool):
         return not value
     if isinstance(value, int):
@@ -114,11 +116,11 @@ MUTATIONS: Final[Mapping[str, tuple[Callable[[Any], bool], Callable[[Any, Any, r
     "edit text": (lambda value: isinstance(value, str) and "\n" in value, _edit_text),
     "retype": (lambda _: True, _retype),
 }
-"""Which values each mutation applies to, and the mutation."""
+"""For each mutation: a predicate for the values that it applies to, and the function that applies it."""
 
 
 def patched(manifest: Manifest, changes: Iterable[Mapping[str, Any]]) -> Manifest:
-    """Apply the `changes` of `novacron diff --json`, checking each old value on the way."""
+    """Apply the `changes` of `novacron diff --json`, and check each old value before changing it."""
     result = copy.deepcopy(manifest)
     for change in changes:
         *steps, last = (

@@ -41,7 +41,7 @@ pre code { background: none; padding: 0 }
 
 
 def rendered(markdown: str) -> str:
-    """The HTML of a comment. Raw HTML passes, as it does on GitHub before the sanitizer."""
+    """Return the HTML of a comment. Raw HTML is preserved, as it is on GitHub before the sanitizer runs."""
     return str(cmarkgfm.github_flavored_markdown_to_html(markdown, options=Options.CMARK_OPT_UNSAFE))
 
 

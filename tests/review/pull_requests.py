@@ -17,7 +17,7 @@ MANIFESTS: Final = "fleet/manifests/production"
 
 
 def production(directory: Path) -> Repository:
-    """The three production regions and a user's application, committed on `main`."""
+    """Create a repository with the three production regions and a user's application, committed on `main`."""
     repository = Repository(root=directory)
     shutil.copytree(SHOP_DIR, directory / MANIFESTS)
     shutil.copy(ROOT / FLEET, directory / FLEET)
