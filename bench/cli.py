@@ -1,4 +1,4 @@
-"""How a benchmark is called, and how it ends."""
+"""The command line that all benchmarks share: options, updates to `results.md`, and exit codes."""
 
 from __future__ import annotations
 
@@ -17,17 +17,23 @@ from tests.harness.processes import Interrupted
 
 
 def positive_int(text: str) -> int:
-    """The number, 1 or more; `argparse.ArgumentTypeError` says what is allowed."""
+    """Parse an integer of at least 1, or raise `argparse.ArgumentTypeError`."""
     if not text.isdigit() or not int(text):
         raise argparse.ArgumentTypeError(f"{text!r}: at least 1")
     return int(text)
 
 
 class Benchmark:
-    """The command `python -m PACKAGE`, and the page `results.md` beside its module `file`."""
+    """The command `python -m bench.NAME`, and the `results.md` next to its main module."""
 
     def __init__(self, file: str, description: str | None, *, runs: int = 0) -> None:
-        """`about` is its docstring, `runs` how often it measures each way unless told otherwise."""
+        """Create the argument parser.
+
+        Args:
+            file: The path of the benchmark's main module.
+            description: The text for `--help`.
+            runs: The default of `--runs`. With 0, the benchmark has no such option.
+        """
         self.report_path = Path(file).with_name("results.md")
         self._parser = argparse.ArgumentParser(
             prog=f"python -m bench.{self.report_path.parent.name}", description=description
@@ -46,11 +52,11 @@ class Benchmark:
         self._parser.add_argument(flag, **kwargs)  # type: ignore[arg-type]  # as argparse takes them
 
     def add_filter(self, flag: str, description: str, **kwargs: object) -> None:
-        """An option that chooses of what is measured otherwise. None where it isn't given."""
+        """Add a repeatable option that restricts what is measured. Its value is None if it is not given."""
         self.add_option(flag, action="append", help=f"only {description}; repeatable", **kwargs)
 
     def read_report(self) -> str:
-        """The page as it is; empty where there is none."""
+        """Return the current `results.md`, or an empty string if there is none."""
         return self.report_path.read_text() if self.report_path.exists() else ""
 
     def run_parts(
@@ -60,9 +66,15 @@ class Benchmark:
         parts: Mapping[str, Callable[[RunInfo], Iterator[tuple[Section, str]]] | None],
         footer: Mapping[str, str] | None = None,
     ) -> Iterator[str]:
-        """The page, anew whenever a part has more of its section, which comes with when, where and how it was
-        measured. `parts` are those to measure, by the titles of all; None: another one, which stays as it is
-        where the page is written. `last`: what ends the page."""
+        """Run the selected parts, and yield the whole report each time a part updates its section.
+
+        Args:
+            options: The parsed command line.
+            header: The paragraphs before the first section.
+            parts: Maps every section title to a function that yields the section and a description of the
+                run. A part that maps to None is skipped, and `--write` keeps its existing section.
+            footer: The sections that end the report.
+        """
         existing = report_file.parse_sections(self.read_report()) if options.write else {}
         texts = {title: existing.get(title, "") for title in parts}
         for measure in filter(None, parts.values()):
@@ -75,14 +87,18 @@ class Benchmark:
         measure: Callable[[argparse.Namespace], Iterator[str]],
         arguments: Sequence[str] | None = None,
     ) -> int:
-        """`measure` gives the whole page whenever there is more of it: what comes after may be interrupted.
-        Exit 1 where something is missing or fails, 2 for wrong options, 130 when interrupted."""
+        """Run the benchmark, print the report, and return the exit code.
+
+        `measure` yields the whole report after each new result, so an interruption loses nothing that was
+        already measured. The exit code is 1 if something is missing or fails, 2 for invalid options, and 130
+        after an interruption.
+        """
         options, text = self._parser.parse_args(arguments), ""
-        # Debian keeps programs for administrators apart; a user's path often lacks them.
+        # Debian installs administration tools in sbin directories, which a user's PATH often lacks.
         os.environ["PATH"] = os.pathsep.join(
             [os.environ.get("PATH", ""), "/usr/local/sbin", "/usr/sbin", "/sbin"]
         )
-        # Whoever ends a benchmark wants the machine back as it was.
+        # Handle SIGTERM like Ctrl-C, so that cleanup restores the computer's original state.
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         try:
             for text in measure(options):

@@ -1,4 +1,4 @@
-"""Requests at a concurrency to one server: commands in, rates and latencies out."""
+"""Put a server under concurrent load with `http-load` or `etcd-benchmark`, and parse rates and latencies."""
 
 from __future__ import annotations
 
@@ -15,15 +15,18 @@ from bench.table import spread
 from tests.harness.toolchain import BINARIES
 
 MAX_CONNECTIONS: Final = 16
-"""Of etcd's client: more clients share them, as etcd's own figures do it."""
+"""Connections of etcd's client. Additional clients share them, as in etcd's published benchmarks."""
 
 _GRACE_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class LoadResult:
-    """What one run gave: answers per second, and the latency that half and 99 % of them stayed below, in
-    seconds. `failed` counts requests that were not answered with success."""
+    """The result of one run.
+
+    `rate` is in responses per second, and `p50` and `p99` are latencies in seconds. `failed` counts the
+    requests that did not get a successful response.
+    """
 
     succeeded: int
     rate: float
@@ -37,7 +40,11 @@ class LoadResult:
 
 
 def run_http(address: str, seconds: float, *, at: Sequence[str] = (), **flags: object) -> LoadResult:
-    """By `http-load` with these flags. `at`: what goes before a command there. Raises MeasureError."""
+    """Run `http-load` with these flags. `at` is the command prefix that selects the network namespace.
+
+    Raises:
+        MeasureError: The tool failed, or no request succeeded.
+    """
     values = {"address": address, "seconds": f"{seconds:g}", **flags}
     options = [arg for name, value in values.items() for arg in (f"-{name}", str(value))]
     return parse_http(_run([*at, str(BINARIES / "http-load"), *options], seconds))
@@ -46,8 +53,11 @@ def run_http(address: str, seconds: float, *, at: Sequence[str] = (), **flags: o
 def run_etcd_benchmark(
     address: str, seconds: float, *args: str, clients: int, total: int, at: Sequence[str] = ()
 ) -> LoadResult:
-    """By etcd's own client, as many requests as are asked for. `seconds`: about what they take. Raises
-    MeasureError."""
+    """Send `total` requests with etcd's own benchmark client. `seconds` is their expected duration.
+
+    Raises:
+        MeasureError: The tool failed, or printed no results.
+    """
     options = ["--precise", "--endpoints", address, "--total", str(total)]
     options += ["--clients", str(clients), "--conns", str(min(clients, MAX_CONNECTIONS))]
     output = _run([*at, str(BINARIES / "etcd-benchmark"), *args, *options], seconds)
@@ -73,7 +83,7 @@ def parse_benchmark(text: str, total: int) -> LoadResult:
         return float(match[1]) if match else None
 
     rate, p50 = number("Requests/sec:"), number(r"\n\s*50(?:\.0+)?% in", " secs")
-    # Of fewer than a hundred it gives no 99 %; that is the slowest then.
+    # With fewer than 100 requests, the tool prints no 99th percentile. Use the slowest request.
     p99 = number(r"\n\s*99(?:\.0+)?% in", " secs") or number("Slowest:")
     if rate is None or p50 is None or p99 is None:
         raise MeasureError(f"etcd-benchmark gave no figures: {text[-300:].strip()}")
@@ -82,7 +92,7 @@ def parse_benchmark(text: str, total: int) -> LoadResult:
 
 
 def median(loads: Sequence[LoadResult]) -> LoadResult:
-    """Each figure's median over the runs; failures add up."""
+    """Return the median of each value over the runs, and the sum of their failures."""
     return LoadResult(
         succeeded=round(statistics.median(each.succeeded for each in loads)),
         rate=statistics.median(each.rate for each in loads),

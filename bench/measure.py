@@ -1,4 +1,4 @@
-"""Time and memory of one command with everything that it starts, and several ways in turns."""
+"""Measure the time and memory of a command and all its child processes, and interleave competing runs."""
 
 from __future__ import annotations
 
@@ -27,40 +27,42 @@ SAMPLE_INTERVAL_SECONDS = 0.02
 
 @dataclass(frozen=True, kw_only=True)
 class Run:
-    """One run. With `cut` it was ended at the limit, and the figures are what it had used by then."""
+    """The resources that one run used. If it `timed_out`, these are the values at the time it was killed."""
 
     wall_s: float
     cpu_s: float
     """User and system time of all its processes."""
     peak_bytes: int
-    """The largest sum of the resident memory of all its processes at one time, looked at every 20 ms. Pages
-    that two of them share count twice."""
+    """The largest sum of the resident memory of all its processes, sampled every 20 ms. Shared pages count
+    once for each process.
+    """
     timed_out: bool = False
 
 
 class MeasureError(RuntimeError):
-    """Something gives no figure; the message says why."""
+    """A measurement produced no result."""
 
 
 DESCRIPTIVE_ERRORS: Final = (
     *(MeasureError, MissingToolError, ProcessDiedError),
     *(KubectlError, OSError, subprocess.SubprocessError),
 )
-"""Errors whose message says all that somebody needs."""
+"""Errors whose message is clear without the exception type or a traceback."""
 
 EXPECTED_ERRORS: Final = (*DESCRIPTIVE_ERRORS, ValueError, LookupError, ArithmeticError, StopIteration)
-"""In a measurement also an answer or a figure that is none, of a server that has just gone or a tool that was
-ended."""
+"""Errors that fail one measurement only. The additional types come from invalid output of a server that has
+just exited or a tool that was killed.
+"""
 
 
 def progress(line: str) -> None:
-    """Progress, apart from the result."""
+    """Print a progress message to stderr, separately from the report."""
     print(line, file=sys.stderr, flush=True)
 
 
 @contextlib.contextmanager
 def record_errors(label: str, problems: list[str]) -> Iterator[None]:
-    """Note in `problems` why `what` could not be measured, and go on: the rest has taken long."""
+    """Append an expected error to `problems` and continue, so that a long run keeps its other results."""
     try:
         yield
     except EXPECTED_ERRORS as error:
@@ -75,8 +77,11 @@ def run_interleaved(
     *,
     should_run: Callable[[list[T]], bool] = lambda _: True,
 ) -> dict[str, list[T]]:
-    """What each way has given. They take turns, so that a busy minute of the machine meets all of them.
-    `due`: whether one runs again that has given this."""
+    """Call each candidate up to `runs` times in round-robin order, and return the results by name.
+
+    Interleaving spreads a busy period of the computer over all candidates. `should_run` receives a
+    candidate's results so far, and decides whether it runs again.
+    """
     results: dict[str, list[T]] = {name: [] for name in candidates}
     for _ in range(runs):
         for name, candidate in candidates.items():
@@ -86,8 +91,11 @@ def run_interleaved(
 
 
 class MeasuredProcess:
-    """A command that runs, with everything below it. Its output goes to the file `output`, its errors to
-    `.err` beside it. A context: what still runs at the end is ended."""
+    """A running command, measured together with its descendants.
+
+    Standard output goes to the file `output`, and standard error to a `.err` file next to it. Leaving the
+    context kills whatever is still running.
+    """
 
     def __init__(
         self,
@@ -97,7 +105,7 @@ class MeasuredProcess:
         environment: Mapping[str, str] | None = None,
         interval_s: float = SAMPLE_INTERVAL_SECONDS,
     ) -> None:
-        """Start it. Raises OSError when there is no such program."""
+        """Start the command. Raises OSError if the program does not exist."""
         self.command = tuple(command)
         self._errors = output.with_suffix(".err")
         self._start = time.monotonic()
@@ -126,23 +134,29 @@ class MeasuredProcess:
 
     @property
     def peak_bytes(self) -> int:
-        """What `Run.peak_bytes` is so far; 0 before the first look."""
+        """Return `Run.peak_bytes` so far, or 0 before the first sample."""
         return self._sampler.peak_bytes
 
     @property
     def cpu_s(self) -> float:
-        """CPU seconds so far, of the command itself and of what it has waited for: proc_pid_stat(5)."""
+        """Return the CPU seconds so far of the command and the children it has reaped. See
+        proc_pid_stat(5).
+        """
         fields = Path(f"/proc/{self._process.pid}/stat").read_text().rpartition(")")[2].split()
         return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
 
     @property
     def running(self) -> bool:
-        """Whether the command itself has not ended."""
+        """Return whether the command's own process is still running."""
         status = os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
         return status is None
 
     def wait(self, limit_s: float) -> Run:
-        """Its run, ended at the limit. Raises MeasureError when it failed by itself."""
+        """Wait for the command, kill it after `limit_s`, and return what it used.
+
+        Raises:
+            MeasureError: The command failed before the time limit.
+        """
         timed_out = threading.Event()
 
         def on_timeout() -> None:
@@ -164,15 +178,17 @@ class MeasuredProcess:
         return replace(run, timed_out=timed_out.is_set())
 
     def wait_for_children(self, limit_s: float) -> None:
-        """Wait until nothing runs below it: only what a process has waited for counts as its own time."""
+        """Wait until no descendants remain, because a child's CPU time counts only after it is reaped."""
         deadline = time.monotonic() + limit_s
         while len(list(_process_tree(self._process.pid))) > 1 and time.monotonic() < deadline:
             time.sleep(SAMPLE_INTERVAL_SECONDS)
 
     def stop(self, grace_s: float) -> Run:
-        """Its run when it was asked to end (SIGTERM) and made to after `grace_s`, however it ended."""
+        """Send SIGTERM, kill the command after `grace_s`, and return what it used, whatever its exit
+        status.
+        """
         if grace_s > 0:
-            # Popen's own way would take the status of a process that has ended, and with it its times.
+            # `Popen.terminate` would reap a process that has already exited, which loses its CPU times.
             os.kill(self._process.pid, signal.SIGTERM)
         alarm = threading.Timer(grace_s, _kill_tree, [self._process.pid])
         alarm.start()
@@ -189,8 +205,8 @@ class MeasuredProcess:
         wall = time.monotonic() - self._start
         self._sampler.stop()
         self._process.returncode = os.waitstatus_to_exitcode(status)
-        # Linux gives ru_maxrss in KiB, and lets a child begin with that of its parent, us: only where the
-        # command was too short to be looked at.
+        # Linux reports ru_maxrss in KiB, and a child starts with the value of its parent, which is this
+        # process. Use it only if the command exited before the first sample.
         peak = self._sampler.peak_bytes or usage.ru_maxrss * 1024
         return Run(wall_s=wall, cpu_s=usage.ru_utime + usage.ru_stime, peak_bytes=peak)
 
@@ -198,21 +214,26 @@ class MeasuredProcess:
 def measure(
     command: Sequence[str], *, output: Path, limit_s: float, environment: Mapping[str, str] | None = None
 ) -> Run:
-    """Run `command` with its standard output in the file `output`. Raises MeasureError when it fails."""
+    """Run `command` with its standard output in the file `output`. Raises MeasureError if it fails."""
     with MeasuredProcess(command, output=output, environment=environment) as process:
         return process.wait(limit_s)
 
 
 def build_argv(script: str, **values: object) -> list[str]:
-    """The command of a line with `{places}`. Several lines, or a pipe, are a script, which fails when one of
-    its commands does; a single command runs without a shell."""
+    """Substitute shell-quoted `values` into the `{placeholders}` of `script`, and return the argv.
+
+    A single command runs without a shell. Several lines or a pipeline run in bash, which stops at the first
+    failure.
+    """
     text = script.format(**{name: shlex.quote(str(value)) for name, value in values.items()})
     single = "\n" not in script and " | " not in script
     return shlex.split(text) if single else ["bash", "-e", "-o", "pipefail", "-c", text]
 
 
 def run_command(*command: object, environment: Mapping[str, str] | None = None) -> str:
-    """What a command prints that isn't measured. Raises OSError with its errors when it fails."""
+    """Run a command without measuring it, and return its output. Raises OSError with its stderr if it
+    fails.
+    """
     argv = [str(arg) for arg in command]
     result = subprocess.run(
         argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environment, check=False
@@ -223,7 +244,7 @@ def run_command(*command: object, environment: Mapping[str, str] | None = None) 
 
 
 def _kill_tree(pid: int) -> None:
-    """End a process, all of its session, and all below it whatever session they have made for themselves."""
+    """Kill a process, its process group, and all its descendants, even those in another session."""
     for process_id in reversed(list(_process_tree(pid))):
         with contextlib.suppress(ProcessLookupError):
             os.kill(process_id, signal.SIGKILL)
@@ -251,7 +272,7 @@ class _MemorySampler(threading.Thread):
 
 
 def _process_tree(pid: int) -> Iterator[int]:
-    """A process and all below it, parents first."""
+    """Yield the IDs of a process and its descendants, parents first."""
     yield pid
     with contextlib.suppress(OSError, ValueError):
         for task in Path(f"/proc/{pid}/task").iterdir():
@@ -260,7 +281,7 @@ def _process_tree(pid: int) -> Iterator[int]:
 
 
 def resident_bytes(pid: int) -> int:
-    """Bytes that a process has in memory; what is gone meanwhile counts as nothing."""
+    """Return the resident memory of a process in bytes, or 0 if it has exited."""
     try:
         return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE_BYTES
     except (OSError, ValueError, IndexError):

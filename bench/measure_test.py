@@ -15,7 +15,7 @@ def test_peak_memory_includes_child_processes(tmp_path: Path) -> None:
         "import subprocess, sys\n"
         f"child = subprocess.Popen([sys.executable, '-c', {child!r}], stdin=subprocess.PIPE)\n"
         "block = bytearray(60_000_000)\n"
-        # The child is looked at until it has its memory, and then some: more than one look of the watch.
+        # Poll until the child has allocated its memory, and keep polling for more than one sample.
         "import pathlib\n"
         "statm = pathlib.Path(f'/proc/{child.pid}/statm')\n"
         "looks = 0\n"

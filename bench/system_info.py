@@ -1,4 +1,4 @@
-"""What figures depend on beside the tools: machine, load, versions."""
+"""Describe the conditions of a benchmark run: hardware, load average and software versions."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ from typing import Final
 from tests.harness.toolchain import CHECKOUT
 
 _CPU_GENERATION_FIELDS: Final = {"family": "cpu family", "model": "model"}
-"""What tells processors of one name apart, and how Linux calls it."""
+"""The fields of `/proc/cpuinfo` that distinguish CPUs with the same name, by the label to print."""
 
 
 class RunInfo:
-    """When a measurement began, and how busy the machine was."""
+    """Records the time and the load average at the start of a measurement."""
 
     def __init__(self) -> None:
         self._load, self._time = load_average(), time.monotonic()
 
     def describe(self, *extra_lines: str, command: str = "", cores_for: str = "") -> str:
-        """For the page: when and where it was measured, then lines with `more`. `by`: a command."""
+        """Return when and where the measurement ran, followed by `extra_lines`. `command` repeats the run."""
         today = datetime.datetime.now(tz=datetime.UTC).date().isoformat()
         minutes = f"{(time.monotonic() - self._time) / 60:.0f} minutes"
         cores = f"{os.cpu_count()} cores{cores_for and f' for {cores_for}'}"
@@ -34,7 +34,7 @@ class RunInfo:
 
 
 def versions(**others: str) -> str:
-    """A sentence with those of Python and of what was used beside it."""
+    """Return a sentence that lists the versions of Python and of `others`."""
     return (
         ", ".join(f"{name} {version}" for name, version in {"Python": _PYTHON_VERSION, **others}.items())
         + "."
@@ -49,14 +49,19 @@ def load_average() -> float:
 
 
 def environment() -> Mapping[str, str]:
-    """For our own runs: this checkout's code, and bytecode kept, as Python does unless told otherwise."""
+    """Return the environment for NovaCron's processes: this checkout's code, with bytecode caching
+    enabled.
+    """
     inherited = {key: value for key, value in os.environ.items() if key != "PYTHONDONTWRITEBYTECODE"}
     return {**inherited, "PYTHONPATH": os.fspath(CHECKOUT)}
 
 
 def processor() -> str:
-    """The name of the CPU, or the architecture where it has none. What a virtual machine tells is often the
-    name of several generations, which hash and encrypt at different speeds: hence family and model."""
+    """Return the name of the CPU, or the architecture if it has none.
+
+    A VM often reports one name for several CPU generations, which hash and encrypt at different speeds. The
+    result therefore includes the family and the model.
+    """
     try:
         lines = Path("/proc/cpuinfo").read_text().splitlines()
     except OSError:

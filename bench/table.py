@@ -1,4 +1,4 @@
-"""Markdown tables, aligned so that they read as text too, and what stands in their cells."""
+"""Format Markdown tables, aligned so that they are also readable as plain text."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from statistics import median
 
 
 def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """One line per row; a bar in a cell doesn't end it."""
+    """Return a table with one line per row. Pipe characters in cells are escaped."""
     lines = [[cell.replace("|", "\\|") for cell in line] for line in (columns, *rows)]
     widths = [max(len(line[column]) for line in lines) for column in range(len(columns))]
     texts = [
@@ -18,6 +18,6 @@ def markdown(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 def spread(values: Sequence[float], digits: int = 2, unit: str = " s") -> str:
-    """Their median, and the extremes of several."""
+    """Format the median of `values`, followed by their range if there are several."""
     middle, lowest, highest = (f"{value:.{digits}f}" for value in (median(values), min(values), max(values)))
     return f"{middle}{unit}" + (f" ({lowest}-{highest})" if len(values) > 1 else "")

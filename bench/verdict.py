@@ -1,4 +1,4 @@
-"""What a benchmark has found: whether its goals were reached, and the figures."""
+"""The results of a benchmark: verdicts on its goals, and the report sections that contain them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Verdict:
-    """`reached` is None where a figure that it needs is missing."""
+    """Whether a goal was reached. `reached` is None if a required measurement is missing."""
 
     goal: str
     reached: bool | None
@@ -20,14 +20,18 @@ class Verdict:
 
 
 def format_verdicts(verdicts: Sequence[Verdict], problems: Sequence[str] = ()) -> str:
-    """A list for a page: every goal that was judged, then what could not be measured and why."""
+    """Return a Markdown list of the verdicts, followed by the measurements that failed."""
     lines = [f"- **{verdict.label}**: {verdict.goal}: {verdict.details}." for verdict in verdicts]
     return "\n".join([*lines, *(f"- **not measured**: {problem}." for problem in problems)])
 
 
 @dataclass(frozen=True, kw_only=True)
 class Section:
-    """Of a page. `problems` say what could not be measured and why, `lacks` what a whole run has, too."""
+    """A section of a report.
+
+    `problems` lists the measurements that failed, with their reasons. `omitted` names what a full run would
+    also have measured.
+    """
 
     title: str
     paragraphs: Sequence[str]
@@ -36,7 +40,7 @@ class Section:
     omitted: str = ""
 
     def text(self, about: str) -> str:
-        """`about` says when, where and how it was measured."""
+        """Return the body as Markdown. `about` describes when, where and how it was measured."""
         return "\n\n".join(
             filter(None, [about, format_verdicts(self.verdicts, self.problems), *self.paragraphs])
         )

@@ -1,7 +1,7 @@
-"""`python -m bench.acp`: the consensus API beside etcd's own client, on one page.
+"""`python -m bench.acp`: compare the consensus API with etcd's own client, and write one report.
 
-All of it takes about 25 minutes: 10 for 60 cells of puts on 15 groups, then 3 until a group of agents has
-settled, 10 in which it is watched, and 2 in which it loses its leader five times.
+A full run takes about 25 minutes: 10 for 60 put measurements on 15 clusters, 3 until a cluster of agents has
+settled, 10 to watch it for spurious elections, and 2 to kill its leader five times.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from tests.harness.toolchain import BINARIES, CHECKOUT, find_toolchain
 
 WORK_DIR: Final = CHECKOUT / ".novacron" / "bench" / "acp"
 PARTS: Final = {"puts": puts.TITLE, "services": services.TITLE, "timing": timing.TITLE}
-"""In this order, one after the other: elections would suffer from the load of the puts."""
+"""The parts run sequentially in this order, because the load of the puts would disturb elections."""
 
 
 def _measure(options: argparse.Namespace) -> Iterator[str]:
@@ -59,7 +59,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 def _with_run_info(
     emulator: str, measure: Callable[[], Iterator[Section]], run_info: RunInfo
 ) -> Iterator[tuple[Section, str]]:
-    """`made`: what stands for the line, empty where there is none."""
+    """Pair each section with a description of its run. `emulator` names the WAN emulator, if one is used."""
     etcd = run_command(BINARIES / "etcd", "--version").splitlines()[0]
     library_versions = versions(**{name: metadata.version(name) for name in ("aiohttp", "uvloop")})
     setup = f"{etcd}, {library_versions} Line: {emulator or 'none'}."
@@ -73,8 +73,10 @@ def _with_run_info(
 
 
 def reproduce_command(args: Sequence[str]) -> str:
-    """What somebody else gives to measure the same. Where the page goes and what stands for a line depend on
-    the machine and are left out."""
+    """Return the `make` command that repeats this measurement.
+
+    `--write` and `--wan` are omitted, because they depend on the computer and not on what is measured.
+    """
     relevant = [
         arg
         for previous, arg in zip(["", *args], args, strict=False)

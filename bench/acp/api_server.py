@@ -1,7 +1,7 @@
-"""`python -m bench.acp.api_server CLIENT_URL HOST PORT`: the agent's API over a member that runs already.
+"""`python -m bench.acp.api_server CLIENT_URL HOST PORT`: serve the consensus API for a running etcd member.
 
-The group's members are fixed while they are measured, so nothing here founds, joins or moves them; requests
-take the agent's own way.
+Membership is fixed during a benchmark, so nothing here bootstraps a cluster, joins one or moves members.
+Requests go through the same code as in a real agent.
 """
 
 from __future__ import annotations
@@ -31,6 +31,8 @@ _STATUS = ClusterStatus(
 
 @dataclass(kw_only=True)
 class StaticAgent:
+    """Stands in for the agent behind the API. It always reports itself as the leader."""
+
     etcd: EtcdClient
     current_status: ClusterStatus = _STATUS
 
@@ -38,7 +40,7 @@ class StaticAgent:
         return self.current_status
 
     async def poll_database_size(self) -> None:
-        """Know the size of the store, as an agent does."""
+        """Refresh the size of the etcd database every second, because a real agent also tracks it."""
         while True:
             with suppress(EtcdError):
                 self.current_status = replace(_STATUS, db_in_use=(await self.etcd.status()).db_in_use)

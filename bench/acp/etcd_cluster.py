@@ -1,4 +1,4 @@
-"""A group of etcd members at the ends of a line, its leader, and our API beside the leader."""
+"""Start an etcd cluster across an emulated WAN link, with the consensus API next to its leader."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _START_TIMEOUT_SECONDS: Final = 60.0
 
 @dataclass(frozen=True, kw_only=True)
 class Member:
-    """`client` and `peer` are its HOST:PORT for clients and for the other members."""
+    """An etcd member. `client` and `peer` are its HOST:PORT addresses for clients and for other members."""
 
     name: str
     endpoint: Endpoint
@@ -38,7 +38,7 @@ class Member:
 
 @dataclass(frozen=True, kw_only=True)
 class EtcdCluster:
-    """A group that is led by its first member. `api`: HOST:PORT of ours, beside the leader."""
+    """A cluster that is led by its first member. `api` is the HOST:PORT of the API next to the leader."""
 
     members: Sequence[Member]
     api: str
@@ -48,8 +48,11 @@ class EtcdCluster:
         return self.members[0]
 
     def ensure_leader(self) -> None:
-        """Have the first member lead, also after an election has moved leadership. TimeoutError if it
-        doesn't."""
+        """Make the first member the leader, even if an election has moved leadership.
+
+        Raises:
+            TimeoutError: The first member did not become the leader.
+        """
         wait_until(
             f"{self.leader.name} leads {len(self.members)}",
             self._check_or_transfer_leadership,
@@ -73,8 +76,10 @@ class EtcdCluster:
 def start_cluster(
     supervisor: Supervisor, directory: Path, link: Link, *, size: int, rtt_ms: float = 0
 ) -> Iterator[EtcdCluster]:
-    """A group of `size` on the disk of `folder`, gone at the end. Over a line the leader is with the smaller
-    part of the group, one less than a quorum, so that every commit crosses the line."""
+    """Run a cluster of `size` members with its data in `directory`, and remove it on exit.
+
+    Over a WAN link, the leader's side has one member less than a quorum, so every commit crosses the link.
+    """
     members = [_place_member(link, number, near=number < quorum(size) - 1) for number in range(size)]
     leader = members[0]
     cluster = EtcdCluster(members=members, api=f"{leader.client.partition(':')[0]}:{_API_PORT}")
@@ -110,7 +115,7 @@ def start_cluster(
             )
             yield cluster
         finally:
-            # Nothing of theirs is kept: leadership that is handed over at an orderly end only takes time.
+            # The data is discarded, and a graceful shutdown would only waste time on handing over leadership.
             for process in processes:
                 process.kill()
             shutil.rmtree(directory, ignore_errors=True)
@@ -130,7 +135,7 @@ def _place_member(link: Link, number: int, *, near: bool) -> Member:
 
 
 def add_address(link: Link, endpoint: Endpoint, address: str) -> None:
-    """One for each member: what one of them says to another crosses the line or doesn't."""
+    """Give a member its own address at `endpoint`, and route to it from the other end of the link."""
     other = link.b if endpoint is link.a else link.a
     run_command("ip", "-n", endpoint.namespace, "addr", "replace", f"{address}/32", "dev", "lo")
     run_command("ip", "-n", other.namespace, "route", "replace", address, "via", endpoint.address)
@@ -143,7 +148,11 @@ def _maintenance_call(member: Member, operation: str, **body: str) -> dict[str, 
 
 
 def request_json(endpoint: Endpoint, url: str, *curl_options: str) -> dict[str, Any]:
-    """The object that is answered there. `words` are more options of curl. Raises MeasureError."""
+    """Request `url` with curl from `endpoint`, and return the JSON object in the response.
+
+    Raises:
+        MeasureError: The response is not a JSON object, or it reports an error.
+    """
     command = [*endpoint.prefix, "curl", "-sS", "-m", "5", *curl_options, url]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     try:
@@ -156,7 +165,7 @@ def request_json(endpoint: Endpoint, url: str, *curl_options: str) -> dict[str, 
 
 
 def _etcd_command(directory: Path, member: Member, members: Sequence[Member], rtt_ms: float) -> list[str]:
-    # As the agents would choose them for the line.
+    # Use the timings that the agents would choose for this round-trip time.
     timings = for_round_trip(rtt_ms / 1000)
     client, peer = f"http://{member.client}", f"http://{member.peer}"
     return [

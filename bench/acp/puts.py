@@ -1,4 +1,7 @@
-"""Single puts: ours, etcd's own client, and its JSON gateway without ours, on one group after the other."""
+"""Measure single puts through the consensus API, etcd's own client and etcd's JSON gateway.
+
+The clusters run one after another, one for each combination of size and round-trip time.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +27,10 @@ from tests.harness.processes import Supervisor
 TITLE: Final = "Puts"
 CLIENTS: Final = (1, 16, 64, 256)
 RTTS_MS: Final = (0.0, 50.0, 150.0)
-"""0: loopback."""
+"""Round-trip times to measure. 0 means loopback."""
 RATE_MBIT: Final = 1000.0
 MIN_SHARE: Final = 0.8
-"""Of the throughput of etcd's own client: ours costs at most 20 %."""
+"""The goal, relative to the throughput of etcd's own client: the API may cost at most 20%."""
 
 VALUE_BYTES: Final = 256
 KEYS: Final = 10_000
@@ -38,7 +41,10 @@ KEY_OPTIONS: Final = (
 
 
 class PutResult(NamedTuple):
-    """All ways at one concurrency on one group."""
+    """The runs of all three clients at one concurrency on one cluster.
+
+    `ours` is the consensus API, `theirs` is etcd's own client, and `gateway` is etcd's JSON gateway.
+    """
 
     size: int
     rtt_ms: float
@@ -51,14 +57,14 @@ class PutResult(NamedTuple):
         return median(self.ours).rate / median(others).rate
 
     def reached(self, others: Sequence[LoadResult]) -> bool:
-        """A put of ours that failed loses every goal."""
+        """Return whether the API met the throughput goal. A single failed put misses it."""
         return self.share(others) >= MIN_SHARE and not median(self.ours).failed
 
 
 def measure(
     supervisor: Supervisor, directory: Path, wan: str, options: argparse.Namespace
 ) -> Iterator[Section]:
-    """What is known after each group."""
+    """Yield the updated section after each cluster."""
     results: list[PutResult] = []
     problems: list[str] = []
     rtts_ms = options.rtt if options.rtt is not None else RTTS_MS
@@ -88,7 +94,7 @@ def measure(
 def _run_clients(
     cluster: EtcdCluster, clients: int, options: argparse.Namespace
 ) -> Sequence[Sequence[LoadResult]]:
-    """Of ours, etcd's own client and its gateway."""
+    """Return the runs of the API, etcd's own client and the JSON gateway, in that order."""
     leader, seconds = cluster.leader, options.seconds
     http = partial(
         load.run_http,
@@ -103,7 +109,7 @@ def _run_clients(
     gateway: list[LoadResult] = []
 
     def run_etcd_client() -> LoadResult:
-        # As many as ours managed in its time, so that both take about as long.
+        # Send as many requests as the API completed in its time, so that both runs take about as long.
         total = max(clients * 4, round(max(ours[-1].rate, *(each.rate for each in theirs or ours)) * seconds))
         args = ("put", *KEY_OPTIONS)
         return load.run_etcd_benchmark(
@@ -137,7 +143,7 @@ def link_label(rtt_ms: float) -> str:
 
 
 def verdicts(results: Sequence[PutResult]) -> Iterator[Verdict]:
-    """Each line for itself, by its worst cell."""
+    """Yield the verdicts for each round-trip time. The worst result decides."""
     for rtt_ms in sorted({each.rtt_ms for each in results}):
         matching = [each for each in results if each.rtt_ms == rtt_ms]
         for baseline, field in (("etcd's own client", "theirs"), ("the JSON gateway directly", "gateway")):

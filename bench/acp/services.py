@@ -1,5 +1,4 @@
-"""What services ask of a group beside single puts: leases that are kept, several keys at once, and many
-values."""
+"""Measure the other requests that services send to etcd: lease renewals, transactions and bulk reads."""
 
 from __future__ import annotations
 
@@ -28,11 +27,11 @@ from tests.harness.processes import Supervisor
 
 TITLE: Final = "Leases, transactions, bulk reads"
 LEASES: Final = 10_000
-"""That are held while they are measured, each with a key."""
+"""Number of leases that exist during the measurement, each with one key."""
 PUTS_PER_TRANSACTION: Final = 10
 BULK_KEYS: Final = 5_000
 MAX_SLOWDOWN: Final = 2.0
-"""How much longer than etcd's own client a bulk read may take."""
+"""The goal for a bulk read, as a multiple of the time that etcd's own client takes."""
 
 _PREFIX: Final = b"bulk/"
 _BATCH_SIZE: Final = 100
@@ -42,8 +41,10 @@ _TRANSACTION: Final = {
 
 
 class Workload(NamedTuple):
-    """A request to ours, and the words of etcd's own client for the same. Both run for `seconds` at least and
-    as often as `least`."""
+    """A request to the consensus API, and the arguments that make etcd's own client do the same.
+
+    A run through the API lasts at least `seconds`. etcd's client sends at least `min_requests` requests.
+    """
 
     name: str
     clients: int
@@ -86,7 +87,9 @@ class WorkloadResult(NamedTuple):
 
     @property
     def slowdown(self) -> float:
-        """How much longer half of ours take, by medians."""
+        """Return the API's p50 latency as a multiple of that of etcd's client, using the median of the
+        runs.
+        """
         return median(self.ours).p50 / median(self.theirs).p50
 
 
@@ -145,7 +148,7 @@ def section(results: Sequence[WorkloadResult], problems: Sequence[str]) -> Secti
 
 
 async def _populate(address: str) -> str:
-    """The keys that are listed, and the leases with a key each. Returns one of them."""
+    """Create the keys for bulk reads and the leases with one key each, and return the ID of one lease."""
     value = b"v" * VALUE_BYTES
     async with EtcdClient(f"http://{address}") as etcd:
         for offset in range(0, BULK_KEYS, _BATCH_SIZE):

@@ -1,4 +1,8 @@
-"""Adaptive timing on a long line: real agents settle, are watched, and lose their leader again and again."""
+"""Measure adaptive Raft timing over a high-latency link.
+
+Real agents settle on their timings and are watched for spurious elections. Then their leader is killed
+repeatedly to measure the failover time.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +37,9 @@ from tests.harness.processes import Supervisor
 
 MEMBERS: Final = 3
 REMOTE_MEMBER: Final = MEMBERS - 1
-"""The member at the other end of the line: so a leader's quorum is at hand, and those that outlive it are a
-round trip apart."""
+"""The member at the far end of the link. A leader at the near end has a local quorum, and the members that
+survive it are one round trip apart.
+"""
 
 TITLE: Final = "Adaptive timing"
 RTT_MS: Final = 150.0
@@ -42,11 +47,13 @@ WATCH_SECONDS: Final = 600.0
 
 SETTLE_TIMEOUT_SECONDS: Final = 420.0
 STABLE_SECONDS: Final = 90.0
-"""Timings change after 60 s that ask for it, and so does the leader: what is to come has come by then."""
+"""Agents change timings or the leader after 60 s of evidence, so any pending change happens within this
+time.
+"""
 
 WATCH_PUT_INTERVAL_SECONDS: Final = 0.5
 FAILOVER_PUT_INTERVAL_SECONDS: Final = 0.04
-"""Between two puts at a member, while the group is watched and while its leader is killed."""
+"""Time between puts at each member: while the cluster is watched, and while its leader is killed."""
 
 _HEALTHY_TIMEOUT_SECONDS: Final = 120.0
 _HEALTHY_STABLE_SECONDS: Final = 8.0
@@ -58,9 +65,14 @@ _NEVER: Final = float("inf")
 
 @dataclass(frozen=True, kw_only=True)
 class TimingResult:
-    """`elections`: terms within `watched_s` that nobody asked for. `settled_s`: from the start of the group
-    to the start of the watch. `failovers`: seconds from the kill of a leader to the first acknowledgement of
-    a put that started after it, at whichever survivor; infinite: there was none in time."""
+    """The timings that the agents settled on, and how the cluster behaved with them.
+
+    Attributes:
+        settled_s: Time from the start of the cluster to the start of the watch.
+        elections: Number of spurious elections within `watched_s`.
+        failovers: Seconds from each kill of a leader until any survivor acknowledged a put that started after
+            the kill. Infinite if none did in time.
+    """
 
     heartbeat_ms: int
     election_ms: int
@@ -71,12 +83,12 @@ class TimingResult:
 
     @property
     def bound_s(self) -> float:
-        """What a failover may take: twice the election timeout."""
+        """Return the goal for a failover: twice the election timeout."""
         return 2 * self.election_ms / 1000
 
     @property
     def slow_failovers(self) -> int:
-        """Failovers that took longer than the bound, or never came."""
+        """Count the failovers that exceeded the bound or never completed."""
         return sum(each > self.bound_s for each in self.failovers)
 
     @property
@@ -85,8 +97,10 @@ class TimingResult:
 
     @property
     def verdicts(self) -> list[Verdict]:
-        """The first one needs ten minutes; failovers are judged as every time here is, by their median, and
-        beside it by the slowest one."""
+        """Return the verdicts on spurious elections, the median failover and the slowest failover.
+
+        The first verdict needs a watch of ten minutes.
+        """
         kills, goal = len(self.failovers), f"adaptive timing, RTT {RTT_MS:g} ms:"
         within = "failover within two election timeouts"
         no_elections = Verdict(
@@ -139,7 +153,7 @@ def _format_seconds(seconds: float) -> str:
 
 
 class HealthyState(NamedTuple):
-    """A group that is whole: every member runs, votes, and names the same leader in the same term."""
+    """A cluster in which every member runs, votes, and reports the same leader and term."""
 
     leader: int
     term: int
@@ -147,7 +161,7 @@ class HealthyState(NamedTuple):
 
 
 def healthy_state(statuses: Sequence[ClusterStatus]) -> HealthyState | None:
-    """What the members say together, if the group is whole."""
+    """Return the state that all members agree on, or None if the cluster is not fully healthy."""
     agreed = {(each.leader, each.term, each.timings_running) for each in statuses}
     leaders = [each for each in statuses if each.is_leader]
     if len(statuses) < MEMBERS or len(agreed) != 1 or len(leaders) != 1:
@@ -166,8 +180,10 @@ _ROLE_CHANGE: Final = re.compile(r"\bbecame (pre-candidate|candidate|follower|le
 
 
 def count_spurious_elections(logs: Iterable[str], after: int) -> int:
-    """How many terms after that one began because a member heard no leader. It asks for pre-votes then; one
-    that was asked to take leadership over stands at once."""
+    """Count the terms above `after` that began because a member lost contact with the leader.
+
+    Such a member first requests pre-votes. The target of a leadership transfer becomes a candidate directly.
+    """
     terms = set()
     for log in logs:
         for before, became in itertools.pairwise(_ROLE_CHANGE.findall(log)):
@@ -177,7 +193,7 @@ def count_spurious_elections(logs: Iterable[str], after: int) -> int:
 
 
 def measure(supervisor: Supervisor, directory: Path, options: argparse.Namespace) -> Iterator[Section]:
-    """What is known so far: after the watch, and after each kill."""
+    """Yield the updated section after the watch and after each kill."""
     result: TimingResult | None = None
     problems: list[str] = []
     progress(f"adaptive timing: {RTT_MS:g} ms, {options.watch:g} s")
@@ -185,7 +201,7 @@ def measure(supervisor: Supervisor, directory: Path, options: argparse.Namespace
         record_errors("adaptive timing", problems),
         Network(MEMBERS) as network,
         network.client_namespace(),
-        # A line is passed on each way.
+        # The delay applies in each direction, so it is set to half of the round-trip time.
         network.delayed([REMOTE_MEMBER]) as set_delay,
         asyncio.Runner() as runner,
     ):
@@ -234,7 +250,10 @@ async def _watch(cluster: Cluster, seconds: float) -> TimingResult:
 
 
 async def _failover(cluster: Cluster) -> float:
-    """Of a leader that is where two members are, as the agents place it in the end."""
+    """Kill the leader, and return the seconds until the next put is acknowledged.
+
+    The leader is first moved to the end with two members, where the agents would eventually place it.
+    """
     leader = (await _wait_until_stable(cluster, "the cluster did not become healthy again")).leader
     if leader == REMOTE_MEMBER:
         target_id = (await cluster.etcd.client_for(cluster.address(0)).status()).member_id
@@ -262,8 +281,13 @@ async def _wait_until_stable(
     limit_s: float = _HEALTHY_TIMEOUT_SECONDS,
     near: bool = False,
 ) -> HealthyState:
-    """The group once it has been whole with timings for the line, and the same for `still_s`. MeasureError
-    when it isn't within `limit_s`. `near`: the leader must be where two members are."""
+    """Wait until the cluster is healthy, has timings that suit the link, and is unchanged for `stable_s`.
+
+    With `near`, the leader must also be at the end with two members.
+
+    Raises:
+        MeasureError: That did not happen within `limit_s`.
+    """
     deadline = time.monotonic() + limit_s
     since = time.monotonic()
     last: HealthyState | None = None
@@ -286,8 +310,10 @@ async def _wait_until_stable(
 
 @asynccontextmanager
 async def _background_puts(cluster: Cluster, interval_s: float) -> AsyncIterator[list[tuple[float, float]]]:
-    """Puts at every member, none waiting for another. Gives when those that were acknowledged were started,
-    and when they were answered."""
+    """Send puts to every member concurrently, and yield a growing list of their start and end times.
+
+    The list contains only acknowledged puts.
+    """
     acknowledged: list[tuple[float, float]] = []
 
     async def put(address: str, number: int) -> None:

@@ -1,1 +1,1 @@
-"""The regional API beside a bare handler of its framework."""
+"""Benchmark the regional API against a bare aiohttp handler. Start at `__main__.py`."""

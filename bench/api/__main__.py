@@ -1,4 +1,4 @@
-"""`python -m bench.api`: requests a second of the regional API beside a bare handler of its framework."""
+"""`python -m bench.api`: compare the request rate of the regional API with that of a bare aiohttp handler."""
 
 from __future__ import annotations
 
@@ -45,7 +45,9 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 
 
 def _start_servers(supervisor: Supervisor) -> str:
-    """The API with a real agent, and a bare handler that answers the same bytes. Returns a token."""
+    """Start the API with a real agent, and a bare handler that returns the same bytes. Return an API
+    token.
+    """
     directory = supervisor.directory
     tokens, config, body = (directory / name for name in ("tokens", "dwcp.yaml", "body"))
     args = ("api", "token", "bench", "--json", "--into", tokens)

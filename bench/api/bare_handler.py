@@ -1,5 +1,7 @@
-"""`python -m bench.api.bare_handler PORT FILE`: the least that the API's framework can be: one route, no token,
-nothing counted, and always the content of one file."""
+"""`python -m bench.api.bare_handler PORT FILE`: serve one file from a minimal aiohttp application.
+
+This is the baseline for the regional API: one route, no authentication and no metrics.
+"""
 
 from __future__ import annotations
 

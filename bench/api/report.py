@@ -1,4 +1,4 @@
-"""The page with the figures."""
+"""Render the results of the API benchmark as Markdown."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from bench.table import markdown
 from bench.verdict import Verdict, format_verdicts
 
 MIN_THROUGHPUT_SHARE: Final = 0.5
-"""The share of the bare handler's requests a second that the API is to reach."""
+"""The goal for the API, relative to the request rate of the bare handler."""
 
 
 class Comparison(NamedTuple):
-    """Medians of both with so many clients."""
+    """The median results of the API (`ours`) and the bare handler at one number of clients."""
 
     clients: int
     ours: LoadResult

@@ -1,4 +1,4 @@
-"""`python -m bench.dwcp`: dwcp beside scp, rsync, rclone, zstd and others, on one page."""
+"""`python -m bench.dwcp`: compare dwcp with scp, rsync, rclone, zstd and other tools."""
 
 from __future__ import annotations
 
@@ -27,17 +27,17 @@ from tests.harness.toolchain import CHECKOUT
 CACHE_DIR: Final = CHECKOUT / ".novacron" / "bench" / "dwcp"
 
 SOURCE_PACKAGES: Final = ("dwcp_runtime", "charts_py/contract")
-"""What dwcp imports of this repository."""
+"""The packages of this repository that dwcp imports."""
 
 PACKAGES: Final = (
     *("iproute2/ip", "iperf3", "openssh-client/ssh", "openssh-server/sshd", "rsync", "zstd", "rclone"),
     *("casync", "borgbackup/borg", "restic", "qemu-utils/qemu-img", "debootstrap", "e2fsprogs/mke2fs"),
 )
-"""Of Debian. Behind the stroke is the program, where it isn't called as the package is."""
+"""Debian packages. If the program has a different name, it follows the slash."""
 
 
 class Part(NamedTuple):
-    """`measure` gives its section anew whenever there is more of it."""
+    """One part of the benchmark. `measure` yields the updated section after each new result."""
 
     description: str
     measure: Callable[[Workspace], Iterator[Section]]
@@ -56,17 +56,18 @@ PARTS: Final = {
     "memory": Part("memory", workloads.memory, needs_wan=False),
     "balancer": Part("a balancer", workloads.balancer, needs_wan=True),
 }
-"""In the order of the page."""
+"""In the order of the report."""
 
 
 def _measure(options: argparse.Namespace) -> Iterator[str]:
     _install(options)
     if options.install_only:
         return
-    # The lines take the time that the others leave.
+    # Run `raw` last, because it uses whatever time the other parts leave.
     selected = sorted(options.part or PARTS, key=lambda part: part == "raw")
     wan = wan_link.select_emulator(options.wan) if any(PARTS[part].needs_wan for part in selected) else ""
-    # As an installer does: a checkout where Python may not keep what it compiled would do it at every start.
+    # Precompile, as an installer does. If Python cannot cache bytecode in the checkout, it recompiles on
+    # every start.
     for package in SOURCE_PACKAGES:
         compileall.compile_dir(CHECKOUT / package, quiet=1)
     run_info = RunInfo()
@@ -95,7 +96,11 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 
 
 def _install(options: argparse.Namespace) -> None:
-    """What is missing, if that is asked for; else say so. Raises CalledProcessError when it fails."""
+    """Install the missing packages if `--install` is set. Otherwise, print the command that installs them.
+
+    Raises:
+        CalledProcessError: apt-get failed.
+    """
     programs = {each.partition("/")[0]: each.rpartition("/")[2] for each in PACKAGES}
     missing = [package for package, program in programs.items() if shutil.which(program) is None]
     install = ["install", "--no-install-recommends", *missing]
@@ -109,7 +114,7 @@ def _install(options: argparse.Namespace) -> None:
 
 @contextlib.contextmanager
 def _open_workspace(options: argparse.Namespace, wan: str) -> Iterator[tuple[Workspace, str]]:
-    """With new keys and certificates, and a sentence on where files lie."""
+    """Yield a workspace with new keys and certificates, and a sentence that says where files are stored."""
     deadline = time.monotonic() + options.minutes * 60
     with contextlib.ExitStack() as stack:
         parent = options.folder or CACHE_DIR

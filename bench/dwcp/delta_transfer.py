@@ -1,4 +1,4 @@
-"""The second version of a VM's disk, where the receiver has the first."""
+"""Measure the transfer of a disk image's second version to a receiver that already has the first."""
 
 from __future__ import annotations
 
@@ -22,20 +22,23 @@ from bench.verdict import Section, Verdict
 
 DWCP_TOOLS: Final = (dwcp.WITH_BASELINE, dwcp.WITH_INVENTORY)
 DELTA_TOOLS: Final = (ZSTD_PATCH, RSYNC_DELTA, CASYNC, BORG, RESTIC)
-"""The first is what the goal for bytes is measured by."""
+"""The first tool is the baseline for the goal on bytes sent."""
 FULL_COPY_TOOLS: Final = (SCP, ZSTD)
 MAX_RATIO: Final = 1.1
-"""Times what `zstd --patch-from -3` sends."""
+"""The goal, as a multiple of the bytes that `zstd --patch-from -3` sends."""
 CLOSE_RATIO: Final = 1.25
-"""Times of our wall time up to which one run of another tool says nothing yet: where the encoder's CPU is the
-limit, one run of the same command differs from the next by as much."""
+"""One run of another tool is inconclusive up to this multiple of dwcp's wall time. When the encoder is
+CPU-bound, runs of the same command vary this much.
+"""
 _TIMEOUT_SECONDS: Final = 240.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class DeltaResult:
-    """One way in which the second version came about, and what each tool took to move it: ours with the
-    baseline named comes first. `changed` are the bytes in 4 KiB pages that aren't where they were."""
+    """The runs of all tools for one form of the second version. `dwcp --baseline` comes first.
+
+    `changed` is the number of bytes in 4 KiB pages that differ from the first version at the same offset.
+    """
 
     title: str
     size: int
@@ -47,7 +50,9 @@ class DeltaResult:
         return [each for each in self.runs if each.tool not in {tool.name for tool in DWCP_TOOLS}]
 
     def tools_to_rerun(self) -> list[str]:
-        """Ours, and the tools that are nearly as fast or faster; none when there are no such tools."""
+        """Return dwcp and the tools that are faster or nearly as fast, or nothing if there are no such
+        tools.
+        """
         wall = self.runs[0].wall_s
         near = [
             each.tool for each in self.others if wall and each.wall_s and each.wall_s <= wall * CLOSE_RATIO
@@ -69,7 +74,10 @@ class DeltaResult:
 
 
 def measure_deltas(workspace: Workspace) -> Iterator[Section]:
-    """Both ways. Tools that send all of it run only the first time: for them both are the same."""
+    """Measure both forms of the second version.
+
+    Tools that send the whole image run only for the first form, because the form makes no difference to them.
+    """
     images = disk_images.build(workspace.cache_dir, quick=workspace.quick)
     results = []
     for title, second, others in (
@@ -83,7 +91,7 @@ def measure_deltas(workspace: Workspace) -> Iterator[Section]:
 def _measure(
     workspace: Workspace, title: str, first: Path, second: Path, others: Sequence[Tool]
 ) -> DeltaResult:
-    """Ours as often as asked, the others once, and what comes close `EXTRA_RUNS` times more, in turns."""
+    """Run dwcp `--runs` times and the other tools once. Repeat close contests `EXTRA_RUNS` more times."""
     progress(f"second version, {title}")
     before, after = (numpy.memmap(path, dtype="V4096", mode="r") for path in (first, second))
     changed = int(numpy.count_nonzero(before != after)) * 4096

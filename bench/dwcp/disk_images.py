@@ -1,4 +1,4 @@
-"""Two versions of a VM's disk: Debian, and the same with four packages more."""
+"""Build two versions of a VM disk image: a Debian system, and the same system with four more packages."""
 
 from __future__ import annotations
 
@@ -42,8 +42,11 @@ rm -r disk"""
 
 
 class Images(NamedTuple):
-    """`lived` is the first image with the packages' files written into it, everything else where it was.
-    `rebuilt` is a file system made anew of the second tree: files lie elsewhere."""
+    """The first version of the image, and two forms of the second version.
+
+    `updated` is the first image with the new packages written into it, so all other data stays in place.
+    `rebuilt` is a new file system with the same files at different offsets.
+    """
 
     first: Path
     updated: Path
@@ -51,9 +54,14 @@ class Images(NamedTuple):
 
 
 def build(cache_dir: Path, *, quick: bool = False) -> Images:
-    """The images in a folder of `kept`, made when they aren't there: some minutes, root, and Debian's
-    packages. `quick`: of this machine's own /usr/share, to try the benchmark itself. Raises MeasureError
-    where they can't be made."""
+    """Return the images in `cache_dir`, and build them first if necessary.
+
+    Building takes several minutes, and needs root and access to Debian's packages. With `quick`, the images
+    are made from this computer's own files, as a smoke test of the benchmark.
+
+    Raises:
+        MeasureError: The images could not be built.
+    """
     directory = cache_dir / ("image-quick" if quick else "image")
     if not (directory / "finished").is_file():
         shutil.rmtree(directory, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""What transfers have given, as cells of tables, and whether ours is the fastest."""
+"""Format transfer results as table cells, and decide whether dwcp was the fastest tool."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from bench.table import markdown, spread
 from bench.verdict import Verdict
 
 NOISE: Final = 0.05
-"""By how much two medians of the same command may differ on a machine that does nothing else."""
+"""How much two medians of the same command can differ on an otherwise idle computer."""
 _COLUMNS: Final = ("runs", "on the line", "wall", "CPU, sender", "receiver", "peak, sender", "receiver")
 
 
@@ -31,7 +31,7 @@ def table(runs: Iterable[Runs], first_column: str = "tool") -> str:
 
 
 def _format_cpu(runs: Runs, *, digits: int, per_gb: bool = False) -> list[str]:
-    """CPU seconds of both ends."""
+    """Format the CPU seconds of the sender and the receiver."""
     ends = (
         runs.median(lambda run: run.sender.cpu_s / (run.size / 1e9 if per_gb else 1)),
         runs.median(lambda run: run.receiver.cpu_s / (run.size / 1e9 if per_gb else 1)),
@@ -40,12 +40,12 @@ def _format_cpu(runs: Runs, *, digits: int, per_gb: bool = False) -> list[str]:
 
 
 def format_cost(runs: Runs) -> list[str]:
-    """CPU seconds of both ends for each GB of the file, and their memory."""
+    """Format the CPU seconds per GB and the peak memory of the sender and the receiver."""
     return [*_format_cpu(runs, digits=2, per_gb=True), *format_peak_memory(runs)]
 
 
 def format_peak_memory(runs: Runs) -> list[str]:
-    """Memory of both ends, the largest of all runs."""
+    """Format the peak memory of the sender and the receiver, as the maximum over all runs."""
     if not runs.completed:
         return ["-", "-"]
     ends = ([run.sender for run in runs.completed], [run.receiver for run in runs.completed])
@@ -53,14 +53,16 @@ def format_peak_memory(runs: Runs) -> list[str]:
 
 
 def megabits(rate: float) -> str:
-    """Bytes per second as Mbit/s, three figures."""
+    """Format bytes per second as Mbit/s, with one decimal place below 100."""
     value = rate * 8 / 1e6
     return f"{value:.0f}" if value >= 100 else f"{value:.1f}"
 
 
 def format_rate(runs: Runs) -> str:
-    """Median, and the extremes of several runs, in Mbit/s; or why there is none. What was ended at the limit
-    gives a bound."""
+    """Format the median rate and its range in Mbit/s, or the reason why there is none.
+
+    A run that timed out gives an upper bound.
+    """
     if runs.rate is not None:
         rates = [run.rate for run in runs.completed]
         extremes = f" ({megabits(min(rates))}-{megabits(max(rates))})" if len(rates) > 1 else ""
@@ -78,13 +80,13 @@ def format_wire_bytes(runs: Runs) -> str:
 
 
 def reported_values(runs: Runs, key: str) -> str:
-    """What ours said of itself under `key`, from each run, without repeating."""
+    """Format the distinct values of `key` in the JSON output of dwcp's runs."""
     values = [str(last_json(run.stdout).get(key, "?")) for run in runs.completed]
     return ", ".join(dict.fromkeys(values)) or "-"
 
 
 def format_failures(runs: Iterable[Runs], *extra: str) -> str:
-    """A paragraph with all that went wrong, each once, also where other runs went well."""
+    """Return a paragraph that lists each distinct failure, even if other runs of the tool succeeded."""
     outcomes = ((each.tool, outcome) for each in runs for outcome in each.outcomes)
     messages = [
         f"{tool}: {result}"
@@ -96,7 +98,10 @@ def format_failures(runs: Iterable[Runs], *extra: str) -> str:
 
 
 def faster_than_all(goal: str, ours: Runs, others: Sequence[Runs]) -> Verdict:
-    """Against the fastest of the others. One that was ended at its limit is slower when ours took less."""
+    """Compare dwcp with the fastest other tool.
+
+    A tool that timed out counts as slower if dwcp finished within that time.
+    """
     known = {runs.tool: runs.wall_s for runs in others if runs.wall_s is not None}
     wall = ours.wall_s
     if wall is None or not known:
@@ -111,7 +116,7 @@ def faster_than_all(goal: str, ours: Runs, others: Sequence[Runs]) -> Verdict:
 
 
 def no_result_verdict(goal: str, ours: Runs) -> Verdict:
-    """Where a figure is: a transfer of ours that failed loses."""
+    """Return the verdict when a measurement is missing: missed if dwcp failed, and otherwise undecided."""
     return Verdict(goal, False if ours.failed else None, ours.problem or "-")
 
 

@@ -1,11 +1,11 @@
-"""A file from one end to the other with what nobody who verifies it can leave out, and nothing else.
+"""Transfer a file with only the work that any verified transfer must do, as an upper bound for dwcp.
 
     no_protocol.py receive FILE HOST:PORT [CERTIFICATES]
     no_protocol.py send    FILE HOST:PORT [CERTIFICATES]
 
-One thread and one connection for each core; one end reads, hashes and sends, the other receives, hashes and
-writes. Nobody compares the hashes, nothing can be resumed: what this reaches on a machine is what there is to
-reach, and what a transfer takes beyond it is the price of all else that it does.
+Each core gets one thread and one connection. The sender reads, hashes and sends, and the receiver receives,
+hashes and writes. The hashes are not compared, and nothing can be resumed. Any time that a real transfer
+needs beyond this is the cost of its other features.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from dwcp_runtime.process import tls_context
 
 BLOCK: Final = 1 << 20
 _HEADER: Final = struct.Struct("!QHH")
-"""What a connection begins with: bytes of the file, the first block it brings, and how many connections."""
+"""Starts each connection: the file size, the connection's first block, and the number of connections."""
 
 
 def main(role: str, file: str, address: str, certificates: str = "") -> None:

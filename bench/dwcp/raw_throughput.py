@@ -1,4 +1,4 @@
-"""Data that doesn't compress, over every line."""
+"""Measure the throughput for incompressible data on every link profile, against iperf3 and other tools."""
 
 from __future__ import annotations
 
@@ -25,14 +25,13 @@ from bench.verdict import Section, Verdict
 
 OTHER_TOOLS: Final = (SCP, RSYNC, RCLONE, ZSTD)
 TIMEOUT_FACTOR: Final = 2.5
-"""Others are ended after this many times what the line's rate takes for the file."""
+"""Other tools are killed after this multiple of the time that the file takes at the link's rate."""
 EXTRA_RUNS: Final = 2
-"""Further runs of ours and of the limit where one run of each leaves open whether the goal is reached."""
+"""Additional runs of dwcp and iperf3 when one run of each is too close to the goal to decide."""
 CLOSE_MARGIN: Final = 0.05
-"""Shares between a goal and the share of one run that say nothing yet: one run of iperf3 differs from the
-next by as much."""
+"""A share within this margin of the goal is inconclusive, because iperf3 varies this much between runs."""
 HIGH_LOSS: Final = 1e-3
-"""Above it the lower share is asked for."""
+"""Above this packet loss, the lower goal applies."""
 
 _DWCP_TIMEOUT_FACTOR: Final = 5.0
 _STARTUP_SECONDS: Final = 5.0
@@ -40,8 +39,10 @@ _STARTUP_SECONDS: Final = 5.0
 
 @dataclass(frozen=True, kw_only=True)
 class LinkResult:
-    """All that was measured on one line. `flows` are those of iperf3 that gave a figure, `flow_problem` is
-    what the first of the others said."""
+    """All results for one link profile.
+
+    `flows` are the successful iperf3 runs, and `flow_problem` is the error of the first failed one.
+    """
 
     profile: LinkProfile
     ours: Runs
@@ -51,7 +52,7 @@ class LinkResult:
 
     @property
     def median_flows(self) -> list[Flow]:
-        """One for each number of streams and congestion control, with the median of its rates."""
+        """Return one flow with the median rate for each stream count and congestion control algorithm."""
         runs: dict[tuple[int, str], list[float]] = {}
         for flow in self.flows:
             runs.setdefault((flow.streams, flow.congestion), []).append(flow.rate)
@@ -67,7 +68,7 @@ class LinkResult:
 
     @property
     def share(self) -> float | None:
-        """Ours, by wall time, of the limit."""
+        """Return dwcp's rate by wall time, as a share of the best iperf3 rate."""
         rate, best = self.ours.rate, self.best
         return rate / best.rate if rate is not None and best is not None else None
 
@@ -77,7 +78,7 @@ class LinkResult:
 
     @property
     def verdict(self) -> Verdict:
-        """A transfer of ours that failed loses; without iperf3 there is no figure."""
+        """Return the verdict. It is missed if dwcp failed, and undecided without an iperf3 result."""
         if self.share is None:
             lost = self.best is not None and self.ours.failed
             return Verdict(str(self.profile), False if lost else None, self.ours.problem or "no iperf3")
@@ -85,15 +86,17 @@ class LinkResult:
 
 
 def measure_all_links(workspace: Workspace) -> Iterator[Section]:
-    """All that there is after each line. Ours and iperf3 run on every one, whatever the time; the others as
-    long as it lasts, on lines that tell much of their neighbours first."""
+    """Yield the updated section after each link profile, the most representative profiles first.
+
+    dwcp and iperf3 run on every profile. The other tools run only while the time budget lasts.
+    """
     measured: dict[LinkProfile, LinkResult] = {}
     emulator: list[Flow] = []
     with record_errors("the emulator itself", workspace.problems):
         emulator = _emulator_limit(workspace)
     waiting = sorted(workspace.profiles, key=priority)
     while waiting:
-        # On most lines iperf3 tries three numbers of streams.
+        # On most links, iperf3 tries three stream counts.
         ours_s = len(waiting) * (workspace.runs + 3) * (workspace.seconds * 1.2 + 2)
         others_s = len(OTHER_TOOLS) * (workspace.seconds * 1.6 + 2)
         others = time.monotonic() + ours_s + others_s < workspace.deadline
@@ -105,8 +108,10 @@ def measure_all_links(workspace: Workspace) -> Iterator[Section]:
 
 
 def measure_link(workspace: Workspace, profile: LinkProfile, *, others: bool) -> LinkResult:
-    """One line, its tools in turns: ours, iperf3, the others, ours again. Where it is a close call, ours and
-    the limit run `EXTRA_RUNS` times more, in turns."""
+    """Measure one link: dwcp, iperf3, the other tools, and then dwcp again.
+
+    If the result is close to the goal, iperf3 and dwcp alternate for `EXTRA_RUNS` more runs.
+    """
     size = profile.bytes_in(workspace.seconds)
     progress(str(profile))
     limit = workspace.seconds * _DWCP_TIMEOUT_FACTOR + _STARTUP_SECONDS
@@ -161,7 +166,7 @@ def default_congestion_control() -> str:
 
 
 def _dwcp_congestion_control(outcome: Attempt) -> str | None:
-    """What ours said that it had; else BBR where the kernel has it, which is what ours asks for."""
+    """Return the algorithm that dwcp reported. Otherwise return BBR, which dwcp requests, if available."""
     reported = last_json(outcome.stdout).get("congestion") if isinstance(outcome, Transfer) else None
     if isinstance(reported, str) and reported:
         return reported
@@ -245,7 +250,7 @@ def _row(result: LinkResult) -> list[str]:
 
 
 def _reported_rate(run: Transfer) -> float | None:
-    """Bytes per second by our own clock, which starts with the program's work."""
+    """Return the bytes per second by dwcp's own clock, which excludes the startup of Python."""
     elapsed = last_json(run.stdout).get("elapsed")
     return run.size / float(elapsed) if elapsed else None
 

@@ -1,4 +1,4 @@
-"""All that was measured, as one page."""
+"""Render the results of the transfer benchmark as Markdown."""
 
 from __future__ import annotations
 
@@ -27,9 +27,16 @@ def render(
     about: str,
     previous: str = "",
 ) -> str:
-    """Markdown: goals first, then a section for each part. `parts` says what each of them measures; those
-    without a section are named as missing. `before`: an older page, in which only what was found is renewed.
-    `about` goes into each section then: the rest was measured at another time."""
+    """Return the report: the goals first, and then one section for each part.
+
+    Args:
+        parts: The description of every part. Parts without a section are listed as missing.
+        measured: The sections of the parts that ran.
+        problems: The measurements that failed.
+        about: When, where and how the benchmark ran.
+        previous: An earlier report, in which only the measured parts are replaced. Each new section then
+            starts with the first line of `about`, because the others were measured at another time.
+    """
     old = report_file.parse_sections(previous)
     verdicts = [verdict for each in measured.values() for verdict in each.verdicts]
     old_goals = [
@@ -58,7 +65,7 @@ def render(
 
 
 def describe_run(run_info: RunInfo, emulator: str, storage_note: str) -> str:
-    """What the figures depend on, for the head of the page. `files`: a sentence on where files lie."""
+    """Describe the conditions of the run. `storage_note` is a sentence on where the files are stored."""
     tool_versions = {name: metadata.version(name) for name in ("uvloop", "zstandard", "blake3")}
     tool_versions |= {
         program: _version(program) for program in (tool.needs[0] for tool in (*OTHER_TOOLS, *DELTA_TOOLS))

@@ -1,4 +1,4 @@
-"""Figures that transfers have given, and what the page says of them."""
+"""Tests for the formatting of transfer results and for the verdicts that they produce."""
 
 import pytest
 
@@ -33,7 +33,7 @@ def reached(section):
 
 
 def link_result(loss, outcome, *rates, profile=None):
-    """`rates` are those of iperf3, with one stream more each."""
+    """Build a link's result. `rates` are those of iperf3 with 1, 2, ... streams."""
     flows = [Flow(number, rate, "bbr") for number, rate in enumerate(rates, 1)]
     others = [Runs(tool=tool.name) for tool in OTHER_TOOLS]
     return LinkResult(
@@ -70,7 +70,7 @@ def test_failure_is_listed_even_if_other_runs_succeeded():
     ],
 )
 def test_goal_is_90_percent_of_iperf3_up_to_a_loss_of_1e_3_and_80_percent_above(loss, wall, reached, close):
-    # The best flow takes ten seconds for the file.
+    # The best iperf3 flow takes ten seconds for the file.
     result = link_result(loss, wall, SIZE / 20, SIZE / 10)
     assert (result.verdict.reached, result.is_close) == (reached, close)
 

@@ -1,4 +1,4 @@
-"""Files that nothing can make smaller, files that anything can, and whether two files are the same."""
+"""Generate incompressible and compressible test files, and compare files."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _VOCABULARY_SIZE: Final = 50_000
 
 
 def write_random(path: Path, size: int, *, seed: int = 1) -> None:
-    """`size` bytes that don't compress, the same for the same seed (PCG64)."""
+    """Write `size` incompressible bytes. The same seed gives the same bytes (PCG64)."""
     generator = numpy.random.default_rng(seed)
     with path.open("wb") as file:
         for start in range(0, size, _CHUNK_BYTES):
@@ -21,14 +21,16 @@ def write_random(path: Path, size: int, *, seed: int = 1) -> None:
 
 
 def write_text(path: Path, size: int, *, seed: int = 1) -> None:
-    """`size` bytes of words, the same for the same seed, which zstd makes three times smaller. They repeat
-    after 16 MiB, further apart than a block is long."""
+    """Write `size` bytes of random words, which zstd compresses to a third. The seed determines them.
+
+    The text repeats after 16 MiB, which is more than one block.
+    """
     generator = numpy.random.default_rng(seed)
     letters = numpy.frombuffer(b"abcdefghijklmnopqrstuvwxyz", dtype=numpy.uint8)
     words = [
         bytes(generator.choice(letters, length)) for length in generator.integers(2, 12, _VOCABULARY_SIZE)
     ]
-    # Few words are frequent and many are rare, as in languages.
+    # As in natural languages, a few words are frequent and most are rare.
     picked = generator.zipf(1.2, _CHUNK_BYTES // 3) % _VOCABULARY_SIZE
     chunk = b" ".join(map(words.__getitem__, picked.tolist()))[:_CHUNK_BYTES]
     with path.open("wb") as file:
@@ -37,7 +39,7 @@ def write_text(path: Path, size: int, *, seed: int = 1) -> None:
 
 
 def same_content(one: Path, other: Path) -> bool:
-    """Whether both are there with the same content: files, or folders of them."""
+    """Return whether two files, or two directory trees, exist and have the same content."""
     return not subprocess.run(["diff", "-rq", one, other], capture_output=True, check=False).returncode
 
 

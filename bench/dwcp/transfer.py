@@ -1,4 +1,4 @@
-"""One transfer by one tool: what it is given, how both ends are called, what it took."""
+"""Run and measure one transfer with one tool, and verify the received file."""
 
 from __future__ import annotations
 
@@ -31,8 +31,11 @@ SSHD: Final = "{sshd} -D -e -f {secrets}/server -p {port} -o ListenAddress={host
 
 @dataclass(frozen=True, kw_only=True)
 class Task:
-    """`source` is to arrive in an empty folder of the receiver. `old` is a former version of it, which both
-    have. `secrets`: keys and certificates of both ends."""
+    """A transfer of `source` into an empty directory at the receiver.
+
+    `old` is an earlier version that both ends already have. `secrets` contains the keys and certificates of
+    both ends.
+    """
 
     source: Path
     link: Link
@@ -47,11 +50,11 @@ class Task:
 
     @property
     def scratch(self) -> Path:
-        """Empty before each run."""
+        """Return a directory that is emptied before each run."""
         return self.directory / "scratch"
 
     def argv(self, script: str, remote_command: str = "", *, work_dir: Path | None = None) -> list[str]:
-        """What a line of a tool means here."""
+        """Fill in the placeholders of one of a tool's command templates, and return the argv."""
         values: dict[str, object] = {
             "python": sys.executable,
             "sshd": shutil.which("sshd"),
@@ -61,7 +64,7 @@ class Task:
             "secrets": self.secrets,
             "source": self.source,
             "name": self.source.name,
-            # With the slash it is what is in a folder that goes there.
+            # The trailing slash makes rsync copy the contents of the directory.
             "content": f"{self.source}/" if self.source.is_dir() else self.source,
             "inside": str(self.source).lstrip("/"),
             "old": self.old,
@@ -79,21 +82,25 @@ class Task:
 
 @dataclass(frozen=True, kw_only=True)
 class Tool:
-    """How both ends are called. Names in braces are those of `Task.words`, and `{there}` in the client's line
-    is the line `there`, which is for the receiver's shell. The server says that it listens."""
+    """The command templates for the client and the server of a transfer tool.
+
+    `Task.argv` defines the placeholders. `{mine}` is the tool's work directory. In `client`, `{there}`
+    expands to `remote_command`, which runs in the receiver's shell. The server must print "listening on" when
+    it is ready.
+    """
 
     name: str
     client: str
     remote_command: str = ""
     server: str = SSHD
     needs: Sequence[str] = ()
-    """Programs; the version of the first one is told."""
+    """The required programs. The report lists the version of the first one."""
     variables: str = ""
-    """For all of its lines. `{end}` differs between the ends."""
+    """Environment variables for the client, remote and seed commands. `{end}` differs between the ends."""
     seed_script: str = ""
-    """Makes stores in `{mine}` that have the old version. They are kept, and each run has a copy."""
+    """Creates stores in `{mine}` that contain the old version. They are cached, and each run gets a copy."""
     prepare: Callable[[Task], None] = lambda _: None
-    """Not measured, as `first` isn't."""
+    """Runs before each transfer. Like `seed_script`, it is not measured."""
     environment: Callable[[], Mapping[str, str] | None] = lambda: None
 
     def script(self, template: str) -> str:
@@ -101,15 +108,17 @@ class Tool:
 
 
 def copy_old(task: Task) -> None:
-    """Have the old version in the target's place, with its times, as an earlier run has left it."""
+    """Put the old version at the target path with its timestamps, as an earlier transfer would have."""
     if task.old is not None:
         run_command("cp", "-a", "--", task.old, task.target)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Transfer:
-    """Both ends of one transfer. `wire_bytes` is None where the line doesn't count; `said` is what the
-    client wrote on standard output."""
+    """The measurements of both ends of one transfer.
+
+    `wire_bytes` is None if the link does not count bytes. `stdout` is the client's output.
+    """
 
     size: int
     sender: Run
@@ -119,7 +128,7 @@ class Transfer:
 
     @property
     def timed_out(self) -> bool:
-        """Whether it was ended at the limit: the file did not arrive."""
+        """Return whether the sender was killed at the time limit, before the file arrived."""
         return self.sender.timed_out
 
     @property
@@ -132,34 +141,36 @@ class Transfer:
 
 
 Attempt = Transfer | str
-"""Or why there is no figure."""
+"""A measured transfer, or the reason why there is no measurement."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Runs:
+    """All attempts of one tool at the same transfer."""
+
     tool: str
     outcomes: Sequence[Attempt] = ()
 
     @property
     def completed(self) -> list[Transfer]:
-        """Runs in which the file arrived."""
+        """Return the runs in which the file arrived."""
         return [each for each in self.outcomes if isinstance(each, Transfer) and not each.timed_out]
 
     @property
     def failed(self) -> bool:
-        """Whether the tool was run and never did it."""
+        """Return whether the tool was run and never completed a transfer."""
         return bool(self.outcomes) and not self.completed
 
     @property
     def problem(self) -> str:
-        """Why there is no figure; empty where there is one."""
+        """Return the reason why there is no result, or an empty string if there is one."""
         if self.completed:
             return ""
         first = next(iter(self.outcomes), "not run")
         return first if isinstance(first, str) else f"more than {first.wall_s:.0f} s, then ended"
 
     def median(self, metric: Callable[[Transfer], float | None]) -> float | None:
-        """Of the runs that have this figure; None without one."""
+        """Return the median of `metric` over the completed runs that have it, or None if there are none."""
         values = [each for run in self.completed if (each := metric(run)) is not None]
         return statistics.median(values) if values else None
 
@@ -177,7 +188,7 @@ class Runs:
 
 
 def run(tool: Tool, task: Task, *, limit_s: float) -> Attempt:
-    """One transfer; what goes wrong is an outcome too. The arrived file is compared and removed."""
+    """Run one transfer, then verify and remove the received file. Failures are returned as strings."""
     if missing := [program for program in tool.needs if shutil.which(program) is None]:
         return f"{', '.join(missing)}: not found here"
     directories = (task.scratch, task.target.parent)
@@ -243,8 +254,12 @@ def _seeded_stores(tool: Tool, task: Task) -> Path:
 def start_server(
     command: Sequence[str], log: Path, environment: Mapping[str, str] | None = None
 ) -> MeasuredProcess:
-    """A server that has said that it listens. Raises MeasureError when it ends, TimeoutError when it doesn't
-    say so."""
+    """Start a server, and wait until it prints that it is listening.
+
+    Raises:
+        MeasureError: The server exited first.
+        TimeoutError: The server did not become ready in time.
+    """
     server = MeasuredProcess(
         command, output=log, environment=environment, interval_s=MEMORY_SAMPLE_INTERVAL_SECONDS
     )

@@ -1,4 +1,4 @@
-"""A line between two ends: netem where the kernel has it, else the tool that the user names."""
+"""Emulate a WAN link between two network namespaces, with netem or with the tool given by `--wan`."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ _MEBIBYTE: Final = 1 << 20
 
 
 class LinkProfile(NamedTuple):
-    """A line: rate each way in Mbit/s (0: no limit), round-trip time in milliseconds, loss as a probability
-    for each packet."""
+    """The properties of a link.
+
+    The rate applies in each direction, and 0 means unlimited. `loss` is the probability for each packet.
+    """
 
     rate_mbit: float
     rtt_ms: float
@@ -32,13 +34,15 @@ class LinkProfile(NamedTuple):
         return f"{rate}, RTT {self.rtt_ms:g} ms, loss {self.loss:g}"
 
     def bytes_in(self, seconds: float) -> int:
-        """How many bytes the line carries in `seconds`, in whole MiB, at least one."""
+        """Return the bytes that the link carries in `seconds`, rounded to whole MiB and at least 1 MiB."""
         return max(1, round(self.rate_mbit * 1e6 / 8 * seconds / _MEBIBYTE)) * _MEBIBYTE
 
     @property
     def payload_mbit(self) -> float:
-        """The most that TCP can carry on it with Ethernet's usual 1500 bytes for a packet: IPv4 and TCP
-        headers with timestamps take 52 of them. Infinite without a rate limit."""
+        """Return the maximum TCP payload rate, which is infinite without a rate limit.
+
+        The IPv4 and TCP headers with timestamps take 52 bytes of each 1500-byte packet.
+        """
         return self.rate_mbit * (1500 - 52) / 1500 if self.rate_mbit else math.inf
 
 
@@ -49,20 +53,21 @@ MATRIX: Final = tuple(
     for loss in (0, 1e-4, 1e-3, 1e-2)
 )
 IMAGE: Final = LinkProfile(200, 50, 0)
-"""The line over which the second version of an image goes."""
+"""The link for transfers of disk images."""
 QUICK: Final = (IMAGE, LinkProfile(200, 50, 1e-2))
 REPRESENTATIVE: Final = (
     *(LinkProfile(1000, 10, 0), LinkProfile(200, 50, 1e-3)),
     *(LinkProfile(1000, 50, 1e-3), LinkProfile(200, 150, 1e-2)),
 )
-"""Near and clean, far and lossy, and the usual in between: what other tools do differs little on their
-neighbours."""
+"""A short clean link, a long lossy link, and typical ones in between. The other tools perform much the same
+on neighboring profiles.
+"""
 UNLIMITED: Final = LinkProfile(0, 10, 0)
-"""What the emulator itself can carry."""
+"""Used to measure the throughput limit of the emulator itself."""
 
 
 def parse_profile(text: str) -> LinkProfile:
-    """`RATE:RTT:LOSS`, such as `1000:50:1e-3`. Raises ArgumentTypeError that says what is allowed."""
+    """Parse `RATE:RTT:LOSS`, such as `1000:50:1e-3`. Raises ArgumentTypeError if it is invalid."""
     try:
         rate, rtt, loss = map(float, text.split(":"))
     except ValueError:
@@ -77,13 +82,15 @@ def parse_profile(text: str) -> LinkProfile:
 
 
 def priority(profile: LinkProfile) -> tuple[object, ...]:
-    """Sorts lines by what they tell of others: those that stand for their neighbours first, then clean lines
-    and the usual bad one, what lies between them and the worst after that."""
+    """Return a sort key that puts the most informative links first.
+
+    The representative links come first. The rest follow by loss: none, 1e-3, 1e-2, and then any other.
+    """
     return profile not in REPRESENTATIVE, {0: 0, 1e-3: 1, 1e-2: 2}.get(profile.loss, 3), profile
 
 
 _QUEUE_MS: Final = 50.0
-"""Depth of the queue in front of the rate limit."""
+"""Depth of the queue in front of the rate limiter."""
 _PACKET_BYTES: Final = 1500
 
 _NETEM_SCRIPT: Final = """\
@@ -104,7 +111,7 @@ done"""
 
 @dataclass(frozen=True, kw_only=True)
 class Endpoint:
-    """Where commands of one end run, and the address of that end."""
+    """One end of a link: its IP address, and the network namespace in which its commands run."""
 
     address: str
     namespace: str | None = None
@@ -116,15 +123,17 @@ class Endpoint:
 
 @dataclass(frozen=True, kw_only=True)
 class Link:
-    """`a` sends, `b` receives. `device` is that of `a`, None where bytes aren't counted."""
+    """A link on which `a` sends and `b` receives. `device` is the interface of `a`, if it counts bytes."""
 
     a: Endpoint
     b: Endpoint
     device: str | None = None
 
     def wire_bytes(self) -> int | None:
-        """Bytes of packets that `a` has sent and received so far, with IP and TCP headers; a packet that the
-        card would cut into several counts its headers once."""
+        """Return the bytes that `a` has sent and received so far, including IP and TCP headers.
+
+        With segmentation offload, the headers of a large packet count only once.
+        """
         if self.device is None:
             return None
         output = run_command("ip", "-n", self.a.namespace, "-j", "-s", "link", "show", "dev", self.device)
@@ -133,7 +142,7 @@ class Link:
 
     @property
     def receiver_loopback(self) -> Link:
-        """No line at all: both ends where `b` is."""
+        """Return a loopback link with both ends in the namespace of `b`."""
         end = Endpoint(address="127.0.0.1", namespace=self.b.namespace)
         return Link(a=end, b=end)
 
@@ -142,9 +151,13 @@ LOOPBACK: Final = Link(a=Endpoint(address="127.0.0.1"), b=Endpoint(address="127.
 
 
 def select_emulator(wan: str | None) -> str:
-    """What `opened` takes. Raises MeasureError when there is neither."""
+    """Return the emulator to pass to `open_link`: "netem" if it is usable, and otherwise `wan`.
+
+    Raises:
+        MeasureError: Neither is available.
+    """
     probe = "ip link add dwcp-probe type dummy && tc qdisc add dev dwcp-probe root netem delay 1ms"
-    # The namespace goes with the command, and its device with that.
+    # The namespace and its device disappear when the command exits.
     if not subprocess.run(["unshare", "-n", "sh", "-c", probe], capture_output=True, check=False).returncode:
         return "netem"
     if wan:
@@ -156,6 +169,7 @@ def select_emulator(wan: str | None) -> str:
 
 
 def describe(emulator: str) -> str:
+    """Return the name of the emulator for the report."""
     if emulator == "netem":
         return emulator
     return f"`{Path(emulator.split()[0]).name}`, as this kernel has no netem"
@@ -163,10 +177,10 @@ def describe(emulator: str) -> str:
 
 @contextlib.contextmanager
 def open_link(profile: LinkProfile, wan: str) -> Iterator[Link]:
-    """A line of this profile by the named emulator, gone at the end of the context."""
+    """Create a link with this profile using the emulator `wan`, and remove it on exit."""
     with _netem_link(profile) if wan == "netem" else _external_link(profile, wan) as (a, b):
         for end in (a, b):
-            # What the kernel remembers of the other end would let one tool start where the last one ended.
+            # Cached TCP metrics would let each tool start from the state that the previous one reached.
             run_command(*end.prefix, "sysctl", "-qw", "net.ipv4.tcp_no_metrics_save=1")
         route = run_command("ip", "-n", a.namespace, "-j", "route", "get", b.address)
         yield Link(a=a, b=b, device=json.loads(route)[0]["dev"])
@@ -180,13 +194,15 @@ def _netem_link(profile: LinkProfile) -> Iterator[tuple[Endpoint, Endpoint]]:
         yield Endpoint(address="10.99.0.1", namespace=a), Endpoint(address="10.99.0.2", namespace=b)
     finally:
         for name in (a, b):
-            # Its devices go with it.
+            # Deleting a namespace also deletes its devices.
             subprocess.run(["ip", "netns", "del", name], check=False, capture_output=True)
 
 
 def netem_options(profile: LinkProfile) -> str:
-    """What netem does in one direction. Its limit counts packets on their way too, so it holds the delay and
-    the queue."""
+    """Return the netem options for one direction.
+
+    netem's `limit` also counts packets in flight, so it must cover both the delay and the queue.
+    """
     bits = (profile.rate_mbit or 10_000) * 1e6
     limit = math.ceil(bits / 8 * (profile.rtt_ms / 2 + _QUEUE_MS) / 1e3 / _PACKET_BYTES)
     loss = f" loss {profile.loss * 100:g}%" if profile.loss else ""
@@ -196,8 +212,8 @@ def netem_options(profile: LinkProfile) -> str:
 
 @contextlib.contextmanager
 def _external_link(profile: LinkProfile, wan: str) -> Iterator[tuple[Endpoint, Endpoint]]:
-    # The tool takes the line down when its script ends, and the script ends with our end of the pipe,
-    # however we go.
+    # The tool removes the link when its script exits. The script exits when our end of the pipe closes,
+    # however this process terminates.
     script = 'echo "$WAN_A_NS $WAN_B_NS $WAN_A_IP $WAN_B_IP"; exec cat > /dev/null'
     options = ("--rtt", profile.rtt_ms, "--rate", profile.rate_mbit, "--loss", profile.loss)
     command = [*shlex.split(wan), *map(str, (*options, "--queue", _QUEUE_MS)), "--", script]

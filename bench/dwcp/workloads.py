@@ -1,6 +1,6 @@
-"""The smaller parts of the benchmark: each measures something, and tells of it in a section.
+"""The smaller parts of the transfer benchmark, from loopback throughput to transfers behind a load balancer.
 
-What a part measures is apart from what is said of it, so that verdicts can be tested without a transfer.
+Measuring is separate from building a part's report section, so the verdicts can be tested without a transfer.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from bench.table import markdown
 from bench.verdict import Section, Verdict
 
 _TIMEOUT_SECONDS: Final = 60.0
-"""Of a transfer that takes a few seconds."""
+"""For transfers that normally take a few seconds."""
 
 
 def _transfer_section(
@@ -47,8 +47,8 @@ def _transfer_section(
 
 
 def qcow2(workspace: Workspace) -> Iterator[Section]:
-    """An image that the receiver has nothing of. Its content lies in clusters of 64 KiB, between tables."""
-    # Debian's takes minutes to make, so it serves where another part has made it.
+    """Measure the initial transfer of a qcow2 image, whose data is in 64 KiB clusters between tables."""
+    # The Debian image takes minutes to build, so use it only if another part has already built it.
     disk = disk_images.build(
         workspace.cache_dir, quick=workspace.quick or not disk_images.is_built(workspace.cache_dir)
     ).first
@@ -64,7 +64,7 @@ def qcow2(workspace: Workspace) -> Iterator[Section]:
 
 
 def loopback(workspace: Workspace) -> Iterator[Section]:
-    """No line at all: what both ends themselves can do, from memory to memory."""
+    """Measure the throughput of the endpoints themselves, from memory to memory over loopback."""
     size = (256 << 20) if workspace.quick else (2 << 30)
     tools = (
         dwcp.PLAIN,
@@ -151,7 +151,7 @@ def small_directory(workspace: Workspace) -> Iterator[Section]:
 
 
 def _write_tree(root: Path, *, files: int, size: int) -> None:
-    """A hundred files in each folder."""
+    """Write random files, 100 in each subdirectory."""
     for number in range(files):
         path = root / str(number // 100) / str(number)
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -162,10 +162,10 @@ _MANY_FILES: Final = 300_000
 
 
 def many_files(workspace: Workspace) -> Iterator[Section]:
-    """A first copy, from disk to disk."""
+    """Measure the initial transfer of many small files, from disk to disk."""
     source = workspace.disk_dir / "many"
     _write_tree(source, files=_MANY_FILES // (20 if workspace.quick else 1), size=_NIGHTLY_BYTES)
-    # Writing it back must not meet the first run.
+    # Flush now, so that writeback does not slow down the first run.
     run_command("sync", "--file-system", source)
     tools = (dwcp.ARCHIVE, alternatives.RSYNC_ARCHIVE, alternatives.RSYNC_SYNCED)
     runs = replace(workspace, directory=workspace.disk_dir).compare_tools(
@@ -183,7 +183,7 @@ _NIGHTLY_BYTES: Final = 1500
 
 
 def nightly(workspace: Workspace) -> Iterator[Section]:
-    """A tree of which the receiver has all but a few files."""
+    """Measure the sync of a large tree in which only a few files have changed."""
     files = _NIGHTLY_FILES // (20 if workspace.quick else 1)
     tools = (
         dwcp.ARCHIVE,
@@ -191,7 +191,7 @@ def nightly(workspace: Workspace) -> Iterator[Section]:
         alternatives.RSYNC_ALL_ATTRIBUTES,
         alternatives.RCLONE_SYNC,
     )
-    # Not in the place's own memory, where each small file may take a large page.
+    # Avoid the workspace's tmpfs, where each small file can occupy a huge page.
     parent = TMPFS if TMPFS.is_dir() else workspace.disk_dir
     with tempfile.TemporaryDirectory(prefix="dwcp-bench-", dir=parent) as temp_dir:
         old, new = Path(temp_dir, "yesterday"), Path(temp_dir, "tree")
@@ -206,7 +206,7 @@ def nightly(workspace: Workspace) -> Iterator[Section]:
 
 
 def nightly_section(runs: Sequence[Runs]) -> Section:
-    """Ours is the first."""
+    """Build the section for the nightly job. The first of `runs` is dwcp."""
     return _transfer_section(
         f"A nightly job: {_CHANGED_FILES} of {_NIGHTLY_FILES:,} files changed (no line)",
         f"Each has {_NIGHTLY_BYTES} bytes. The receiver has yesterday's tree with its times.",
@@ -219,7 +219,7 @@ _FAST_LINK: Final = LinkProfile(1000, 10, 0)
 
 
 class EncoderResult(NamedTuple):
-    """One kind of content in one place: `chosen` and `raw` are the runs without and with `--level 0`."""
+    """The runs for one kind of content on one link: with adaptive compression, and `raw` with `--level 0`."""
 
     link_name: str
     content: str
@@ -229,7 +229,7 @@ class EncoderResult(NamedTuple):
 
 
 def encoder(workspace: Workspace) -> Iterator[Section]:
-    """Whether choosing how to encode ever costs time beside sending all of it raw, where the link is fast."""
+    """Measure whether adaptive compression is ever slower than no compression on a fast link."""
     results = []
     with wan_link.open_link(_FAST_LINK, workspace.wan) as fast:
         for link_name, link, megabytes in (("loopback", LOOPBACK, 512), (str(_FAST_LINK), fast, 256)):
@@ -279,17 +279,20 @@ def encoder_section(results: Sequence[EncoderResult]) -> Section:
 
 
 _MAX_MEMORY_GROWTH: Final = 1.1
-"""Between the small and the large file; below it the same file twice can differ as much."""
+"""Allowed ratio between the large and the small file. Two runs with the same file can differ this much."""
 
 
 def memory(workspace: Workspace) -> Iterator[Section]:
-    """Whether it grows with the file: from disk to disk, as memory is not to hold the file by another name,
-    and over as many streams each time, as it grows with those."""
+    """Measure whether peak memory grows with the file size.
+
+    The files are on disk, so that no tmpfs holds them in memory. The number of streams is fixed, because
+    memory grows with it.
+    """
     runs_by_size, on_disk = {}, replace(workspace, directory=workspace.disk_dir)
     for size in (1 << 30, 8 << 30):
         size //= 16 if workspace.quick else 1
         with on_disk.random_file(size) as source:
-            # Writing it back must not meet the run that reads it.
+            # Flush now, so that writeback does not slow down the run that reads the file.
             run_command("sync", source)
             outcome = on_disk.transfer(dwcp.FOUR_STREAMS, source, LOOPBACK, limit_s=5 * _TIMEOUT_SECONDS)
         runs_by_size[size] = Runs(tool=dwcp.FOUR_STREAMS.name, outcomes=(outcome,))
@@ -297,7 +300,7 @@ def memory(workspace: Workspace) -> Iterator[Section]:
 
 
 def memory_section(runs_by_size: Mapping[int, Runs]) -> Section:
-    """By the size of the file, the smallest first."""
+    """Build the section on peak memory. The smallest file must come first."""
     rows = [
         (
             f"{size / 2**30:g} GiB",
@@ -339,7 +342,7 @@ def balancer(workspace: Workspace) -> Iterator[Section]:
 
 
 def balancer_section(size: int, runs: Sequence[Runs]) -> Section:
-    """The first is that of one receiver without a balancer."""
+    """Build the section on load balancers. The first of `runs` is a single receiver without one."""
     verdicts = []
     for metric, attribute in (("bytes", "wire_bytes"), ("wall time", "wall_s")):
         first, *rest = (getattr(each, attribute) for each in runs)

@@ -1,4 +1,4 @@
-"""Where a benchmark runs, and how much of it: folders, keys, certificates; tools in turns."""
+"""Set up the directories, SSH keys and certificates of the transfer benchmark, and run tools in them."""
 
 from __future__ import annotations
 
@@ -24,19 +24,20 @@ from tests.fakes.transfer_agent import write_certificate
 
 TMPFS: Final = Path("/dev/shm")
 PAGE_REPORTING_ORDER: Final = Path("/sys/module/page_reporting/parameters/page_reporting_order")
-"""Free memory goes back to the host in pieces of at least this many pages, as a power of two."""
+"""A VM returns free memory to its host in blocks of at least 2 to the power of this many pages."""
 
 _REPORTING_DISABLED: Final = "11"
-"""Larger than any free piece there is (Linux: MAX_PAGE_ORDER is 10 on x86-64 and arm64 with 4 KiB pages)."""
+"""Larger than any free block. Linux's MAX_PAGE_ORDER is 10 on x86-64 and arm64 with 4 KiB pages."""
 
 
 @contextlib.contextmanager
 def tmpfs_directory() -> Iterator[tuple[Path, str]]:
-    """An empty folder in memory, removed afterwards, and what its memory is like, as a sentence.
+    """Yield an empty temporary directory in memory, and a sentence that describes that memory.
 
-    Two things can take more processor time than moving a file, whoever moves it. A tmpfs takes its memory by
-    pages of 4 KiB unless it is told otherwise. And a virtual machine may give free memory back to its host,
-    and fetches it again at the first touch. Both need root to change."""
+    Two effects can cost any tool more CPU time than the transfer itself. By default, a tmpfs allocates 4 KiB
+    pages. A VM may also return free memory to its host, and fault it back in on first access. Both are
+    avoided when running as root.
+    """
     directory = Path(tempfile.mkdtemp(prefix="dwcp-bench-", dir=TMPFS))
     mount = ["mount", "-t", "tmpfs", "-o", "huge=always,mode=0700", "dwcp-bench", str(directory)]
     huge_pages = not subprocess.run(mount, capture_output=True, check=False).returncode
@@ -47,7 +48,7 @@ def tmpfs_directory() -> Iterator[tuple[Path, str]]:
             yield directory, f"Files lie in a tmpfs with {pages} pages; memory that is free {host}."
     finally:
         if huge_pages:
-            # Lazily: a tool that was ended may still have a file open.
+            # Unmount lazily, because a killed tool may still have a file open.
             subprocess.run(["umount", "--lazy", str(directory)], check=False)
         shutil.rmtree(directory, ignore_errors=True)
 
@@ -61,7 +62,7 @@ def _disable_page_reporting() -> Iterator[bool]:
     try:
         with contextlib.suppress(OSError):
             PAGE_REPORTING_ORDER.write_text(_REPORTING_DISABLED)
-        # A kernel may take another value than the one it is given.
+        # Read the value back, because the kernel may not accept it as given.
         yield PAGE_REPORTING_ORDER.read_text().strip() == _REPORTING_DISABLED
     finally:
         with contextlib.suppress(OSError):
@@ -82,7 +83,7 @@ PasswordAuthentication no
 PrintMotd no
 Subsystem sftp internal-sftp
 """
-"""Everything that concerns speed is as the package has it."""
+"""All settings that affect speed keep the package's defaults."""
 
 _SSH_CONFIG: Final = """\
 IdentityFile {0}/user
@@ -95,7 +96,7 @@ BatchMode yes
 
 
 def write_certificates(directory: Path) -> None:
-    """In folders shaped as a Kubernetes TLS Secret."""
+    """Issue certificates for the sender and the receiver, each laid out like a Kubernetes TLS Secret."""
     directory.mkdir(mode=0o700, parents=True)
     ca = trustme.CA()
     for end, name in (("sender", SENDER), ("receiver", RECEIVER)):
@@ -103,7 +104,10 @@ def write_certificates(directory: Path) -> None:
 
 
 def write_ssh(directory: Path) -> None:
-    """`server` and `client` are files that are given by `-f` and `-F`. Without `ssh-keygen` there is none."""
+    """Write SSH keys and the configuration files `server` (for `sshd -f`) and `client` (for `ssh -F`).
+
+    Does nothing if `ssh-keygen` is not installed.
+    """
     if shutil.which("ssh-keygen") is None:
         return
     for name in ("host", "user"):
@@ -112,15 +116,23 @@ def write_ssh(directory: Path) -> None:
     (directory / "server").write_text(_SSHD_CONFIG.format(directory))
     (directory / "client").write_text(_SSH_CONFIG.format(directory))
     if os.getuid() == 0:
-        # Where Debian's sshd goes when it gives up its rights; made by the service, which needn't run.
+        # Debian's sshd needs this directory for privilege separation. The service creates it, but may not be
+        # running.
         Path("/run/sshd").mkdir(mode=0o755, exist_ok=True)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Workspace:
-    """`folder` is in memory where it can be, `disk` on a disk; `kept` stays for the next benchmark. `wan`
-    emulates lines. `seconds` is what a file takes at a line's rate. After `until` (monotonic) nothing begins
-    that can be left out."""
+    """The directories and settings that all parts of the benchmark share.
+
+    Attributes:
+        directory: For temporary files, in memory if possible.
+        disk_dir: For temporary files that must be on a disk.
+        cache_dir: For files that later benchmark runs reuse.
+        wan: The WAN emulator.
+        seconds: How long a file should take at the link's rate.
+        deadline: The monotonic time after which optional measurements are skipped.
+    """
 
     directory: Path
     disk_dir: Path
@@ -133,7 +145,7 @@ class Workspace:
     profiles: Sequence[LinkProfile]
     deadline: float
     problems: list[str] = field(default_factory=list)
-    """What could not be measured, and why."""
+    """The measurements that failed, with their reasons."""
 
     @contextlib.contextmanager
     def random_file(self, size: int) -> Iterator[Path]:
@@ -164,7 +176,7 @@ class Workspace:
     def transfer(
         self, tool: Tool, source: Path, link: Link, *, limit_s: float, old: Path | None = None
     ) -> Attempt:
-        """`source` by one tool over one line into an empty folder."""
+        """Transfer `source` into an empty directory with one tool, and print the outcome."""
         task = Task(source=source, link=link, directory=self.directory, secrets=self.secrets, old=old)
         outcome = run(tool, task, limit_s=limit_s)
         summary = (

@@ -1,4 +1,4 @@
-"""What a benchmark changes on the machine is as before when it ends."""
+"""Tests that the benchmark undoes its changes to the computer."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`python -m bench.operator`: edit to applied, idle writes, memory and cold start, with up to 300 regions."""
+"""`python -m bench.operator`: measure edit latency, idle writes, memory and cold start at scale."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ REGIONS: Final = (3, 30, 300)
 REGIONS_PER_CLUSTER: Final = 100
 IDLE_SECONDS: Final = 20.0
 MAX_COMPARISON_EDITS: Final = 10
-"""Beside Argo CD, which takes seconds for each."""
+"""Limits the comparison with Argo CD, which takes seconds for each edit."""
 
 QUIET_SECONDS: Final = 4.0
-"""After so long without a write everything is applied."""
+"""Everything counts as applied after this long without a write."""
 
 
 def _measure(options: argparse.Namespace) -> Iterator[str]:
@@ -64,6 +64,8 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 
 
 class ScaleBenchmark:
+    """Measures the operator with a real hub API server and a given number of fake regions."""
+
     def __init__(self, supervisor: Supervisor, hub: ControlPlane, regions: int, edits: int) -> None:
         self._supervisor = supervisor
         self._hub = hub
@@ -124,7 +126,7 @@ class ScaleBenchmark:
         return start_operator(self._supervisor, self._hub, f"{name}-{len(self._names)}")
 
     async def _wait_until_steady(self) -> None:
-        """Wait until all platforms are ready and nothing was written for a while."""
+        """Wait until every NovaCronCluster is ready and no write has occurred for `QUIET_SECONDS`."""
         while True:
             quiet = (
                 time.monotonic() - self._fake_regions.written_at >= QUIET_SECONDS
@@ -139,6 +141,7 @@ class ScaleBenchmark:
         return items
 
     async def _edit(self) -> float:
+        """Change the replica count of a random region, and return the seconds until it is applied there."""
         position = random.randrange(len(self._names))
         name = self._names[position]
         self._replicas[name] = self._replicas[name] % 90 + 1

@@ -1,4 +1,4 @@
-"""One region on the real API server, delivered by the operator and then by Argo CD from Git."""
+"""Deploy one region to a real API server, first with the operator and then with Argo CD from Git."""
 
 from __future__ import annotations
 
@@ -25,25 +25,25 @@ from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import Toolchain
 
 NAME: Final = "beside"
-"""Of the platform and of its only region."""
+"""The name of the NovaCronCluster and of its only region."""
 
 HPAS: Final = Kind("autoscaling/v2", "HorizontalPodAutoscaler", names.NAMESPACE)
 APPLICATIONS: Final = Kind("argoproj.io/v1alpha1", "Application", NAMESPACE)
 
 ARGO_PROCESSES: Final = ("argocd-application-controller", "argocd-repo-server", "redis")
-"""Those that deliver."""
+"""The Argo CD processes that take part in a sync."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DeliveryResult:
     tool: str
     edits_s: tuple[float, ...]
-    """From each edit to the changed object."""
+    """Seconds from each edit until the object has changed."""
     memory_bytes: int
 
 
 def start_operator(supervisor: Supervisor, hub: ControlPlane, name: str) -> Process:
-    """As its Deployment runs it, where platforms are applied."""
+    """Start the delivery operator against the hub, as its Deployment would."""
     account = hub.write_service_account(
         supervisor.directory / "account", names.DELIVERY, names.SYSTEM_NAMESPACE
     )
@@ -57,7 +57,7 @@ def start_operator(supervisor: Supervisor, hub: ControlPlane, name: str) -> Proc
 async def compare_with_argocd(
     supervisor: Supervisor, toolchain: Toolchain, hub: ControlPlane, edits: int
 ) -> list[DeliveryResult]:
-    """Both, one after the other. LookupError if Argo CD's definitions can't be had."""
+    """Measure the operator and then Argo CD. Raises LookupError if Argo CD's CRDs are unavailable."""
     crds = load_third_party_crds({"argoproj.io"}, mirror=mirror_directory(None), go=toolchain.go)
     client = kube_client(hub)
     try:
@@ -97,7 +97,7 @@ async def _measure_argocd(supervisor: Supervisor, client: KubeClient, edits: int
 
     async def edit(replicas: int) -> None:
         await asyncio.to_thread(_commit, repository, replicas)
-        # The annotation is what a webhook leads to: Argo CD looks at once.
+        # The refresh annotation has the effect of a webhook: Argo CD checks Git immediately.
         await client.apply(application, _application(repository.url))
 
     durations = await _time_edits(client, edit, edits)
@@ -108,7 +108,7 @@ async def _measure_argocd(supervisor: Supervisor, client: KubeClient, edits: int
 async def _time_edits(
     client: KubeClient, edit: Callable[[int], Awaitable[None]], edits: int
 ) -> tuple[float, ...]:
-    """How long each took. The first one makes the region and isn't counted."""
+    """Return the duration of each edit. An additional first edit creates the region and is not counted."""
     durations = []
     for replicas in range(2, edits + 3):
         started_at = time.monotonic()
@@ -137,7 +137,7 @@ def _single_region_cluster(replicas: int) -> dict[str, Any]:
 
 
 def _commit(repository: GitRepository, replicas: int) -> None:
-    """The same objects in Git. Without their waves, so that Argo CD waits for nothing between them."""
+    """Push the same objects to Git, without sync waves, so that Argo CD does not wait between them."""
     (region,) = regions_from_cluster(_single_region_cluster(replicas))
     possible, _ = without_missing_add_ons(region, frozenset(), None)
     for obj in objects.region_manifests(possible):
@@ -161,7 +161,9 @@ def _application(url: str) -> dict[str, Any]:
 
 
 async def delete_cluster(client: KubeClient, name: str) -> None:
-    """Take a platform away, and leave its objects to whoever comes next."""
+    """Delete a NovaCronCluster without running its finalizers, so that its objects remain for the next
+    run.
+    """
     cluster = await client.get(CLUSTERS.object_path(name))
     patch = {"metadata": {"finalizers": None}}
     await client.merge(CLUSTERS.object_path(name), patch, version=cluster["metadata"]["resourceVersion"])

@@ -1,4 +1,7 @@
-"""Clusters of many regions in one process: they take what is applied, and call each region ready at once."""
+"""Fake the Kubernetes API servers of many regions in one process.
+
+They accept every apply, and immediately report each NovaCronRegion as ready.
+"""
 
 from __future__ import annotations
 
@@ -21,24 +24,24 @@ _HPA_PATH = f"/horizontalpodautoscalers/{names.API_HPA}"
 
 
 class FakeCluster:
-    """One of them, by what its API server has."""
+    """The objects on one region's API server."""
 
     def __init__(self) -> None:
         self.objects: dict[str, dict[str, Any]] = {}
-        """By the path of each."""
+        """Keyed by URL path."""
         self.changed = asyncio.Condition()
         self.hpa_applied: asyncio.Future[float] | None = None
-        """Set to the time at which the API's autoscaler is applied next."""
+        """Resolves to the time at which the API's HorizontalPodAutoscaler is next applied."""
 
 
 class FakeRegions:
-    """Serves them under `/NAME` of one address."""
+    """Serves all fake clusters on one address, each under `/NAME`."""
 
     def __init__(self) -> None:
         self.clusters: dict[str, FakeCluster] = {}
         self.writes = 0
         self.written_at = 0.0
-        """When the last write came."""
+        """The monotonic time of the last write."""
         self._version = 1
 
     async def serve(self, context: ssl.SSLContext) -> str:
@@ -112,7 +115,7 @@ class FakeRegions:
 
 
 def _is_in_collection(path: str, collection: str) -> bool:
-    """Whether an object is in a list, be it of a namespace or of all."""
+    """Return whether the object at `path` belongs to a namespaced or cluster-wide collection."""
     parent = path.rpartition("/")[0]
     return collection in (parent, _NAMESPACE.sub("", parent))
 

@@ -1,4 +1,4 @@
-"""The page with the figures."""
+"""Render the results of the operator benchmark as Markdown."""
 
 from __future__ import annotations
 
@@ -13,26 +13,28 @@ from bench.table import markdown
 from bench.verdict import Verdict, format_verdicts
 
 EDIT_GOAL_SECONDS: Final = 0.1
-"""From an edit to its arrival in the region's cluster, p99 with 30 regions."""
+"""The goal for the p99 time from an edit to its arrival in the region's cluster, with 30 regions."""
 
 MEMORY_GOAL_BYTES: Final = 60 << 20
-"""Of the operator with 300 regions."""
+"""The goal for the operator's memory with 300 regions."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ScaleResult:
+    """The measurements for one number of regions."""
+
     regions: int
     edits_s: tuple[float, ...]
-    """From each edit of the NovaCronCluster to the changed object at the region's API server."""
+    """Seconds from each edit of the NovaCronCluster until the object changed on the region's API server."""
     idle_writes: int
-    """In a minute without a change."""
+    """Writes per minute while nothing changes."""
     memory_bytes: int
     steady_s: float
-    """From the start of a process to its last write, with everything applied before."""
+    """Seconds from a restart of the operator to its last write, when everything was already applied."""
 
 
 def quantile(values: Sequence[float], share: float) -> float:
-    """Of at least one value: the smallest that so large a share doesn't exceed."""
+    """Return the quantile `share` of `values`, without interpolation. `values` must not be empty."""
     return sorted(values)[min(len(values) - 1, int(share * len(values)))]
 
 
@@ -60,7 +62,7 @@ def verdicts(results: Sequence[ScaleResult]) -> list[Verdict]:
 
 
 def render(results: Sequence[ScaleResult], comparison: Sequence[DeliveryResult], about: str) -> str:
-    """All of it. both: the operator and Argo CD with the same region; none if that was not measured."""
+    """Return the report. `comparison` has the results of the operator and Argo CD, if they were measured."""
     edit = ("edit to applied, p50", "p99")
     columns = ("regions", *edit, "writes a minute, idle", "memory", "cold start until steady")
     rows = [

@@ -1,1 +1,1 @@
-"""`novacron diff` beside other ways to see what a pull request changes."""
+"""Benchmark `novacron diff` against other ways to see what a pull request changes. See `__main__.py`."""

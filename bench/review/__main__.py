@@ -55,8 +55,8 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
             ],
         }
         candidates = {name: partial(run, command) for name, command in commands.items()}
-        run_interleaved(candidates, 1)  # fills caches
-        # What is so slow runs once: its spread is small beside what it takes.
+        run_interleaved(candidates, 1)  # Warm the caches.
+        # Run a very slow tool only once, because its variance is small compared with its run time.
         results = run_interleaved(
             candidates,
             options.runs,
@@ -79,18 +79,18 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 
 
 def _write_environments(directory: Path, regions: int) -> None:
-    """Two of half the size: one environment has at most 128 regions."""
+    """Split the regions over two environments, because one environment can have at most 128."""
     first, second = directory / "production.yaml", directory / "second.yaml"
     for file, number in ((first, regions - regions // 2), (second, regions // 2)):
         fleet.write_fleet(number, file)
     data = yaml.safe_load(second.read_text())
-    # One hub would know the clusters of both by the same names, and only Argo CD installs add-ons.
+    # A shared hub would see the same cluster names in both environments, and only Argo CD installs add-ons.
     del data["defaults"]["addOns"]
     second.write_text(yaml.safe_dump({**data, "environment": "second", "argocd": {}}, sort_keys=False))
 
 
 def _concatenate_manifests(root: Path, target: Path) -> int:
-    """All published objects in one file, as dyff wants them; how many there are."""
+    """Write all generated manifests to one file, as dyff requires, and return their number."""
     files = sorted((root / "generated").rglob("*.yaml"))
     target.write_bytes(b"---\n".join(file.read_bytes() for file in files))
     return len(files)

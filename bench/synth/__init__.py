@@ -1,1 +1,5 @@
-"""How long the generator takes, beside other ways to the same objects."""
+"""Benchmark manifest generation against Helm, Kustomize and cdk8s.
+
+Start at `__main__.py`. `fleet.py` prepares NovaCron's input, and `exclusive_fields.py` that of the other
+tools.
+"""

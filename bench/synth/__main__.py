@@ -1,4 +1,6 @@
-"""`python -m bench.synth`: the same objects by helm, kustomize, cdk8s in TypeScript and us, in one table."""
+"""`python -m bench.synth`: generate the same objects with NovaCron, Helm, Kustomize and cdk8s in
+TypeScript.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,7 @@ from tests.harness.toolchain import BINARIES, find_toolchain
 
 _SIZES: Final = (None, 12, 100)
 _SLOW_SECONDS: Final = 60.0
-"""What takes longer is run once: its spread is small beside what it takes."""
+"""A tool that takes longer runs only once, because its variance is small compared with its run time."""
 
 _CHECKS: Final = "schemas, references, semantics, counts, Argo CD"
 
@@ -56,13 +58,13 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 def _measure_fleet(
     directory: Path, regions: int | None, runs: int, limit_s: float
 ) -> Iterator[Sequence[str]]:
-    """A row for each tool."""
+    """Measure all tools on a fleet of one size, and return a table row for each."""
     root = directory / "ours"
     fleet.make_checkout(root)
     fleet.write_fleet(regions, root / "fleet/production.yaml")
     run = partial(measure, output=directory / "output", limit_s=limit_s)
     synth = partial(run, fleet.command(root), environment=environment())
-    # The first run fills what stays from run to run: Python's bytecode and jsii's unpacked packages.
+    # The first run warms the persistent caches: Python's bytecode and jsii's unpacked packages.
     synth()
     objects = read_tree(root)
     size = f"{len(all_objects(objects)):,} in {len(objects) - 1} regions"
@@ -109,7 +111,7 @@ _COLUMNS: Final = ("objects", "tool", "runs", "wall, median (min-max)", "CPU", "
 
 
 def format_runs(runs: Sequence[Run]) -> Sequence[str]:
-    """A run that was ended gives a bound and no time."""
+    """Format the runs as table cells. A timeout gives a lower bound instead of a time."""
     wall_times = [run.wall_s for run in runs]
     timed_out = any(run.timed_out for run in runs)
     wall = f"more than {max(wall_times):.0f} s, then ended" if timed_out else spread(wall_times)

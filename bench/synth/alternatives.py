@@ -1,4 +1,4 @@
-"""The other tools: the input that each of them reads, and how it is called."""
+"""Convert NovaCron's output into input for Helm, Kustomize and cdk8s, and define their commands."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from charts_py.contract import names
 from tests.harness.toolchain import BINARIES, CHECKOUT
 
 Objects = dict[str, list[dict[str, Any]]]
-"""By cluster: `<environment>-<region>`, `<environment>-federation` or `argocd`."""
+"""Keyed by cluster: `<environment>-<region>`, `<environment>-federation` or `argocd`."""
 
 HELM_BRACES: Final = '{{ "{{" }}'
 MODULES: Final = CHECKOUT / ".novacron" / "bench" / "cdk8s-ts"
@@ -25,8 +25,11 @@ _APP: Final = Path(__file__).with_name("cdk8s-ts")
 
 
 def read_tree(root: Path) -> Objects:
-    """Every object under `generated/` and `argocd/` of `root`. Clusters hold objects of the same name, which
-    kustomize refuses in one list: each gets its cluster's name appended."""
+    """Read every object under `generated/` and `argocd/` in `root`.
+
+    Different clusters have objects of the same name, which Kustomize rejects in one list. Each generated
+    object therefore gets its cluster's name appended.
+    """
     by_cluster: Objects = {}
     for file in sorted(root.glob("generated/*/*/**/*.yaml")):
         environment, region, layer = file.relative_to(root / "generated").parts[:3]
@@ -66,15 +69,17 @@ def _write_kustomization_per_cluster(objects: Objects, directory: Path) -> None:
 
 
 def _write_cdk8s_app(objects: Objects, directory: Path) -> None:
-    """Each object an `ApiObject` of one app."""
+    """Write a cdk8s app that creates one `ApiObject` for each object."""
     shutil.copytree(_APP, directory)
     (directory / "node_modules").symlink_to(MODULES / "node_modules")
     (directory / "objects.json").write_text(json.dumps(objects))
 
 
 def _write_objects(objects: Sequence[dict[str, Any]], directory: Path, braces: str = "{{") -> list[str]:
-    """A file for each; their names. `braces`: what a template doesn't take for its own, as alerts and
-    ApplicationSets have braces of their own."""
+    """Write one file for each object, and return the file names.
+
+    `braces` replaces `{{`. Alerts and ApplicationSets contain such braces, which a template must escape.
+    """
     directory.mkdir(parents=True)
     files = {f"{number:05}.yaml": manifest for number, manifest in enumerate(objects)}
     for name, manifest in files.items():
@@ -84,7 +89,7 @@ def _write_objects(objects: Sequence[dict[str, Any]], directory: Path, braces: s
 
 
 class Alternative(NamedTuple):
-    """`put` writes its input into a new folder."""
+    """A competing tool. `write_input` writes its input into a new directory."""
 
     name: str
     checks: str
@@ -103,7 +108,7 @@ ALTERNATIVES: Final = (
         lambda objects, directory: _write_kustomization(all_objects(objects), directory),
         "{tools}/kubectl kustomize {folder}",
     ),
-    # What takes long in one list need not be in one.
+    # Kustomize is slow with one long list, and users can split it.
     Alternative(
         "kubectl kustomize, a list per region",
         "identities that occur twice in a region",
@@ -120,8 +125,11 @@ ALTERNATIVES: Final = (
 
 
 def install_cdk8s() -> None:
-    """The pinned packages, when the lock isn't what they were installed from. Raises CalledProcessError when
-    npm can't."""
+    """Install the pinned npm packages, unless they were already installed from the current lock file.
+
+    Raises:
+        CalledProcessError: npm failed.
+    """
     MODULES.mkdir(parents=True, exist_ok=True)
     stamp, lock = MODULES / ".installed", (_APP / "package-lock.json").read_text()
     if not stamp.is_file() or stamp.read_text() != lock:

@@ -1,4 +1,4 @@
-"""Our own runs: fleet files of any size, and the three cases that a user meets."""
+"""Prepare NovaCron's side of the benchmark: fleet files of any size, and the cases that a user encounters."""
 
 from __future__ import annotations
 
@@ -16,8 +16,10 @@ from tests.harness.toolchain import CHECKOUT
 
 
 def write_fleet(regions: int | None, target: Path) -> None:
-    """`fleet/production.yaml` as it is, or with as many `regions`, which repeat its own in turn. Each
-    repetition has names, hosts and buckets of its own."""
+    """Write `fleet/production.yaml` to `target`, either unchanged or scaled to `regions` regions.
+
+    Scaling repeats the original regions. Each repetition gets unique names, hosts and buckets.
+    """
     text = (CHECKOUT / "fleet" / "production.yaml").read_text()
     if regions is not None:
         fleet = yaml.safe_load(text)
@@ -28,14 +30,14 @@ def write_fleet(regions: int | None, target: Path) -> None:
         ]
         names = {region["name"] for region in fleet["regions"]}
         for region in fleet["regions"]:
-            # The last repetition may lack the region that copies of machines go to.
+            # The last repetition may lack the region that VMs are replicated to.
             region["vms"] = [each for each in region.get("vms", ()) if each["to"] in names]
         text = yaml.safe_dump(fleet, sort_keys=False)
     target.write_text(text)
 
 
 def change_one_field(fleet: Path) -> None:
-    """Another minimum of API replicas in the first region: one value of one region."""
+    """Change a single value: the minimum number of API replicas in the first region."""
     data = yaml.safe_load(fleet.read_text())
     api = data["regions"][0]["api"]
     api["minReplicas"] = api["minReplicas"] + 1 if api["minReplicas"] < 50 else 20
@@ -43,16 +45,16 @@ def change_one_field(fleet: Path) -> None:
 
 
 def _renamed(region: dict[str, Any], regions: list[dict[str, Any]], number: int) -> dict[str, Any]:
-    """`region` with the number in every name that one of `regions` has, so that none is used twice."""
+    """Return a copy of `region` with `number` appended to every region name, which makes the names unique."""
     text = json.dumps(region)
     for other in regions:
         text = text.replace(other["name"], f"{other['name']}-{number}")
-    # Secrets lie in the region of AWS that gave the name.
+    # The secrets stay in the AWS region that the original name refers to.
     return {"secrets": {"aws": {"region": region["name"]}}, **json.loads(text)}
 
 
 def make_checkout(root: Path) -> None:
-    """A folder with everything that `novacron synth` needs beside the fleet file."""
+    """Create a directory with everything that `novacron synth` needs except the fleet file."""
     (root / "fleet").mkdir(parents=True)
     shutil.copytree(CHECKOUT / "schemas", root / "schemas")
 
@@ -79,7 +81,7 @@ CASES: Final[Mapping[str, Callable[[Path], object]]] = {
         root / "fleet/production.yaml"
     ),
 }
-"""What is done before each run and isn't measured. Each finds the tree that the one before it left."""
+"""The unmeasured preparation for each case. Each case starts from the output of the previous one."""
 
 APP_CASES: Final[Mapping[str, Callable[[Path], object]]] = {
     "novacron synth with a user's app, empty checkout": _remove_output,

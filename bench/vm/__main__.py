@@ -1,4 +1,4 @@
-"""`python -m bench.vm`: copies of machines and starts from them, beside what others do."""
+"""`python -m bench.vm`: measure VM replication, failover and failback against other methods."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PARTS: Final = {
     "home": failover.FAILBACK_TITLE,
     "all": failover.SITE_FAILOVER_TITLE,
 }
-"""In the order of the page."""
+"""In the order of the report."""
 
 PROGRAMS: Final[Mapping[str, Sequence[str]]] = {
     "copies": ("libvirtd", "virtnbdbackup", "rsync", "ip", "mkfs.xfs"),
@@ -63,7 +63,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
 def _with_run_info(
     measure: Callable[[Supervisor], Iterator[Section]], wan: str, run_info: RunInfo
 ) -> Iterator[tuple[Section, str]]:
-    """`wan` stands for the line, where there is one."""
+    """Pair each section with a description of its run. `wan` names the WAN emulator, if the part uses one."""
     setup = [f"{run_command('qemu-system-x86_64', '--version').splitlines()[0]}."]
     if wan:
         tool_versions = "; ".join(

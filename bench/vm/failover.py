@@ -1,5 +1,6 @@
-"""Machines that start from their copies: how soon one answers, what it sends home afterwards, and how soon
-many are up."""
+"""Measure failover and failback: the time until a VM boots, the bytes sent back, and the time for many
+VMs.
+"""
 
 from __future__ import annotations
 
@@ -28,40 +29,42 @@ FAILBACK_TITLE: Final = "The way home"
 SITE_FAILOVER_TITLE: Final = "From nothing to all up"
 
 DOWNLOAD_TIMEOUT_SECONDS: Final = {20: 600, 200: 120}
-"""How long the raw disk may take, by GiB of the disk."""
+"""The timeout for downloading the raw disk, by disk size in GiB."""
 
 MAX_DOWNLOAD_GIB: Final = 25
-"""What a raw disk may take here: it is given up then, too."""
+"""The download of a raw disk is also aborted when it reaches this size."""
 
 DATA_MIB: Final = 300
 MAX_SHARE: Final = 0.1
 MAX_TIME_RATIO: Final = 1.25
-"""By how much two times may differ that are to be the same."""
+"""Two times count as equal up to this ratio."""
 
 RUNTIME_S: Final = 60
 VM_COUNT: Final = 20
 
 ProtectOutput = Mapping[str, Any]
-"""What `dwcp protect` says of a copy."""
+"""The JSON that `dwcp protect` prints for a recovery point."""
 
 
 class BootTime(NamedTuple):
-    """How long a machine took that was started from a copy."""
+    """How long a VM took to start from a recovery point."""
 
     downloaded: float
-    """Seconds until the disk was here and checked."""
+    """Seconds until the disk was downloaded and verified."""
     booted: float | None
-    """Seconds until the machine said that it is up; None: it was given up before, after `here` seconds."""
+    """Seconds until the VM reported that it was up. None if the download was aborted after `downloaded`
+    seconds.
+    """
     fetched: float = 1.0
-    """The share of the disk that was here by then."""
+    """The share of the disk that had been downloaded by then."""
 
 
 BootTimes = Mapping[int, BootTime]
-"""By GiB of the disk."""
+"""Keyed by disk size in GiB."""
 
 
 def measure_boot_time(supervisor: Supervisor, runs: int) -> Iterator[Section]:
-    """By the region's commands, and by its raw disk."""
+    """Compare a failover with the region's start script to a download of the raw disk."""
     thin, raw = {}, {}
     for number, gibibytes in enumerate(DOWNLOAD_TIMEOUT_SECONDS):
         progress(f"boot time of a VM with {gibibytes} GiB")
@@ -71,7 +74,7 @@ def measure_boot_time(supervisor: Supervisor, runs: int) -> Iterator[Section]:
             vm = site.start(site.create_images(mebibytes=gibibytes << 10, random=DATA_MIB))
             times = []
             for run in range(runs):
-                # What the store has read once it knows.
+                # Use a new recovery point each time, because the replica store caches what it has read.
                 site.protect(vm)
                 started_at = time.monotonic()
                 process = site.fail_over_to_qemu(region, str(run)).process
@@ -91,7 +94,7 @@ def _wait_for_output(process: Process, text: str) -> float:
 
 
 def _boot_from_raw_disk(site: Site, region: Region, gibibytes: int) -> BootTime:
-    """What somebody does who has a copy's raw disk: fetch it, check it, start it."""
+    """Download the raw disk of the newest recovery point, verify it, and boot it."""
     url = f"{region.url}/v1/vms/{site.name}/points/{region.vm(site.name)['newest']['point']}"
     directory = site.supervisor.directory / f"{site.name}-raw"
     directory.mkdir()
@@ -149,7 +152,7 @@ def boot_time_section(thin: BootTimes, raw: BootTimes, runs: int) -> Section:
 
 
 def measure_failback(supervisor: Supervisor) -> Iterator[Section]:
-    """What a machine sends home that ran elsewhere for a while, beside its first copy."""
+    """Compare the bytes that a VM sends back after a failover with those of its initial sync."""
     results = {}
     for number, (load, kernel_args) in enumerate(LOADS.items()):
         progress(f"failback, {load}")
@@ -170,7 +173,9 @@ def measure_failback(supervisor: Supervisor) -> Iterator[Section]:
 
 
 def failback_section(results: Mapping[str, Sequence[ProtectOutput]]) -> Section:
-    """Of each load the first copy, and one after the machine had run elsewhere."""
+    """Build the failback section. Each workload has its initial sync and its first sync after the
+    failover.
+    """
     verdicts, rows = [], []
     for load, (first, failback) in results.items():
         share = failback["sent"] / first["sent"]
@@ -188,7 +193,7 @@ def failback_section(results: Mapping[str, Sequence[ProtectOutput]]) -> Section:
 
 
 def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
-    """Many machines by one command, and by hand, one after the other."""
+    """Compare `dwcp recover` for many VMs with starting them one after another."""
     site = Site(supervisor=supervisor, guest=build_guest(), name="all")
     source, target = Datacenter(site, "home"), Datacenter(site, "there")
     region = target.region
@@ -226,7 +231,7 @@ def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
 
 
 def _start_sequentially(region: Region, host: Libvirt) -> None:
-    """By the region's commands, the next machine when the one before is up."""
+    """Run the region's start script for each VM, and wait until it is up before starting the next."""
     for name in region.vms():
         region.fail_over(host, name)
         count_at_boot(host.console(name), seconds=600)

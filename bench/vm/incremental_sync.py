@@ -1,4 +1,4 @@
-"""One more copy of a running machine, by `dwcp protect` and by virtnbdbackup with rsync."""
+"""Measure an incremental sync of a running VM with `dwcp protect`, and with virtnbdbackup plus rsync."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from tests.vm import guest
 TITLE: Final = "One more copy of a running machine"
 IDLE: Final = "idle"
 LOADS: Final = {IDLE: "", "a busy database": "pages=64"}
-"""By name, what the guest is told."""
+"""The guest's kernel arguments for each workload."""
 
 AFTER_CRASH: Final = "idle, but QEMU was killed before"
 SYNC_INTERVAL_SECONDS: Final = 10.0
 MAX_LAG_SECONDS: Final = 2.0
-"""Of a copy of an idle machine, on arrival."""
+"""The goal for the replication lag of an idle VM, measured when the recovery point arrives."""
 
 _METRICS: Final[Mapping[str, Callable[[SyncResult], float]]] = {
     "bytes": lambda each: each.wire,
@@ -33,7 +33,7 @@ _METRICS: Final[Mapping[str, Callable[[SyncResult], float]]] = {
 }
 
 Results = Mapping[str, Mapping[str, Sequence[SyncResult]]]
-"""By load and way; ours is the first."""
+"""Keyed by workload and then by tool. dwcp comes first."""
 
 
 def measure(supervisor: Supervisor, *, wan: str, runs: int) -> Iterator[Section]:
@@ -42,7 +42,7 @@ def measure(supervisor: Supervisor, *, wan: str, runs: int) -> Iterator[Section]
     guest_image, number = guest.build_guest(), itertools.count()
     with wan_link.open_link(wan_link.IMAGE, wan) as link:
         for load, kernel_args in LOADS.items():
-            # Each has a machine of its own: virtnbdbackup takes none that has checkpoints of others.
+            # Each tool gets its own VM, because virtnbdbackup refuses a VM with foreign checkpoints.
             for tool in (DwcpReplicator, VirtnbdbackupReplicator):
                 progress(f"{load}: {tool.name}")
                 with record_errors(f"{load}: {tool.name}", problems), supervisor.scope():
@@ -55,7 +55,7 @@ def measure(supervisor: Supervisor, *, wan: str, runs: int) -> Iterator[Section]
                     if load == IDLE:
                         host.crash_and_restart()
                         results.setdefault(AFTER_CRASH, {})[tool.name] = [replicator.full_sync()]
-    # Of what only one of them could do there is no row.
+    # Omit a workload that only one of the tools completed.
     yield section({load: each for load, each in results.items() if len(each) > 1}, problems)
 
 

@@ -1,5 +1,4 @@
-"""A host with a machine under libvirt at one end of a line, and two ways to copy that to the other end again
-and again."""
+"""A libvirt host with one VM, and two tools that repeatedly replicate the VM across an emulated WAN link."""
 
 from __future__ import annotations
 
@@ -27,10 +26,10 @@ from tests.vm.qemu_vm import Console
 
 DISK_MIB: Final = 1024
 CONTENT_MIB: Final = 256
-"""Of what can't be made smaller."""
+"""Incompressible data on the disk."""
 
 VOLUME_MIB: Final = 8192
-"""Of the receiver. It takes only what is written to it."""
+"""The size of the receiver's volume, which is a sparse file."""
 
 VM: Final = "web-1"
 
@@ -39,16 +38,21 @@ ON_VOLUME: Final = 'mount -o loop "$1" "$2" && shift 2 && exec "$@"'
 TIMEOUT_SECONDS: Final = 600.0
 POLL_INTERVAL_SECONDS: Final = 0.005
 SETTLE_SECONDS: Final = 0.5
-"""What a copy of ours has left to do at its host after it has arrived."""
+"""Time for `dwcp protect` to finish its work on the host after a recovery point has arrived."""
 
 _DWCP: Final = (sys.executable, "-m", "dwcp_runtime.cli.dwcp")
 _ENVIRONMENT: Final = {"PYTHONPATH": str(CHECKOUT)}
 
 
 class SyncResult(NamedTuple):
-    """What one more copy of a machine took. `seconds` is from the begin to the arrival, `age` from the
-    instant of the copy to then, `cpu` the CPU seconds of all programs at the host that copy. `wire`: bytes on
-    the line, both ways, with headers."""
+    """The cost of one sync.
+
+    Attributes:
+        wire: Bytes on the link in both directions, including headers.
+        seconds: Time from the start of the sync to the arrival of the recovery point.
+        age: Time from the snapshot to the arrival.
+        cpu: CPU seconds of all replication processes on the host.
+    """
 
     wire: int
     seconds: float
@@ -57,7 +61,7 @@ class SyncResult(NamedTuple):
 
 
 class Host:
-    """`load` is given to the guest with its kernel."""
+    """A libvirt host that runs one VM. `load` is passed to the guest as kernel arguments."""
 
     def __init__(self, supervisor: Supervisor, guest: Guest, link: Link, name: str, *, load: str) -> None:
         self.supervisor = supervisor
@@ -83,13 +87,15 @@ class Host:
 
     @property
     def prefix(self) -> Sequence[str]:
-        """What goes before a command there. It becomes the command: no process stays around it."""
+        """Return the prefix that runs a command on this host. It execs the command, so no wrapper remains."""
         inside = [arg for arg in self._libvirt.prefix if arg != "--pid"]
         return [*self.link.a.prefix, *inside]
 
     def receiver_prefix(self, mount_point: Path) -> Sequence[str]:
-        """What goes before a command at the other end, which finds an empty volume in a new folder. Its file
-        system is that of a new region's store. The volume goes with the command."""
+        """Return the prefix that runs a command at the far end, with an empty volume at `mount_point`.
+
+        The volume uses XFS, like the replica store of a new region. It is unmounted when the command exits.
+        """
         mount_point.mkdir()
         volume = mount_point.with_suffix(".volume")
         with volume.open("wb") as file:
@@ -99,14 +105,14 @@ class Host:
         return [*self.link.b.prefix, *mounted]
 
     def wire_bytes(self) -> int:
-        """Bytes on its line so far."""
+        """Return the bytes that the link has carried so far."""
         return self.link.wire_bytes() or 0
 
     def virsh(self, *args: str) -> str:
         return self._libvirt.virsh(*args)
 
     def crash_and_restart(self) -> None:
-        """Kill the machine, and start it again: nobody knows what has changed."""
+        """Kill the VM and start it again, which loses its dirty bitmaps."""
         script = f"kill -9 $(cat /run/libvirt/qemu/{VM}.pid)"
         run_command(*self._libvirt.prefix, "sh", "-c", script)
         while "shut off" not in self.virsh("domstate", VM):
@@ -116,7 +122,7 @@ class Host:
 
 
 class DwcpReplicator:
-    """`dwcp protect` as a service, and the receiver at the other end. The state stays from run to run."""
+    """`dwcp protect` as a service, with `dwcp receive` at the far end. Its state persists between runs."""
 
     name: Final = "dwcp protect"
 
@@ -139,11 +145,13 @@ class DwcpReplicator:
         host.supervisor.wait_ready(process, lambda: "listening on" in process.log.read_text())
 
     def full_sync(self) -> SyncResult:
-        """A first copy, or one after which nobody knows any more what has changed."""
+        """Measure an initial sync, or a sync after the dirty bitmaps were lost."""
         return self._run_syncs(1, every=1)[0]
 
     def incremental_syncs(self, count: int, *, every: float) -> Sequence[SyncResult]:
-        """So many more copies, without the first one of the process: it runs for months."""
+        """Measure `count` incremental syncs. Skip the first of the process, because a service runs for
+        months.
+        """
         return self._run_syncs(count + 1, every=every)[1:]
 
     def _run_syncs(self, count: int, *, every: float) -> Sequence[SyncResult]:
@@ -186,7 +194,7 @@ def _read_results(output: Path, sender: MeasuredProcess, count: int) -> Iterator
 
 
 class VirtnbdbackupReplicator:
-    """`virtnbdbackup` to a folder of the host, and rsync from there."""
+    """`virtnbdbackup` into a directory on the host, followed by rsync to the far end."""
 
     name: Final = "virtnbdbackup, rsync"
 
@@ -213,8 +221,10 @@ class VirtnbdbackupReplicator:
         host.supervisor.wait_ready(process, lambda: not subprocess.run(probe, capture_output=True).returncode)
 
     def full_sync(self) -> SyncResult:
-        """A first copy, or one after which nobody knows any more what has changed. The receiver's old files
-        serve rsync."""
+        """Measure an initial sync, or a sync after the dirty bitmaps were lost.
+
+        rsync can reuse the old files at the receiver.
+        """
         shutil.rmtree(self._spool, ignore_errors=True)
         for name in self._host.virsh("checkpoint-list", VM, "--name").split():
             if name.startswith("virtnbdbackup"):
@@ -235,7 +245,8 @@ class VirtnbdbackupReplicator:
         socket.unlink(missing_ok=True)
         options = ("-n", "-z", "-f", str(socket))
         backup = ["virtnbdbackup", "-d", VM, "-l", level, "-o", str(self._spool), *options]
-        # It keeps the kernel and the first files with each copy. Other machines have those on their disks.
+        # virtnbdbackup saves the kernel and the initramfs with every backup. Exclude them, because ordinary
+        # VMs have them on their disks.
         excludes = [f"--exclude={path.name}.*" for path in (host.guest.kernel, host.guest.initramfs)]
         sync = ["rsync", "-a", "--delete", *excludes, f"{self._spool}/", self._destination]
         script = f"{shlex.join(backup)} && {shlex.join(sync)}"
@@ -249,7 +260,7 @@ class VirtnbdbackupReplicator:
 
 
 class _SnapshotTimer(threading.Thread):
-    """When the socket is there by which the disks are read, they are as of then."""
+    """Records when the NBD socket appears, which is the point in time of virtnbdbackup's snapshot."""
 
     def __init__(self, socket: Path) -> None:
         super().__init__(daemon=True)

@@ -1,4 +1,4 @@
-"""`python -m tests.vm`: real machines, copied while they run."""
+"""`python -m tests.vm`: run the replication and failover scenarios on real VMs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.vm.site import SCENARIOS, Site
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run every scenario; exit 1 when one failed, 2 when nothing could be started."""
+    """Run the selected scenarios. Return 1 if one failed, and 2 if none could be started."""
     parser = argparse.ArgumentParser(
         prog="python -m tests.vm",
         description="Test replication and failover with real QEMU VMs.",

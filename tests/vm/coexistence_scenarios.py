@@ -1,4 +1,6 @@
-"""Copies are made while another program works with the same machine, in an order that a seed draws."""
+"""Replicate a VM while another tool runs block jobs, snapshots and freezes on it, in a seeded random
+order.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ STEPS = 24
 STEPS_PER_CHECK = 8
 
 REFUSALS = re.compile("is busy|Need a root block node|Permission conflict|is used as")
-"""What QEMU says to others as long as a copy is made, as it does beside any job. They try again."""
+"""Errors that QEMU returns to other tools during a sync, as it does during any block job. The tools retry."""
 
 
 @scenario("replication leaves no block nodes in QEMU when the sender is killed")
@@ -74,12 +76,12 @@ def replicates_alongside_other_tool(site: Site, *, by_drive: bool) -> None:
 
 
 def _start_sender(site: Site, vm: QemuVm) -> Process:
-    # Slow enough that most steps fall into a copy.
+    # Limit the rate, so that most steps happen during a sync.
     return site.start_sender(vm, "--every", "1", "--rate", "2M")
 
 
 def _random_step(other: OtherTool, rng: random.Random) -> str:
-    """What was done, in words."""
+    """Make the other tool perform one random action, and return its description."""
     if other.is_frozen:
         other.thaw()
         return "thaw"
@@ -102,7 +104,7 @@ def _random_step(other: OtherTool, rng: random.Random) -> str:
 
 
 def _check_recovery_point(site: Site, vm: QemuVm, other: OtherTool) -> None:
-    """A copy is made once nobody else works: it is the disk, and nothing of ours is left."""
+    """Stop the other tool, sync, and check that the recovery point equals the disk and no nodes remain."""
     if other.is_frozen:
         other.thaw()
     if other.has_job:
@@ -118,7 +120,10 @@ def _check_recovery_point(site: Site, vm: QemuVm, other: OtherTool) -> None:
 
 
 def _leftover_nodes(other: OtherTool) -> Sequence[str]:
-    """Nodes of ours that have to do with a disk. QEMU never frees others for which it refused a stream."""
+    """Return the names of dwcp's block nodes that remain in QEMU.
+
+    After QEMU has refused a stream job, it never frees some nodes. Only those attached to a disk count then.
+    """
     children = {
         each["node-name"]: each.get("parent", {}).get("node-name")
         for each in other.monitor.execute("query-blockstats", query_nodes=True)

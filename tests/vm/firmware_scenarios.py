@@ -1,4 +1,4 @@
-"""What a machine keeps beside its disks comes along: the variables of its UEFI, and what its TPM holds."""
+"""Check that a VM's UEFI variables and TPM state are replicated with its disks, and survive a failover."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ from tests.vm.qemu_vm import QemuVm
 from tests.vm.site import Region, Site, scenario
 
 SETVAR_COMMAND: Final = "setvar NovaCron -guid 3f2a1c9e-5d4b-4e8f-9a61-0b7c2d8e4f10"
-"""A command of UEFI's shell, which shows the value in the order of its bytes. UEFI's own names are taken."""
+"""A UEFI shell command that prints the variable's value in byte order. It has its own GUID, because UEFI's
+names are reserved.
+"""
 FIRMWARE: Final = Path("/usr/share/OVMF/OVMF_CODE_4M.fd")
 PASSWORD: Final = "of-old"
 SECRET_UUID: Final = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
@@ -47,7 +49,7 @@ DOMAIN_XML: Final = """\
 """
 
 ENDORSEMENT_KEY_HANDLE: Final = 0x81010001
-"""Where a TPM keeps its endorsement key, by the TCG's EK Credential Profile."""
+"""The persistent handle of the endorsement key, according to the TCG EK Credential Profile."""
 
 
 @scenario("failover under libvirt keeps UEFI variables and TPM state, and sets a new display password")
@@ -122,8 +124,10 @@ def _terminal(host: Libvirt, name: str) -> Path:
 
 
 class UefiShell:
-    """UEFI's own, which a machine without a system ends up in. What is typed and what it shows may be one
-    terminal, or files."""
+    """The UEFI shell, which a VM without an operating system boots into.
+
+    Its input and output can be one terminal or two files.
+    """
 
     def __init__(self, input_path: Path, output_path: Path) -> None:
         self._input = os.open(input_path, os.O_WRONLY | os.O_APPEND | os.O_NOCTTY)
@@ -132,7 +136,7 @@ class UefiShell:
         self.run("")
 
     def run(self, command: str) -> str:
-        """Type it once the shell asks for one, and return all that it says to that."""
+        """Type a command, wait for the next prompt, and return the output."""
         if command:
             self._text = ""
             os.write(self._input, f"{command}\r".encode())
@@ -184,7 +188,7 @@ def _tpm_state_file(host: Libvirt, name: str) -> Path:
 
 
 def endorsement_key(state: Path) -> bytes:
-    """The public part, as a TPM tells it that has this state."""
+    """Start swtpm with this state, and return its response with the public endorsement key."""
     with tempfile.TemporaryDirectory() as directory:
         shutil.copy(state, directory)
         path = Path(directory) / "socket"
@@ -195,7 +199,7 @@ def endorsement_key(state: Path) -> bytes:
             wait_until("the TPM listens", path.exists, seconds=30)
             with socket.socket(socket.AF_UNIX) as tpm:
                 tpm.connect(str(path))
-                # TPM2_ReadPublic, without a session: TPM 2.0 Library, Part 3.
+                # TPM2_ReadPublic without a session. See TPM 2.0 Library, Part 3.
                 tpm.sendall(struct.pack(">HIII", 0x8001, 14, 0x173, ENDORSEMENT_KEY_HANDLE))
                 response = tpm.recv(4096)
         finally:

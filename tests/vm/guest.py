@@ -1,8 +1,8 @@
-"""A small real machine for tests, made of Debian's packages: a kernel, and first files that count.
+"""Build a small Linux guest for tests from Debian packages: a kernel, and an initramfs that writes a counter.
 
-Each second the guest writes the next number and the time to each of its disks, one after the other, and to
-its console. So a copy tells how old it is, and whether its disks are of one moment: the number of a later
-disk is the same as that of an earlier one, or one less.
+Every second, the guest writes the next number and the time to each disk in turn, and the number to its
+console. A recovery point therefore reveals its age, and whether its disks were captured at the same time: a
+later disk must have the same number as an earlier one, or one less.
 """
 
 from __future__ import annotations
@@ -21,8 +21,9 @@ from tests.harness.toolchain import CHECKOUT
 
 CACHE: Final = CHECKOUT / ".novacron" / "vm"
 MAX_TIMESTAMP_LAG_SECONDS: Final = 3
-"""Seconds by which the last time on a disk may lie before its instant: one between two writes, one because
-whole seconds are written, and one because the guest sets its clock by whole seconds."""
+"""How far the last timestamp on a disk can precede the snapshot: one second between writes, one because
+timestamps are whole seconds, and one because the guest sets its clock in whole seconds.
+"""
 
 PROGRAMS: Final = (
     "qemu-system-x86_64",
@@ -52,10 +53,10 @@ MODULES: Final = (
     "sd_mod",
     "virtio_scsi",
 )
-"""Drivers that aren't in the kernel itself, in the order in which they can be loaded."""
+"""Drivers that are not built into the kernel, in load order."""
 
 AGENT_PORT: Final = "org.qemu.guest_agent.0"
-"""What the port of the guest agent is called."""
+"""The name of the guest agent's virtio-serial port."""
 
 INIT_SCRIPT: Final = r"""#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -101,20 +102,20 @@ done
 
 @dataclass(frozen=True, kw_only=True)
 class Guest:
-    """What starts a machine, whatever its disks hold."""
+    """The kernel and the initramfs that boot a test VM, regardless of what its disks contain."""
 
     kernel: Path
     initramfs: Path
 
 
 def missing_requirements() -> str | None:
-    """Why no machine can be made here, and what to do."""
+    """Return a message that names the missing programs and how to install them, or None."""
     absent = [program for program in PROGRAMS if _which(program) is None]
     return f"{', '.join(absent)} not found; apt-get install {PACKAGES}" if absent else None
 
 
 def build_guest() -> Guest:
-    """Made once in a checkout: the packages come from the machine's own Debian."""
+    """Return the guest, which is built once per checkout from this computer's Debian repositories."""
     version = hashlib.sha256(INIT_SCRIPT.encode()).hexdigest()[:12]
     guest = Guest(kernel=CACHE / "kernel", initramfs=CACHE / f"first-files-{version}")
     if not guest.initramfs.exists():
@@ -126,7 +127,7 @@ def build_guest() -> Guest:
 def _build(guest: Guest) -> None:
     packages, root = CACHE / "packages", CACHE / "root"
     packages.mkdir(parents=True)
-    # The kernel for clouds is small. Its newest version is what this package needs.
+    # The cloud kernel is small. This metapackage depends on its newest version.
     dependencies = _run("apt-cache", "depends", "linux-image-cloud-amd64")
     kernel = re.search(r"Depends: (linux-image-\S+)", dependencies)
     assert kernel, dependencies
@@ -165,7 +166,7 @@ def _build(guest: Guest) -> None:
 
 
 def make_disk(path: Path, *, mebibytes: int = 16, random: int = 0) -> None:
-    """A disk for a guest, as qcow2, with a file of so many random MiB."""
+    """Create a qcow2 disk with an ext4 file system that contains `random` MiB of random data."""
     raw = path.with_suffix(".raw")
     with raw.open("wb") as file:
         file.truncate(mebibytes << 20)
@@ -180,11 +181,10 @@ def make_disk(path: Path, *, mebibytes: int = 16, random: int = 0) -> None:
 
 
 def read_counter(disk: Path) -> Sequence[tuple[int, int]]:
-    """What the guest has written to a raw disk: numbers, and the seconds since 1970 when it did. The disk
-    stays as it is."""
+    """Return the (number, Unix time) pairs that the guest wrote to a raw disk, without modifying the disk."""
     copy = disk.with_name(f"{disk.name}.mended")
     shutil.copy(disk, copy)
-    # As a boot does it after a power cut.
+    # Replay the journal, as a boot after a power failure would.
     _run("e2fsck", "-p", copy, codes=(0, 1))
     text = _run("debugfs", "-R", "cat /count", copy)
     copy.unlink()
@@ -192,7 +192,7 @@ def read_counter(disk: Path) -> Sequence[tuple[int, int]]:
 
 
 def _which(program: str) -> str | None:
-    # mkfs lies where only root looks.
+    # mkfs is in an sbin directory, which is only on root's PATH.
     return shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
 
 

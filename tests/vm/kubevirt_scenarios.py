@@ -1,4 +1,4 @@
-"""A machine whose disk is a volume of a cluster: the region's operator has it copied."""
+"""Replicate a KubeVirt VM through the region's operator, and boot it from its recovery point."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from tests.vm.qemu_vm import start
 from tests.vm.site import Site, run_json, scenario
 
 BOOT_MESSAGE: Final = "boots by itself"
-"""What a disk says on the first serial port, which its firmware starts."""
+"""The text that the disk's boot sector prints to the first serial port."""
 
 _BOOT_CODE: Final = bytes.fromhex(
     "31c0 8ed8 be1f7c fc ac 84c0 74f7 88c4 bafd03 ec a820 74fb baf803 88e0 ee ebe9"
 )
-"""Writes the text behind it to the port, again and again."""
+"""x86 code that prints the text after it to the serial port, in an endless loop."""
 
 
 @scenario("a KubeVirt VM that the operator replicates boots from its recovery point")
@@ -72,7 +72,7 @@ def boots_from_recovery_point(site: Site) -> None:
 
 
 def _check_drill_and_failover(site: Site, store: Path) -> None:
-    """For who asks the region, for a drill, and for whoever recovers it."""
+    """Check that the API, a drill and a failover treat the recovery point like that of any other VM."""
     assert site.drill("--from", store, "--expect", BOOT_MESSAGE)["by"] == "console"
     shutil.copytree(store, site.received_dir)
     region = site.start_region()
@@ -88,6 +88,6 @@ def _check_drill_and_failover(site: Site, store: Path) -> None:
 
 
 def _make_bootable(disk: Path) -> None:
-    """Its file system leaves the first 1024 bytes to that."""
+    """Write a boot sector. ext4 leaves the first 1024 bytes free for it."""
     with disk.open("r+b") as file:
         file.write((_BOOT_CODE + f"{BOOT_MESSAGE}\r\n\0".encode()).ljust(510, b"\0") + b"\x55\xaa")

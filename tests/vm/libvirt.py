@@ -1,4 +1,7 @@
-"""A libvirtd of a test's own, as root: it sees its folders where any other has them, and nobody else does."""
+"""Run a private libvirtd for a test, as root.
+
+A mount namespace puts its directories at the standard paths without affecting the host.
+"""
 
 from __future__ import annotations
 
@@ -33,21 +36,24 @@ stdio_handler = "file"
 END
 libvirtd & wait
 """
-"""Security drivers and control groups are the machine's own, and a test must leave them alone."""
+"""Security drivers and cgroups are disabled, because they belong to the host and a test must not change
+them.
+"""
 
 
 STATE_DIR = Path("/var/lib/libvirt")
 
 
 class Libvirt:
-    """Runs commands where this libvirtd is the machine's."""
+    """A simulated host: a libvirtd in its own mount and PID namespaces."""
 
     def __init__(self, supervisor: Supervisor, name: str) -> None:
         if os.geteuid() != 0 or not shutil.which("libvirtd"):
             raise StepSkippedError("needs root, and Debian's libvirt-daemon-system")
         self.directory = supervisor.directory / f"{name}-libvirt"
         self.directory.mkdir()
-        # Its machines are nobody's children. They end with the shell, which buries them, too.
+        # QEMU processes are daemonized. The shell is PID 1 of the namespace, so it reaps them and they die
+        # with it.
         command = ["unshare", "--mount", "--pid", "--mount-proc", "--fork", "--kill-child"]
         command += ["--propagation", "private", "sh", "-c", SCRIPT, "sh", str(self.directory)]
         self._process: Process = supervisor.start(f"{name}-libvirtd", command)
@@ -55,7 +61,7 @@ class Libvirt:
 
     @property
     def prefix(self) -> Sequence[str]:
-        """What goes before a command."""
+        """Return the prefix that runs a command on this host."""
         parent = self._process.handle.pid
         init_pid = Path(f"/proc/{parent}/task/{parent}/children").read_text().strip()
         return ["nsenter", "--mount", "--pid", f"--target={init_pid}", f"--wd={Path.cwd()}"]
@@ -66,13 +72,13 @@ class Libvirt:
         return result.stdout if result.returncode == 0 else ""
 
     def destroy(self) -> None:
-        """Kill it with all its machines, and remove what it had."""
+        """Kill libvirtd and all its VMs, and delete its files."""
         os.killpg(self._process.handle.pid, signal.SIGKILL)
         self._process.handle.wait()
         shutil.rmtree(self.directory)
 
     def console(self, name: str) -> Console:
-        """That of a domain that writes it to a file."""
+        """Return the console of a domain whose serial port writes to a file."""
         match = re.search(r"<serial type='file'>\s*<source path='([^']+)'", self.virsh("dumpxml", name))
         assert match, self.virsh("dumpxml", name)
         path = Path(match[1])
@@ -89,7 +95,9 @@ class Libvirt:
         kernel_args: str = "",
         has_network: bool = False,
     ) -> Console:
-        """With a network it has no guest agent."""
+        """Define and start a domain. With `has_network`, it has a network interface instead of a guest
+        agent.
+        """
         console = self.directory / f"{name}.console"
         definition = self.directory / f"{name}.xml"
         definition.write_text(_domain_xml(guest, name, disks, console, kernel_args, has_network))

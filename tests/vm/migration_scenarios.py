@@ -1,5 +1,7 @@
-"""A machine goes on at another place and comes home: because its own one is gone, or by one command. No
-number that it wrote is missing, and an old host that comes back replaces nothing."""
+"""Move a VM to another site and back, by failover and failback or by planned migration with `dwcp move`.
+
+The scenarios check that no write is lost, and that a returning old host replaces no recovery points.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,7 @@ from tests.vm.site import CHECKOUT_ENV, Region, Site, count_at_boot, run_json, s
 from tests.vm.ssh import start_sshd
 
 STATIC_DATA_MIB: Final = 20
-"""MiB on the machine's disk that nobody writes to."""
+"""Random data on the VM's disk that is never modified."""
 
 TARGET_HOST: Final = "kvm-2.example"
 
@@ -57,7 +59,7 @@ def failover_and_failback(site: Site) -> None:
 
 
 def _fail_over(site: Site, region: Region, suffix: str) -> QemuVm:
-    """The machine as the region's commands start it. It goes on from no earlier than the region had said."""
+    """Start the VM with the region's script, and check that its data is as recent as the region reported."""
     newest = region.vm(site.name)["newest"]
     vm = site.fail_over_to_qemu(region, suffix)
     vm.wait_for_count()
@@ -71,7 +73,7 @@ def _fail_over(site: Site, region: Region, suffix: str) -> QemuVm:
 
 @scenario("planned migration to another host and back loses no writes")
 def migration_and_back(site: Site) -> None:
-    """`site` has what receives elsewhere."""
+    """Migrate a VM and migrate it back. `site` replicates to the remote region."""
     remote_region, (home, home_region) = site.start_region(), site.start_second_region()
     old, new = site.libvirt("-old"), site.libvirt("-new")
     site.install_kernel(old)
@@ -134,7 +136,7 @@ def _assert_no_writes_lost(before: Console, after: Console) -> None:
 def _move_command(
     site: Site, region: Region, source: Libvirt, target: Libvirt | None = None
 ) -> tuple[list[str], Mapping[str, str]]:
-    """With the environment in which `ssh` finds the new host."""
+    """Return the `dwcp move` command, and an environment in which `ssh` reaches the target host."""
     command = [
         "move" if each == "protect" else each
         for each in site.protect_command(source, *region.options, "--json")

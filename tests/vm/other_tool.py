@@ -1,6 +1,6 @@
-"""Another program that works with a machine: it makes backups, mirrors and snapshots, and freezes the guest.
+"""Simulate a third-party tool that backs up, mirrors, snapshots and freezes a VM through QMP.
 
-It checks what it made: a backup has to be the disk as it was, byte for byte.
+It verifies its own results: a backup must equal the disk at the time it started, byte for byte.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from tests.harness.wait import wait_until
 from tests.vm.qemu_vm import QemuVm
 
 JOB_BYTES_PER_SECOND = 2 << 20
-"""Bytes per second: a job goes on until it is told to end."""
+"""Slow enough that a job keeps running until the test ends it."""
 
 
 class QmpError(Exception):
@@ -27,7 +27,7 @@ class QmpError(Exception):
 
 
 class QmpConnection:
-    """Commands and their answers as JSON, one a line: QEMU and its guest agent speak so."""
+    """A connection to QEMU's monitor or guest agent, which both exchange one JSON object per line."""
 
     def __init__(self, path: Path, *, seconds: float = 120) -> None:
         self._socket = socket.socket(socket.AF_UNIX)
@@ -58,7 +58,7 @@ class QmpConnection:
 
 
 def _connect_agent(path: Path) -> QmpConnection:
-    """The guest agent, past the answers that others didn't wait for."""
+    """Connect to the guest agent, and skip the responses that earlier clients left unread."""
     connection = QmpConnection(path)
     connection.write("guest-sync", id=(number := secrets.randbelow(1 << 30)))
     while connection.read().get("return") != number:
@@ -67,14 +67,18 @@ def _connect_agent(path: Path) -> QmpConnection:
 
 
 class OtherTool:
-    """`by_drive`: it names the disk by its drive, as QEMU's older commands do, else by its node."""
+    """Runs one block job at a time on the VM's first disk.
+
+    With `by_drive`, it addresses the disk by drive name, as older QMP commands do. Otherwise it uses the node
+    name.
+    """
 
     def __init__(self, vm: QemuVm, image: Path, *, by_drive: bool) -> None:
         self._vm = vm
         self._by_drive = by_drive
         self._file_count = 0
         self._directory = image.parent
-        # From the first image to the one that is written to, with the names of their nodes.
+        # The backing chain from the base to the active image, as (node name, path).
         self._chain = [("disk-a", image)]
         self._end_job: Callable[[bool], None] | None = None
         self.is_frozen = False
@@ -101,7 +105,7 @@ class OtherTool:
         return name, self._directory / f"{self._vm.qmp.stem}-{name}.qcow2"
 
     def end_job(self, *, complete: bool) -> None:
-        """End its job: `gently` lets it finish, else it is cancelled."""
+        """Let the current job finish if `complete` is true, and otherwise cancel it."""
         assert self._end_job
         end, self._end_job = self._end_job, None
         end(complete)
@@ -143,12 +147,12 @@ class OtherTool:
                 self.monitor.execute("job-complete", id=name)
                 self._dismiss(name)
                 self._chain = [(name, target)]
-                # The disk that it had is free, unless somebody still holds it.
+                # The old disk is now unused, unless another client still holds it.
                 with suppress(QmpError):
                     self.monitor.execute("blockdev-del", node_name="disk-a")
                 return
             with self.paused():
-                # It is told to stop when both are the same.
+                # Canceling a ready mirror stops it when source and target are identical.
                 self.monitor.execute("block-job-cancel", device=name)
                 self._dismiss(name)
                 self._assert_same(self.export_disk(), target)
@@ -198,7 +202,7 @@ class OtherTool:
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """The machine stands still, and its files have all that it wrote."""
+        """Pause the VM, so that its image files contain all its writes."""
         self.monitor.execute("stop")
         try:
             yield
@@ -206,7 +210,7 @@ class OtherTool:
             self.monitor.execute("cont")
 
     def export_disk(self) -> Path:
-        """What the disk of a machine that stands still has."""
+        """Export the disk of the paused VM to a raw file, and return its path."""
         _, exported = self._new_image("content")
         image = self._chain[-1][1]
         subprocess.run(["qemu-img", "convert", "-U", "-O", "raw", str(image), str(exported)], check=True)
@@ -231,7 +235,7 @@ class OtherTool:
         wait_until(f"{name} is ready", lambda: self._job(name)["status"] == "ready", seconds=180)
 
     def _finish(self, name: str, complete: bool) -> bool:
-        """Whether it did all that it had to do. It may be over before it is told anything."""
+        """End a job, and return whether it succeeded. It may have finished already."""
         with suppress(QmpError):
             if complete:
                 self.monitor.execute("block-job-set-speed", device=name, speed=0)

@@ -1,5 +1,7 @@
-"""What `dwcp protect` promises its host, with real machines and a real receiver. What becomes of copies is a
-matter of `region_scenarios`."""
+"""Check how `dwcp protect` affects its host and VMs, with real VMs and a real receiver.
+
+`region_loss_scenarios.py` covers what happens to the recovery points afterwards.
+"""
 
 from __future__ import annotations
 
@@ -152,7 +154,7 @@ def snapshot_revert(site: Site) -> None:
 
 
 class Host:
-    """One with machines, and with services that copy them."""
+    """A libvirt host with several VMs, and the `dwcp protect` services that replicate them."""
 
     def __init__(self, site: Site) -> None:
         self.site = site
@@ -174,7 +176,7 @@ class Host:
         )
 
     def wait_for_points(self, name: str, *, count: int = 1) -> None:
-        """Wait for so many further copies."""
+        """Wait for `count` new recovery points of a VM."""
         before = self._point_paths(name)
         wait_until(
             f"{name} is replicated", lambda: len(self._point_paths(name) - before) >= count, seconds=120
@@ -204,12 +206,12 @@ def protect_all_vms(site: Site) -> None:
     new_vm = host.start("web")
     new_vm.wait_for_count()
     host.wait_for_points("web")
-    # It ends without a word.
+    # A VM that stops must not cause an error message.
     host.libvirt.virsh("destroy", "web")
     host.wait_for_points("db", count=3)
     assert "no recovery point" not in service.log.read_text(), service.log.read_text()
 
-    # Whoever names a machine has it, and hears of the others.
+    # A service for one named VM takes it over from `--all`, and reports the VMs that are not replicated.
     replace(site, name="db").protect(host.libvirt, *host.state)
     dedicated = host.start_service("db")
     wait_until(

@@ -1,5 +1,7 @@
-"""Hosts with Proxmox VE, as far as others see them: files below a folder, and machines that are started as
-Proxmox starts its own, by `src/test/cfg2cmd` of its qemu-server. It speaks to them as its QMPClient.pm does.
+"""Simulate a Proxmox VE host: its configuration, lock and socket files under one directory, and real VMs.
+
+The QEMU command lines follow `src/test/cfg2cmd` in Proxmox's qemu-server, and QMP is used as in its
+QMPClient.pm.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from tests.vm.qemu_vm import QemuVm
 from tests.vm.site import CHECKOUT_ENV, DWCP_COMMAND, Site, run_json
 
 LOCK_TIMEOUT_SECONDS: Final = 10
-"""Proxmox waits so long for the lock of a machine."""
+"""How long Proxmox VE waits for a VM's lock."""
 
 QEMU_COMMAND: Final = """\
 qemu-system-x86_64 -accel tcg -name web-{number},debug-threads=on -no-shutdown
@@ -73,12 +75,12 @@ class ProxmoxHost:
         self._commands: dict[int, list[str]] = {}
 
     def command(self, site: Site, *args: str) -> list[str]:
-        """`dwcp protect` on this host."""
+        """Return the `dwcp protect` command for this host."""
         options = (f"127.0.0.1:{site.port}", "--insecure", "--state", str(self.root / "state"))
         return ["env", f"DWCP_PROXMOX_ROOT={self.root}", *DWCP_COMMAND, "protect", *args, *options]
 
     def protect(self, site: Site, vmid: int, *args: str, code: int = 0) -> dict[str, Any]:
-        """Make one copy, and return what its line of JSON says."""
+        """Create one recovery point, and return the JSON output."""
         return run_json(self.command(site, str(vmid), "--once", "--json", *args), code)
 
     def protect_all(self, site: Site) -> None:
@@ -93,7 +95,10 @@ class ProxmoxHost:
         drives: bool = False,
         kernel_args: str = "",
     ) -> QemuVm:
-        """It counts when this returns. `drives`: its disks are as with a machine type before 10.0."""
+        """Start a VM, and wait until it is counting.
+
+        With `drives`, disks are attached with `-drive`, as for machine types before 10.0.
+        """
         kernel = ["-kernel", str(guest.kernel), "-initrd", str(guest.initramfs)]
         kernel += ["-append", f"console=ttyS0 quiet panic=-1 {kernel_args}"]
         names = {"number": vmid, "uuid": uuid4(), "arguments": shlex.join(kernel)}
@@ -117,7 +122,7 @@ class ProxmoxHost:
         return self._config_dir / f"{vmid}.conf"
 
     def migrate(self, vmid: int, to: ProxmoxHost) -> QemuVm:
-        """Have it go on there while it runs."""
+        """Live-migrate a VM to the host `to`."""
         socket_path = to.root / "migration"
         command = [each.replace(str(self.root), str(to.root)) for each in self._commands[vmid]]
         with self.locked(vmid):
@@ -138,7 +143,7 @@ class ProxmoxHost:
         return vm
 
     def qmp(self, vmid: int, command: str, *, seconds: float = 60, **arguments: Any) -> Any:
-        """By a connection for this command alone."""
+        """Run a QMP command over a new connection."""
         with closing(QmpConnection(self._run_dir / f"{vmid}.qmp", seconds=seconds)) as monitor:
             monitor.read()
             monitor.execute("qmp_capabilities")
@@ -146,7 +151,7 @@ class ProxmoxHost:
 
     @contextmanager
     def locked(self, vmid: int) -> Iterator[None]:
-        """As before Proxmox changes a machine."""
+        """Hold the VM's lock, as Proxmox VE does before it changes a VM."""
         started_at = time.monotonic()
         with (self._lock_dir / f"lock-{vmid}.conf").open("a") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
@@ -166,7 +171,7 @@ class ProxmoxHost:
 
     @contextmanager
     def poll_status(self, vmid: int) -> Iterator[None]:
-        """Ask how the machine is each second. Nobody may wait for 3 seconds."""
+        """Query the VM's status every second, and fail if any query takes 3 seconds or more."""
         stop, latencies = threading.Event(), []
 
         def poll() -> None:

@@ -1,4 +1,4 @@
-"""What `dwcp protect` promises a host with Proxmox VE, with real machines that are started as its own."""
+"""Check `dwcp protect` on a simulated Proxmox VE host, with real VMs that are started as Proxmox VE does."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.vm.proxmox import ProxmoxHost
 from tests.vm.site import CHECKOUT_ENV, Site, scenario
 
 MIN_QEMU_VERSION = 10
-"""Machines of Proxmox VE have I/O threads, and older ones don't stand it."""
+"""Proxmox VE VMs have I/O threads, which older QEMU versions cannot replicate safely."""
 
 
 def _host(site: Site, name: str = "") -> ProxmoxHost:

@@ -1,4 +1,4 @@
-"""A test's machine under a plain QEMU."""
+"""Start a test VM under plain QEMU, and follow its counter on the console."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.vm.guest import AGENT_PORT, Guest
 
 
 class Console:
-    """What a machine prints, in a file."""
+    """The console output of a VM, read from a file."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -24,12 +24,12 @@ class Console:
 
     @property
     def count(self) -> int:
-        """The last number that it has written; 0 before the first."""
+        """Return the last number that the VM has written, or 0 before the first."""
         matches = re.findall(r"vm: count (\d+)", self.text)
         return int(matches[-1]) if matches else 0
 
     def wait_for_count(self, *, beyond: int | None = None) -> int:
-        """Wait until it writes a higher number, and return that."""
+        """Wait until the counter exceeds `beyond`, by default its current value, and return it."""
         threshold = self.count if beyond is None else beyond
         wait_until(
             f"the VM counts beyond {threshold}",
@@ -41,7 +41,7 @@ class Console:
 
 
 class QemuVm(Console):
-    """A QEMU with its monitor's socket, one for other programs, and that of its guest agent."""
+    """A QEMU process with its sockets: QMP for dwcp, a second QMP for other tools, and the guest agent."""
 
     def __init__(self, process: Process, qmp: Path, second_qmp: Path, agent: Path) -> None:
         super().__init__(process.log)
@@ -62,8 +62,11 @@ def start(
     drives: bool = False,
     kernel_args: str = "",
 ) -> QemuVm:
-    """Start a machine; it counts some seconds later. `agent`: with a guest agent. `io_thread`: its disks have
-    one of their own. `drives`: others know its disks by the names of drives, not by those of nodes."""
+    """Start a VM, which begins to count a few seconds later.
+
+    `agent` adds the guest agent, and `io_thread` gives the disks an I/O thread. With `drives`, the disks have
+    drive names instead of node names.
+    """
     sockets = [supervisor.directory / f"{name}.{each}" for each in ("qmp", "others", "agent")]
     command = f"""qemu-system-x86_64 -accel tcg -m 256 -nodefaults -no-user-config -display none -no-reboot
         -serial stdio -kernel {guest.kernel} -initrd {guest.initramfs}

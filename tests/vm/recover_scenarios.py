@@ -1,4 +1,4 @@
-"""A region is gone with all of its machines, and one command starts them elsewhere."""
+"""Fail over or drill all VMs of a lost region with one `dwcp recover` command."""
 
 from __future__ import annotations
 
@@ -74,8 +74,11 @@ def drill(site: Site) -> None:
 
 
 def _replicate_and_lose_vms(site: Site, *, has_network: bool = False) -> tuple[Region, Sequence[str]]:
-    """Copies of three machines that are gone, the database last by its name. In a network, the others are
-    ready when they reach the database."""
+    """Replicate a database VM and two other VMs, destroy them, and return the region and the VM names.
+
+    The database sorts last by name. With `has_network`, the others report ready once they reach the database.
+    Without it, a fourth VM runs under plain QEMU.
+    """
     region = site.start_region(BOOT_ORDER)
     names = [f"db-{site.name}", f"a-{site.name}", f"b-{site.name}"]
     old = site.libvirt()
@@ -87,7 +90,7 @@ def _replicate_and_lose_vms(site: Site, *, has_network: bool = False) -> tuple[R
         vm_site.protect(old)
         old.virsh("destroy", name)
     if not has_network:
-        # One was no libvirt's: here it gets a console that is a terminal.
+        # This VM does not come from libvirt, so its console is a pty after the failover.
         plain = replace(site, name=f"c-{site.name}")
         names.append(plain.name)
         vm = plain.start_new_vm()

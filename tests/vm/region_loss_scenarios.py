@@ -1,4 +1,4 @@
-"""What somebody can rely on whose region is gone: asked and started is the other region alone."""
+"""Fail over a VM after its region is lost, using only the API and the replica store of the other region."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.vm.site import Region, Site, count_at_boot, scenario
 from tests.web_ui.harness import browser, copy_failover_script, sign_in
 
 POINT_COUNT: Final = 50
-"""As many copies are looked at."""
+"""The number of recovery points that the consistency scenario checks."""
 
 
 def _script_from_api(region: Region, site: Site) -> Path:
@@ -75,7 +75,7 @@ def _delete_disks(site: Site) -> None:
 
 
 def _assert_resumes_from(site: Site, console: Console, instant: float) -> None:
-    """The copy runs, and had all that was written until just before the instant."""
+    """Check that the VM runs, and has everything that was written until just before `instant`."""
     console.wait_for_count()
     last, written = read_counter(site.newest_point().disk("vda"))[-1]
     assert last == count_at_boot(console)
@@ -86,7 +86,7 @@ def _assert_resumes_from(site: Site, console: Console, instant: float) -> None:
 
 
 def _replicate_and_lose_domain(site: Site, *disks: Path) -> Region:
-    """A region with a copy of a machine of libvirt, which is gone with its host."""
+    """Return a region with a recovery point of a libvirt VM whose host has been destroyed."""
     region = site.start_region()
     old, _ = site.start_domain(disks)
     site.protect(old)
@@ -103,7 +103,7 @@ def lost_region_under_libvirt(site: Site) -> None:
     site.install_kernel(new)
     region.fail_over(new, site.name)
     _assert_resumes_from(site, new.console(site.name), instant)
-    # It brings the mark of its start.
+    # The VM carries the failover ID from its start, so its recovery points are not marked as diverged.
     result = site.protect(new)
     assert result["late"] is None, result
     assert region.vm(site.name)["newest"]["point"] == result["point"]
@@ -119,7 +119,7 @@ def instant_recovery(site: Site) -> None:
     console = new.console(site.name)
     console.wait_for_count()
     new.virsh("destroy", site.name)
-    # It needs nothing of the region any more.
+    # The VM no longer depends on the region.
     new.virsh("start", site.name)
     wait_until("the VM restarts", lambda: re.search(r"up, last count [1-9]", console.text), seconds=180)
     assert "points/" not in new.virsh("dumpxml", site.name)
@@ -152,7 +152,7 @@ def another_distribution(site: Site) -> None:
 
 
 def _make_domain_foreign(record: Path) -> None:
-    """The machine comes from a newer host of another distribution."""
+    """Rewrite the domain XML as if the VM came from a newer host of another distribution."""
     fields = json.loads(record.read_text())
     definition = re.sub(r"machine='[^']+'", "machine='pc-q35-rhel99.9.0'", fields["definition"])
     definition = re.sub("<controller[^>]*/>|<controller.*?</controller>", "", definition, flags=re.DOTALL)
@@ -246,7 +246,7 @@ def old_source_returns(site: Site) -> None:
     vm.process.kill()
     vm = site.start(images)
     for _ in range(2):
-        # Without the takeover, a copy would replace the one before it.
+        # Without the failover record, each new recovery point would replace the previous one.
         site.protect(vm, "--keep", "1")
     status = region.vm(site.name)
     assert (status["newest"]["point"], status["complete"], status["late"]) == (started, 1, 1), status
@@ -266,7 +266,9 @@ def drill(site: Site) -> None:
 
 
 def _point_files(site: Site) -> dict[str, bytes]:
-    """All but what the store notes for those who get disks."""
+    """Return the newest recovery point's files, except those that the store writes when disks are
+    downloaded.
+    """
     files = [
         each
         for each in site.newest_point().path.iterdir()

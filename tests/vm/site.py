@@ -1,4 +1,4 @@
-"""What the scenarios of a run share: guests to start, and what keeps their copies."""
+"""Shared fixtures of the VM scenarios: the scenario registry, a source site, and a receiving region."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ DWCP_COMMAND = (sys.executable, "-m", DWCP)
 CHECKOUT_ENV = {"PYTHONPATH": str(CHECKOUT)}
 
 SCENARIOS: Final[dict[str, Callable[[Site], None]]] = {}
-"""By what holds in words."""
+"""All registered scenarios, by name."""
 
 _F = TypeVar("_F", bound=Callable[..., None])
 
 
 def scenario(name: str, **options: Any) -> Callable[[_F], _F]:
-    """Have a function run for this, with these arguments."""
+    """Register the decorated function as the scenario `name`, to be called with a `Site` and `options`."""
 
     def register(function: _F) -> _F:
         SCENARIOS[name] = partial(function, **options)
@@ -45,16 +45,15 @@ def scenario(name: str, **options: Any) -> Callable[[_F], _F]:
 
 @dataclass(kw_only=True)
 class Region:
-    """One that keeps copies: its store and its API, as real processes, which may be killed and started
-    again."""
+    """A region that stores recovery points. Its replica store and API are real, restartable processes."""
 
     supervisor: Supervisor
     directory: Path
-    """Of the store."""
+    """The data directory of the replica store."""
     port: int
-    """Where the store takes copies."""
+    """The port on which the replica store receives recovery points."""
     settings: str = ""
-    """More lines for the configuration of the store."""
+    """Additional YAML for the configuration of the replica store."""
 
     def __post_init__(self) -> None:
         self.name = self.directory.name
@@ -72,14 +71,14 @@ class Region:
         self.start_store()
         self.start_api()
         self.options = ("--api", self.url, "--token-file", str(token_file))
-        """By which `dwcp` asks it."""
+        """The options that point `dwcp` at this region's API."""
 
     @property
     def url(self) -> str:
         return f"http://{self._http}"
 
     def start_store(self) -> None:
-        """Start the store, also after it was killed; it listens when this returns."""
+        """Start or restart the replica store, and wait until it is ready."""
         self.store = self.supervisor.start_runtime(
             f"{self.name}-store",
             *("network", "--config", self._configuration, "--insecure", "--data", self.directory),
@@ -88,7 +87,7 @@ class Region:
         self.supervisor.wait_ready(self.store, lambda: responds_ok(f"http://{self._admin}/ready"))
 
     def start_api(self) -> None:
-        """The same for the API."""
+        """Start or restart the API, and wait until it is ready."""
         self.api = self.supervisor.start_runtime(
             f"{self.name}-api",
             *("api", "--listen", self._http, "--metrics", self._metrics, "--tokens", self._tokens),
@@ -103,7 +102,7 @@ class Region:
             return str(response.read().decode())
 
     def vms(self) -> Mapping[str, dict[str, Any]]:
-        """All machines of which it has copies."""
+        """Return the status of every VM that is replicated to this region, by name."""
         return {each["name"]: each for each in json.loads(self.request("/v1/vms"))["vms"]}
 
     def vm(self, name: str) -> dict[str, Any]:
@@ -115,13 +114,15 @@ class Region:
         return [each["point"] for each in json.loads(self.request(f"/v1/vms/{name}"))["points"]]
 
     def start_script(self, name: str, hypervisor: str, query: str = "") -> Path:
-        """What starts the machine there, as a file. `wishes` are further words of the query."""
+        """Save the script that starts the VM on `hypervisor`, and return its path. `query` extends the
+        URL.
+        """
         path = self.supervisor.directory / f"{self.name}-start-{name}-{hypervisor}.sh"
         path.write_text(self.request(f"/v1/vms/{name}/start?for={hypervisor}{query}", accept="text/plain"))
         return path
 
     def fail_over(self, host: Libvirt, name: str, query: str = "", code: int = 0) -> str:
-        """Run the commands that start the machine under libvirt; what they say."""
+        """Run the script that starts the VM under libvirt on `host`, and return its output."""
         script = self.start_script(name, "libvirt", query)
         result = subprocess.run([*host.prefix, "sh", script], capture_output=True, text=True)
         assert result.returncode == code, f"{result.stdout}{result.stderr}"
@@ -130,35 +131,35 @@ class Region:
 
 @dataclass(kw_only=True)
 class Site:
-    """One scenario's place: a region that receives, and a host with machines."""
+    """The environment of one scenario: a source host with VMs, and the receiver that they replicate to."""
 
     supervisor: Supervisor
     guest: Guest
     name: str
-    """The machine's, and that of all that is made for it."""
+    """The name of the VM, and the prefix of all files and processes that are created for it."""
     port: int = field(default_factory=worker.port)
     host: str = ""
-    """Where the machine runs, if there are several: each remembers for itself what was sent."""
+    """Distinguishes hosts if the VM runs on several. Each host has its own replication state."""
 
     @property
     def received_dir(self) -> Path:
         return self.supervisor.directory / f"{self.name}-received"
 
     def start_receiver(self) -> Process:
-        """Start the receiver; it listens when this returns."""
+        """Start `dwcp receive`, and wait until it is listening."""
         args = ("receive", self.received_dir, "--insecure", "--listen", f"127.0.0.1:{self.port}")
         process = self.supervisor.start_runtime(f"{self.name}-receiver", *args, module=DWCP)
         self.supervisor.wait_ready(process, lambda: "listening on" in process.log.read_text())
         return process
 
     def start_region(self, settings: str = "") -> Region:
-        """Start a store and an API that keep the copies, in the place of the receiver."""
+        """Start a replica store and an API instead of a plain receiver."""
         return Region(
             supervisor=self.supervisor, directory=self.received_dir, port=self.port, settings=settings
         )
 
     def start_second_region(self) -> tuple[Site, Region]:
-        """Another region that keeps copies of the same machine."""
+        """Start another region for the same VM. Return a site that replicates to it, and the region."""
         other, home = replace(self, port=worker.port()), self.supervisor.directory / f"{self.name}-home"
         return other, Region(supervisor=self.supervisor, directory=home, port=other.port)
 
@@ -169,7 +170,7 @@ class Site:
         return paths
 
     def start_new_vm(self, *, disks: int = 1, mebibytes: int = 16, **options: Any) -> QemuVm:
-        """Start a machine with new disks; it counts when this returns."""
+        """Start a VM with new disks, and wait until it is counting."""
         return self.start(self.create_images(disks, mebibytes=mebibytes), **options)
 
     def start(self, images: Sequence[Path], **options: Any) -> QemuVm:
@@ -183,14 +184,14 @@ class Site:
     def start_domain(
         self, images: Sequence[Path], *, beyond: int = 0, **options: Any
     ) -> tuple[Libvirt, Console]:
-        """The same under a libvirt of its own."""
+        """Start the VM under a new libvirtd, and wait until it is counting."""
         host = self.libvirt()
         console = host.start(self.guest, self.name, images, **options)
         console.wait_for_count(beyond=beyond)
         return host, console
 
     def install_kernel(self, target: Path | Libvirt) -> None:
-        """What the region's commands say that has to be there: in a folder, or for this libvirt."""
+        """Copy the kernel and the initramfs that the start script needs to a directory or a libvirt host."""
         prefix = target.prefix if isinstance(target, Libvirt) else ()
         directory = STATE_DIR / "images" / self.name if isinstance(target, Libvirt) else target
         subprocess.run([*prefix, "mkdir", "-p", directory], check=True)
@@ -199,7 +200,7 @@ class Site:
     def fail_over_to_qemu(
         self, region: Region, suffix: str = "elsewhere", script: Path | None = None
     ) -> QemuVm:
-        """The machine as the region's commands start it under a plain QEMU."""
+        """Start the VM under plain QEMU with the region's start script."""
         directory = self.supervisor.directory / f"{self.name}-{suffix}"
         vm_dir = directory / self.name
         self.install_kernel(vm_dir)
@@ -216,7 +217,7 @@ class Site:
         return [*source.prefix, *command]
 
     def protect(self, source: QemuVm | Libvirt, *args: str, code: int = 0) -> dict[str, Any]:
-        """Make one copy, and return what its line of JSON says."""
+        """Create one recovery point, and return the JSON output."""
         return run_json(self.protect_command(source, "--once", "--json", *args), code)
 
     def drill(self, *args: str | Path, vm: str | None = None) -> dict[str, Any]:
@@ -243,7 +244,7 @@ class Site:
 def run_json(
     command: Sequence[str], code: int = 0, environment: Mapping[str, str] = CHECKOUT_ENV
 ) -> dict[str, Any]:
-    """What its line of JSON says, and all that it says to people."""
+    """Run a command, check its exit code, and return its JSON output with an additional key `stderr`."""
     env = {**os.environ, **environment}
     result = subprocess.run(command, capture_output=True, text=True, env=env, timeout=400)
     message = f"{' '.join(command)} exited with {result.returncode}: {result.stderr}{result.stdout}"
@@ -252,7 +253,7 @@ def run_json(
 
 
 def count_at_boot(console: Console, *, seconds: float = 180) -> int:
-    """The last number that the machine found on its disk when it came up."""
+    """Wait until the VM has booted, and return the last number that it found on its disk."""
     match = wait_until(
         "the VM is up",
         lambda: re.search(r"up, last count (\d+)", console.text),

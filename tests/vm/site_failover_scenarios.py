@@ -1,5 +1,7 @@
-"""All machines of a place lose it, run at another one, come home, and go there again. Meanwhile senders,
-stores, APIs and machines are killed, and old hosts come back by themselves."""
+"""Fail over all VMs of a site, fail them back, and fail them over again.
+
+Meanwhile, senders, replica stores, APIs and VMs are killed at random, and old hosts come back unexpectedly.
+"""
 
 from __future__ import annotations
 
@@ -26,25 +28,24 @@ VM_COUNT: Final = int(os.environ.get("MACHINES", "20"))
 SEED: Final = int(os.environ.get("SEED", "1"))
 
 SYNC_INTERVAL_SECONDS: Final = "20"
-"""Seconds from copy to copy: two cores run all of this."""
+"""Long enough for two cores to run all the VMs and senders."""
 
 MIN_NEW_POINTS: Final = 2
-"""Copies that come of each machine before its place is lost."""
+"""The recovery points that each VM must send before its site is powered off."""
 
 TIMEOUT_SECONDS: Final = 60.0 * VM_COUNT
 MEAN_KILL_INTERVAL_SECONDS: Final = 3.0
-"""Seconds from one kill to the next, on the average."""
 
 MAX_FAULT_POLLS: Final = 60
-"""Looks at a start during which things are killed."""
+"""During a failover, faults are injected only for this many polls."""
 
 DOMAIN: Final = "domain"
 PLAIN: Final = "plain"
-"""In the names of machines of libvirt, and of others."""
+"""Markers in the names of libvirt VMs and plain QEMU VMs."""
 
 
 class RestartableCommand:
-    """One that is killed now and then, and run again."""
+    """A command that the scenario kills and restarts from time to time."""
 
     def __init__(self, supervisor: Supervisor, name: str, argv: Sequence[str]) -> None:
         self._run = lambda: supervisor.start(name, argv, environment=CHECKOUT_ENV)
@@ -57,13 +58,13 @@ class RestartableCommand:
 
 @dataclass(kw_only=True)
 class TrackedVm:
-    """One where it runs now."""
+    """A VM on its current host, with a history of its counter."""
 
     site: Site
     host: QemuVm | Libvirt
     console: Console
     samples: list[tuple[float, int]] = field(default_factory=list)
-    """When it had written which number, or a later one."""
+    """Pairs of a time and a number that the counter had reached by then."""
 
     @property
     def name(self) -> str:
@@ -75,8 +76,11 @@ class TrackedVm:
 
 
 class Datacenter:
-    """A region that keeps copies of the other one's machines, and hosts: one with libvirt, and a plain QEMU
-    for every fourth machine."""
+    """One of the two sites.
+
+    It has a region that stores the other site's recovery points, a libvirt host, and a plain QEMU for every
+    fourth VM.
+    """
 
     def __init__(self, site: Site, name: str) -> None:
         self._site = site
@@ -85,7 +89,7 @@ class Datacenter:
         self.region = Region(supervisor=site.supervisor, directory=directory, port=worker.port())
         self.vms: list[TrackedVm] = []
         self.stale_vms: list[TrackedVm] = []
-        """They come back with the place, though they go on elsewhere."""
+        """VMs that restart when this site is powered on again, although they have failed over."""
         self.senders: list[RestartableCommand] = []
         self._hosts = 0
 
@@ -97,7 +101,7 @@ class Datacenter:
         return replace(self._site, name=name, host=f"-{self.name}-{self._hosts}")
 
     def protect(self, region: Region, vms: Sequence[TrackedVm]) -> None:
-        """Send copies there from now on."""
+        """Start replicating `vms` to `region`."""
         options = ("--every", SYNC_INTERVAL_SECONDS, "--patience", "5")
         hosts = {vm.host: vm.site for vm in vms if isinstance(vm.host, Libvirt)}
         for host, site in hosts.items():
@@ -129,7 +133,7 @@ class Datacenter:
 
 
 class FaultInjector:
-    """Kills one thing after the other, by a seed, and starts it again as its host would."""
+    """Kills one seeded random component at a time, and restarts it as its host would."""
 
     def __init__(self, region: Region, commands: Sequence[RestartableCommand], rng: random.Random) -> None:
         self._region = region
@@ -186,7 +190,7 @@ def round_trip(site: Site) -> None:
 
 
 def create_vms(datacenter: Datacenter, name: str, count: int, *, has_plain: bool = True) -> list[TrackedVm]:
-    """New ones, which count. With `has_plain` every fourth is none of libvirt's."""
+    """Start new VMs, and wait until they are counting. With `has_plain`, every fourth uses plain QEMU."""
     host, vms = datacenter.new_host(), []
     for number in range(count):
         is_plain = has_plain and number % 4 == 1
@@ -203,7 +207,7 @@ def create_vms(datacenter: Datacenter, name: str, count: int, *, has_plain: bool
 
 
 def _fail_over_site(source: Datacenter, target: Datacenter, rng: random.Random) -> None:
-    """Everything here is switched off, and runs there."""
+    """Replicate the VMs of `source` under faults, power it off, and start them at `target`."""
     started_at, region, vms = time.time(), target.region, source.vms
     source.protect(region, vms)
     faults = FaultInjector(region, source.senders, rng)
@@ -244,7 +248,7 @@ def _describe_pending(started_at: float, region: Region, source: Datacenter) -> 
 
 
 def _start_vms(datacenter: Datacenter, vms: Sequence[TrackedVm], rng: random.Random) -> list[TrackedVm]:
-    """Those of libvirt by one command, the others by the region's."""
+    """Start the libvirt VMs with `dwcp recover`, and the others with the region's start scripts."""
     host = datacenter.new_host()
     for vm in vms:
         if isinstance(vm.host, Libvirt):
@@ -262,7 +266,7 @@ def _start_vms(datacenter: Datacenter, vms: Sequence[TrackedVm], rng: random.Ran
 
 
 def recover(region: Region, host: Libvirt, rng: random.Random | None = None) -> None:
-    """Start all machines of libvirt by `dwcp recover`. With `chance` it is killed, and so is what it asks."""
+    """Start all libvirt VMs with `dwcp recover`. With `rng`, randomly kill it, the store and the API."""
     argv = [*host.prefix, *DWCP_COMMAND, "recover", *region.options, "--only", f"*-{DOMAIN}-*"]
     argv += ["--expect", "vm: up", "--within", "900", "--old-side-is-off"]
     command = RestartableCommand(region.supervisor, f"{region.name}-recover", argv)
@@ -285,7 +289,7 @@ def recover(region: Region, host: Libvirt, rng: random.Random | None = None) -> 
 
 
 def _assert_resumed(region: Region, old: TrackedVm, new: TrackedVm, reported: dict[str, Any]) -> None:
-    """It begins with all that the old one had written by the instant that the region has told."""
+    """Check that the new VM has everything the old one wrote up to the point in time that was reported."""
     up = count_at_boot(new.console, seconds=TIMEOUT_SECONDS)
     instant = datetime.fromisoformat(reported["instant"]).timestamp()
     written = max(count for at, count in old.samples if at <= instant)
@@ -299,7 +303,7 @@ def _assert_resumed(region: Region, old: TrackedVm, new: TrackedVm, reported: di
 
 
 def _verify_recovery_points(directory: Path) -> None:
-    """Each copy has the disks of its record."""
+    """Check that the disks of every recovery point match the digests in its record."""
     for name in list_handles(directory):
         for point in list_points(directory, name):
             for disk in point.record.disks:

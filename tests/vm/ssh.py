@@ -1,4 +1,4 @@
-"""A real `sshd` on a host of a test, and the `ssh` that gets there. Nothing is installed for it."""
+"""Run a real `sshd` on a test host, with an `ssh` wrapper that connects to it. No package is installed."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ Host {name}
 
 
 def start_sshd(supervisor: Supervisor, host: Libvirt, name: str) -> Path:
-    """Start it; a folder for PATH whose `ssh` knows the host by this name."""
+    """Start sshd on `host`, and return a directory for PATH whose `ssh` reaches it as `name`."""
     directory, port = host.directory / "ssh", worker.port()
     directory.mkdir()
     for key in ("host", "own"):
@@ -55,7 +55,9 @@ def start_sshd(supervisor: Supervisor, host: Libvirt, name: str) -> Path:
 
 
 def _unpack_sshd() -> Path:
-    """Made once in a checkout: the packages come from the machine's own Debian."""
+    """Return the unpacked sshd, which is downloaded once per checkout from this computer's Debian
+    repositories.
+    """
     if not CACHE.exists():
         staging = CACHE.with_name(f"sshd.{os.getpid()}")
         staging.mkdir()

@@ -1,4 +1,4 @@
-"""What a user would take instead: by way of SSH, or by a store whose chunks both ends know."""
+"""Commands for the tools that compete with dwcp: copies over SSH, and deduplicating chunk stores."""
 
 from __future__ import annotations
 
@@ -29,14 +29,16 @@ RSYNC_ARCHIVE: Final = _rsync("rsync --archive", "--archive")
 RSYNC_SYNCED: Final = replace(
     RSYNC_ARCHIVE, name="rsync --archive; sync", client=RSYNC_ARCHIVE.client + "\nsync --file-system {target}"
 )
-"""Until the files are on the disk, as they are when dwcp ends."""
+"""Includes flushing the files to disk, which dwcp does before it exits."""
 RSYNC_ALL_ATTRIBUTES: Final = _rsync("rsync --archive --acls --xattrs", "--archive --acls --xattrs")
-"""With all that `dwcp --archive` always carries."""
+"""Preserves all the attributes that `dwcp --archive` always preserves."""
 
 
 def _rclone(name: str, command: str) -> Tool:
-    """By its SFTP backend, which keeps many requests under way. It looks at no checksums, which would read
-    the file again at both ends."""
+    """Return an rclone tool that uses the SFTP backend, which keeps many requests in flight.
+
+    Checksums are disabled, because they would read the file again at both ends.
+    """
     sftp = (
         "--config '' --sftp-host {host} --sftp-port {port} --sftp-user {user} --sftp-key-file {secrets}/user"
     )
@@ -46,7 +48,7 @@ def _rclone(name: str, command: str) -> Tool:
 
 RCLONE: Final = _rclone("rclone (SFTP)", "copyto --ignore-times")
 RCLONE_SYNC: Final = _rclone("rclone sync (SFTP)", "sync --checkers 32")
-"""With as many checks at a time as its manual proposes for many files."""
+"""Uses the number of parallel checkers that rclone's manual suggests for many files."""
 
 ZSTD: Final = Tool(
     name="zstd -3 -T0 | ssh",
@@ -56,7 +58,7 @@ ZSTD: Final = Tool(
 )
 ZSTD_PATCH: Final = Tool(
     name="zstd -3 --patch-from | ssh",
-    # The window must hold the old version: 2 GiB.
+    # The window must cover the old version, so it is 2 GiB.
     client="zstd -q -3 --long=31 --patch-from={old} -c {source} | " + _RUN_REMOTE,
     remote_command="zstd -q -d --long=31 --patch-from={old} -c > {target}",
     needs=("zstd", *_SSH),
@@ -77,7 +79,7 @@ rsync -a -e {{ssh}} {{mine}}/a.castr {{mine}}/v2.caibx {{host}}:{{mine}}/b/
 )
 BORG: Final = Tool(
     name="borg",
-    # The repository of the preparation is reached by a path, and later copied: it is the same one.
+    # The repository is created at a local path and then copied, so borg must accept that it has moved.
     variables="BORG_RELOCATED_REPO_ACCESS_IS_OK=yes BORG_UNKNOWN_UNENCRYPTED_REPO_ACCESS_IS_OK=yes "
     "BORG_BASE_DIR={mine}/home{end} BORG_RSH={ssh}",
     seed_script="""\

@@ -1,4 +1,4 @@
-"""Ours, from this checkout, and the same work without a protocol."""
+"""Commands for the variants of dwcp from this checkout, and for the `no_protocol.py` baseline."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.harness.wait import wait_until
 _FIRST_VERSION_TIMEOUT_SECONDS: Final = 120.0
 _INDEX_TIMEOUT_SECONDS: Final = 60.0
 
-# As the installed program starts.
+# Use the same entry point as the installed program.
 _DWCP: Final = "{python} -c 'from dwcp_runtime.cli.dwcp import enter; enter()' "
 _RECEIVE: Final = _DWCP + "receive {folder} --listen {host}:{port} "
 _SEND: Final = _DWCP + "send {source} {host}:{port}/{name} --json "
@@ -26,8 +26,11 @@ _INSECURE: Final = "--insecure --force-insecure"
 
 
 def _seed_receiver(task: Task) -> None:
-    """A file by a transfer, where the receiver is: however the programs remember what they have received,
-    they do after that."""
+    """Give the receiver the old version.
+
+    A single file is sent by a real transfer over the receiver's loopback interface, so that dwcp has whatever
+    state it keeps about received files.
+    """
     if task.old is None or task.source.is_dir():
         copy_old(task)
         return
@@ -39,7 +42,7 @@ def _seed_receiver(task: Task) -> None:
     with start_server(server, task.scratch / "first-server", environment()) as receiver:
         output = task.scratch / "first-client"
         measure(client, output=output, limit_s=_FIRST_VERSION_TIMEOUT_SECONDS, environment=environment())
-        # The receiver writes down which pages a file has beside its transfers, and not once it is to end.
+        # The receiver indexes a file's pages in the background, and stops doing so when it shuts down.
         pages = f"{RECEIVER_DIR}/inventory/*.pages"
         wait_until(
             "the receiver's page index exists",
@@ -83,14 +86,14 @@ NO_PROTOCOL_TLS: Final = replace(
 
 
 def behind_balancer(agents: int) -> Tool:
-    """A region with so many of them, whose balancer picks one by chance."""
+    """Return a tool that sends to a region with this many agents behind a random load balancer."""
     arguments = "{host}:{port} {folder} {secrets}/receiver {mine}"
     region = f"{{python}} -m bench.dwcp.tools.region {agents} {arguments}"
     return replace(TLS, name=f"{agents} behind a balancer", server=region)
 
 
 def last_json(stdout: str) -> dict[str, Any]:
-    """What `--json` told at the end; nothing when it told nothing."""
+    """Return the last JSON object in the output of `--json`, or an empty dictionary if there is none."""
     for line in reversed(stdout.splitlines()):
         try:
             value = json.loads(line)

@@ -1,4 +1,4 @@
-"""iperf3: what TCP alone carries, with any number of streams."""
+"""Run iperf3 to find the best throughput that plain TCP reaches on a link with any number of streams."""
 
 from __future__ import annotations
 
@@ -13,16 +13,17 @@ from bench.measure import EXPECTED_ERRORS, MeasureError, measure, progress
 from tests import worker
 
 STREAM_COUNTS: Final = (1, 2, 4, 8, 16, 32)
-"""Streams that are tried."""
+"""The stream counts that the search can try."""
 REQUIRED_COUNTS: Final = (1, 8)
-"""What is asked for by name."""
+"""The stream counts that are always measured, because the report has a column for each."""
 CUTOFF: Final = 0.95
-"""From this share of what the line can carry on no further number of streams is tried: what is left goes to
-slow start, which all have."""
+"""The search stops at this share of the link's capacity. The rest is lost to slow start, which affects every
+tool.
+"""
 
 
 class Flow(NamedTuple):
-    """`rate` in bytes per second, as the receiving iperf3 counted them; without connecting."""
+    """One iperf3 run. `rate` is in bytes per second as the receiver measured it, without connection setup."""
 
     streams: int
     rate: float
@@ -30,8 +31,11 @@ class Flow(NamedTuple):
 
 
 def next_count(tried: Mapping[int, float], *, saturation_rate: float) -> int | None:
-    """Which number of streams to try after those with their rates: first what is always tried, then the
-    neighbours of the best until both of them are worse, or until one comes to the rate `full`."""
+    """Return the next stream count to try, given the rates so far, or None if the search is complete.
+
+    The required counts come first. Then the neighbors of the best count follow, until both are slower or a
+    rate reaches `saturation_rate`.
+    """
     for count in REQUIRED_COUNTS:
         if count not in tried:
             return count
@@ -47,8 +51,10 @@ def next_count(tried: Mapping[int, float], *, saturation_rate: float) -> int | N
 
 
 class FlowSearch:
-    """What iperf3 has given on one line, and in `problem` what it said where it gave nothing. Each flow is of
-    `size` bytes over all of its streams together."""
+    """Runs iperf3 on one link, and collects the `results` and the first error (`problem`).
+
+    Each run sends `size` bytes in total over all its streams.
+    """
 
     def __init__(self, link: Link, directory: Path, *, size: int, limit_s: float) -> None:
         self.results: list[Flow] = []
@@ -64,7 +70,7 @@ class FlowSearch:
             tried[streams] = self.measure_once(streams, congestion)
 
     def measure_once(self, streams: int, congestion: str | None = None) -> float:
-        """Run it once more; its rate, or 0. `congestion` None: the kernel's own choice."""
+        """Run iperf3 and return its rate, or 0 on failure. Without `congestion`, use the kernel's default."""
         try:
             flow = self._run(streams, congestion)
         except EXPECTED_ERRORS as error:
@@ -85,7 +91,7 @@ class FlowSearch:
                 timed_out = measure(client, output=output, limit_s=self._limit_s).timed_out
             except MeasureError:
                 if output.stat().st_size:
-                    # Its own words tell more.
+                    # Prefer the error in iperf3's JSON output, which is more specific.
                     parse(output.read_text(), streams)
                 raise
             server_process.stop(1.0)
@@ -95,7 +101,7 @@ class FlowSearch:
 
 
 def parse(text: str, streams: int) -> Flow:
-    """What it says. Raises MeasureError with its own words where it has no figures."""
+    """Parse iperf3's JSON output. Raises MeasureError, with iperf3's message, if it has no results."""
     try:
         document = json.loads(text)
         if document.get("error"):

@@ -1,8 +1,8 @@
-"""A region as others see it: one agent that stores, and others behind a balancer that picks one by chance.
+"""Run a receiving region: one replica store, and several agents behind a random load balancer.
 
     region.py AGENTS HOST:PORT DATA TLS SCRATCH
 
-Files arrive in DATA.
+Received files are stored in DATA.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def main(agents: str, listen: str, data: str, tls: str, scratch: str) -> None:
 
 
 async def balance(listener: socket.socket, backends: Sequence[str]) -> None:
-    """Connect whoever comes with one of these places, by chance, until cancelled."""
+    """Proxy each incoming connection to a random backend, until canceled."""
 
     async def forward(sock: socket.socket) -> None:
         with sock, suppress(DwcpError):
