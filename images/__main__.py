@@ -1,4 +1,6 @@
-"""`python -m images`: builds the container images, and renews the lists of what is in them."""
+"""`python -m images`: build the container images, combine architectures, or update the Debian package
+locks.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ from images.build import PACKAGE_LISTS_DIR, ROLES, STATE_DIR, ImageBuilder, imag
 from images.debian_mirror import Mirror
 
 RELEASE_ARGUMENTS_FILE: Final = "release.txt"
-"""Arguments of `novacron release`, one a line, for xargs."""
+"""Holds the arguments for `novacron release`, one per line, for use with xargs."""
 
 _EXIT_CODES: Final = (ExitCode(0, "done"), BAD_INPUT, MISSING_TOOL, ExitCode(130, "interrupted by Ctrl-C"))
 

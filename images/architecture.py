@@ -1,4 +1,4 @@
-"""How Debian, Python's wheels and Go call the processors that images are built for."""
+"""The supported CPU architectures, and their names in Debian, Linux, Python wheels and Go."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from typing import Final
 
 PYTHON: Final = "3.13"
-"""Debian's Python, which the images run."""
+"""The version of Debian's Python, which the images use."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Architecture:
     name: str
-    """As Debian, Go and container images call it."""
+    """The name that Debian, Go and container images use."""
     machine: str
-    """As Linux calls it."""
+    """The name that Linux uses (`uname -m`)."""
     loader: str
-    """The program in the image that starts all others."""
+    """The path of the dynamic loader in the image."""
 
     @property
     def library_dir(self) -> str:
@@ -25,7 +25,7 @@ class Architecture:
 
     @property
     def wheel_platform(self) -> str:
-        """The platform whose wheels run on the images' C library."""
+        """The platform tag of wheels that are compatible with the images' C library."""
         return f"{self.machine}-manylinux_2_40"
 
 
@@ -39,5 +39,5 @@ ARCHITECTURES: Final = {
 
 
 def native() -> Architecture | None:
-    """That of this machine; None for one that no image is built for."""
+    """Return this computer's architecture, or None if images are not built for it."""
     return next((each for each in ARCHITECTURES.values() if each.machine == platform.machine()), None)

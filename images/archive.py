@@ -1,7 +1,8 @@
-"""An image as one file that containerd, Podman and Docker load.
+"""Assembles an image from layers and writes it as one file that containerd, Podman and Docker can load.
 
-It is an OCI image layout (https://github.com/opencontainers/image-spec/blob/main/image-layout.md) in a tar
-archive. `manifest.json` says the same for Docker's older format.
+The file is a tar archive of an OCI image layout
+(https://github.com/opencontainers/image-spec/blob/main/image-layout.md). It also contains a `manifest.json`
+for Docker's older format.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ LAYER_MEDIA_TYPE: Final = "application/vnd.oci.image.layer.v1.tar+zstd"
 class ImageConfig:
     architecture: str
     created: str
-    """As `2026-12-21T02:30:00Z`."""
+    """A timestamp such as `2026-12-21T02:30:00Z`."""
     entrypoint: Sequence[str]
     environment: Mapping[str, str]
     labels: Mapping[str, str]
@@ -37,18 +38,18 @@ class ImageConfig:
 class Image:
     manifest: bytes
     config: str
-    """Digest of its settings."""
+    """The digest of the image configuration."""
     blobs: Mapping[str, bytes] = field(repr=False)
     layers: tuple[str, ...]
 
     @property
     def digest(self) -> str:
-        """What names the image in every registry."""
+        """The manifest digest, which identifies the image in every registry."""
         return digest(self.manifest)
 
 
 def assemble(settings: ImageConfig, layers: Iterable[Layer]) -> Image:
-    """Put layers together, the lowest first."""
+    """Assemble an image from its layers, which are ordered from bottom to top."""
     stacked = tuple(layers)
     config = to_json(
         {
@@ -85,6 +86,7 @@ def assemble(settings: ImageConfig, layers: Iterable[Layer]) -> Image:
 
 
 def pack(image: Image, name: str) -> bytes:
+    """Return the archive of a single-architecture image that is tagged with `name`."""
     docker = {
         "Config": _blob_path(image.config),
         "Layers": [_blob_path(layer) for layer in image.layers],
@@ -99,10 +101,15 @@ def pack(image: Image, name: str) -> bytes:
 
 
 def join_architectures(archives: Iterable[tuple[str, bytes]], name: str) -> tuple[bytes, str]:
-    """One archive of the same image for several architectures, and the digest that stands for all of them.
+    """Combine builds of one image into a multi-architecture archive, and return it with its index digest.
 
-    Each archive comes with the place that people know it by. UserError for two of one architecture: nodes
-    would take the first of them, and another architecture is likely missing.
+    Args:
+        archives: The path to show in error messages and the content of each archive.
+        name: The full name of the image.
+
+    Raises:
+        UserError: Two archives have the same architecture. Nodes would use only the first, and another
+            architecture is probably missing.
     """
     blobs: dict[str, bytes] = {}
     manifests = []
@@ -134,18 +141,19 @@ def unpack(data: bytes) -> dict[str, bytes]:
 
 
 def descriptor(data: bytes, media_type: str) -> dict[str, Any]:
+    """Return the OCI descriptor of a blob."""
     return {"digest": digest(data), "mediaType": media_type, "size": len(data)}
 
 
 def to_json(value: object) -> bytes:
-    """JSON whose bytes depend on the value alone."""
+    """Serialize `value` as canonical JSON, so that equal values produce equal bytes."""
     return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
 
 
 def _pack_layout(
     top: dict[str, Any], name: str, blobs: Mapping[str, bytes], extra_files: Mapping[str, bytes]
 ) -> bytes:
-    # containerd and Podman look for the one, others for the other.
+    # containerd and Podman read the first annotation. Other tools read the second.
     names = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name}
     files = {
         "oci-layout": to_json({"imageLayoutVersion": "1.0.0"}),

@@ -1,4 +1,7 @@
-"""What an image is made of, as SPDX 2.3 (https://spdx.github.io/spdx-spec/v2.3), read from its own files."""
+"""Generates an image's software bill of materials (SBOM) from the package metadata in its files.
+
+The format is SPDX 2.3 (https://spdx.github.io/spdx-spec/v2.3).
+"""
 
 from __future__ import annotations
 
@@ -18,18 +21,18 @@ from images.file_tree import Tree
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Component:
-    """One package, in the words of its own ecosystem."""
+    """One package, with the name and version that its own ecosystem uses."""
 
     name: str
     version: str
     url: str
-    """Its package URL (https://github.com/package-url/purl-spec), by which scanners know it."""
+    """The package URL (https://github.com/package-url/purl-spec), which vulnerability scanners match on."""
     license: str = "NOASSERTION"
-    """As SPDX writes it. NOASSERTION: it is in the package's files, in words."""
+    """An SPDX license expression, or NOASSERTION if the license is only available as text in the package."""
 
 
 def components(tree: Tree) -> Iterator[Component]:
-    """The Debian packages and Python distributions whose notes are in `tree`."""
+    """Yield the Debian packages and Python distributions whose metadata is in `tree`."""
     for path, entry in tree.items():
         if path.startswith(f"{DPKG_STATUS_DIR}/") and entry.kind == "file":
             yield _debian_component(parse_fields(entry.data.decode()))
@@ -38,7 +41,10 @@ def components(tree: Tree) -> Iterator[Component]:
 
 
 def go_components(build_information: str) -> Iterator[Component]:
-    """The modules that `go version -m` lists: Go's own library and each dependency as it was replaced."""
+    """Yield the modules in the output of `go version -m`: the standard library and each dependency.
+
+    If a dependency has a `replace` directive, the replacement is yielded instead.
+    """
     modules: list[tuple[str, str]] = []
     for line in build_information.splitlines():
         if match := re.search(r": go(\S+)$", line):
@@ -53,9 +59,13 @@ def go_components(build_information: str) -> Iterator[Component]:
 
 
 def document(image: str, digest: str, created: str, contents: Iterable[Component]) -> dict[str, Any]:
-    """The document of one image.
+    """Return the SPDX document of one image.
 
-    image: its full name; digest: that of its manifest; created: when, as `2026-12-21T02:30:00Z`.
+    Args:
+        image: The full name of the image.
+        digest: The digest of its manifest.
+        created: A timestamp such as `2026-12-21T02:30:00Z`.
+        contents: The packages in the image. Duplicates are removed.
     """
     unique = sorted(set(contents))
     image_package = {

@@ -1,4 +1,8 @@
-"""How the four images are built, and what differs between them."""
+"""Builds the four container images: api, consensus, dwcp-network and operator.
+
+All images share a layer of dependencies and a layer with the runtime, and the consensus image adds a layer
+with etcd. Otherwise they differ only in their labels and health check URL.
+"""
 
 from __future__ import annotations
 
@@ -36,13 +40,15 @@ from images.file_tree import Entry, Layer, Tree
 
 @dataclass(frozen=True, kw_only=True)
 class Role:
+    """The properties that distinguish one image from the others."""
+
     image: str
-    """As fleet files call it."""
+    """The image's name in fleet files."""
     app: str
-    """The workload that runs it."""
+    """The workload that runs the image."""
     title: str
     etcd: bool = False
-    """Whether it has etcd and etcdutl."""
+    """Whether the image includes etcd and etcdutl."""
 
     @property
     def health_url(self) -> str:
@@ -71,13 +77,13 @@ TOOLS: Final = CHECKOUT / repository.TOOLS
 PACKAGE_LISTS_DIR: Final = Path(__file__).with_name("packages")
 
 _UNKNOWN_COMMIT: Final = f"v{VERSION} 1580601600"
-"""For sources without Git history. The time is the fixed one that hatchling gives the files of a wheel."""
+"""Used for sources without Git history. The time is the fixed timestamp that hatchling uses in wheels."""
 
 ETCD_PROGRAMS: Final = ("etcd", "etcdutl")
 _ENVIRONMENT: Final = {
     "LANG": "C.UTF-8",
     "PATH": "/usr/local/bin:/usr/bin",
-    # Its files are read-only, and all bytecode is there.
+    # The file system is read-only, and all bytecode is precompiled.
     "PYTHONDONTWRITEBYTECODE": "1",
     commands.PLAIN_HOST_VARIABLE: commands.ANY_HOST,
 }
@@ -87,32 +93,35 @@ _ENVIRONMENT: Final = {
 class Commit:
     revision: str
     created: str
-    """When, as `2026-12-21T02:30:00Z`."""
+    """The commit time, such as `2026-12-21T02:30:00Z`."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class BuiltImage:
     role: Role
     name: str
-    """As container engines call it."""
+    """The full name, as container engines show it."""
     image: archive.Image
     sbom: dict[str, Any]
-    """What it is made of, as SPDX."""
+    """The SPDX document."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ImageBuilder:
+    """Builds all images for one architecture."""
+
     architecture: Architecture
     commit: Commit
     sources: Path | None
-    """An apt sources file to use in place of this machine's."""
+    """An apt sources file to use instead of this computer's mirrors."""
     newest: bool = False
-    """Whether the newest Debian packages are taken in place of the listed ones."""
+    """Whether to use the newest Debian packages instead of the locked versions."""
     state: Path = STATE_DIR
-    """Where packages and finished layers are kept for the next run."""
+    """The directory that caches packages and compressed layers between builds."""
     log: Callable[[str], None]
 
     def images(self) -> Iterator[BuiltImage]:
+        """Build the layers, check libraries and imports, and yield the image of each role."""
         native = architecture.native()
         if native is None:
             raise MissingToolError("images can only be built on Linux, on amd64 or arm64")
@@ -182,12 +191,14 @@ class ImageBuilder:
         return [*bill_of_materials.go_components(build_information)]
 
     def _etcd_dir(self) -> Path:
-        """Where tests have them, too, if they do: a build takes minutes."""
+        """Return the directory for the etcd binaries. Reuse the tests' binaries, because a build takes
+        minutes.
+        """
         shared = self.architecture is architecture.native() and TOOLS.is_dir()
         return TOOLS if shared else self.state / "etcd" / self.architecture.name
 
     def _layer(self, description: str, tree: Tree) -> Layer:
-        """Pack a layer, or take it as an earlier build has compressed it: that takes most of the time."""
+        """Pack a layer. Compression takes most of the build time, so compressed layers are cached."""
         packed = file_tree.pack(tree)
         content = file_tree.digest(packed)
         cache_file = self.state / "layers" / f"{content.removeprefix('sha256:')}.tar.zst"
@@ -217,17 +228,16 @@ def image_config(role: Role, target: Architecture, version: str, commit: Commit)
 
 
 def image_name(role: Role, version: str) -> str:
-    """What fleet files without a registry call the image, in full."""
+    """Return the full name that a fleet file without a registry resolves the image to."""
     return f"docker.io/{names.PRODUCT}/{role.image}:{version}"
 
 
 def last_commit() -> Commit:
-    """The checkout's last commit; its time is SOURCE_DATE_EPOCH where that is set."""
+    """Return the checkout's last commit. SOURCE_DATE_EPOCH, if set, overrides its time."""
     record = commit_record()
     if record is None and (CHECKOUT / ".git").exists():
-        record = check_output(
-            "git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT
-        )  # Raises with Git's reason.
+        # Raises with Git's error.
+        record = check_output("git", "log", "-1", "--format=%H %ct", cwd=CHECKOUT)
     revision, seconds = (record or _UNKNOWN_COMMIT).split()
     created = datetime.datetime.fromtimestamp(
         int(os.environ.get("SOURCE_DATE_EPOCH", seconds)), tz=datetime.UTC
@@ -252,6 +262,6 @@ def _check_libraries(tree: Tree) -> None:
 
 
 def _go_environment(target: Architecture) -> dict[str, str]:
-    """For programs that run Go, which builds for `of`. The environment has one for machines without."""
+    """Return the variables that make Go build for `target`. The virtual environment's Go is the fallback."""
     path = f"{os.environ.get('PATH', '')}{os.pathsep}{Path(sys.executable).parent}"
     return {"GOOS": "linux", "GOARCH": target.name, "PATH": path}

@@ -1,4 +1,4 @@
-"""Real images: what they weigh, that they are made again as they were, and that they work."""
+"""Builds the real images and tests their size, their reproducibility and the programs in them."""
 
 import io
 import json
@@ -37,7 +37,7 @@ def images():
 
 @pytest.fixture(scope="module")
 def consensus_root(images, tmp_path_factory):
-    """The files of the consensus members' image, which has all that the others have."""
+    """Unpack the consensus image, which is a superset of the other images."""
     root = tmp_path_factory.mktemp("image")
     root.chmod(0o755)
     files = archive.unpack(archive.pack(images["consensus"].image, "x"))
@@ -50,7 +50,7 @@ def consensus_root(images, tmp_path_factory):
 
 
 def run_in_image(root, *command, **environment):
-    """Run a command as a pod does: as nobody in particular, with nothing but the image."""
+    """Run a command as a pod would: as the unprivileged user, with only the image's files."""
     user = f"--userspec={USER_ID}:{USER_ID}"
     return subprocess.run(
         ["/usr/sbin/chroot", user, str(root), *command],

@@ -1,4 +1,4 @@
-"""Programs that a build runs."""
+"""Runs the external commands that an image build needs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from charts_py.contract.program.user_error import UserError
 
 
 def check_output(*command: str | Path, cwd: Path | None = None, **variables: str) -> str:
-    """What a command prints. UserError with what it says if it fails."""
+    """Run a command and return its standard output.
+
+    Raises:
+        UserError: The command failed. The message includes its output.
+    """
     result = subprocess.run(
         command,
         cwd=cwd,

@@ -1,4 +1,4 @@
-"""Debian's packages: what is in one, and the files that an image has of all of them."""
+"""Unpacks Debian packages (`.deb` files) and merges them into the base file system of an image."""
 
 from __future__ import annotations
 
@@ -22,23 +22,23 @@ _HEADER_BYTES = 60
 @dataclass(frozen=True, kw_only=True)
 class Package:
     control: str
-    """Its paragraph, as `dpkg` keeps it: `Package`, `Version` and so on."""
+    """The control paragraph as `dpkg` stores it, with `Package`, `Version` and other fields."""
     files: dict[str, Entry]
 
     @property
     def fields(self) -> dict[str, str]:
-        """The paragraph's fields, of those with several lines the first."""
+        """The control fields. Multi-line fields are reduced to their first line."""
         return parse_fields(self.control)
 
 
 def parse_fields(paragraph: str) -> dict[str, str]:
-    """`Name: value` lines as a mapping. Lines that go on the one before are left out."""
+    """Parse `Name: value` lines into a mapping, skipping continuation lines."""
     lines = (line.partition(":") for line in paragraph.splitlines() if line and not line[0].isspace())
     return {name: value.strip() for name, _, value in lines}
 
 
 def read(data: bytes, name: str) -> Package:
-    """Open the package `data`; `name` is what errors call it."""
+    """Unpack the package in `data`. `name` identifies it in error messages."""
     members = dict(_ar_members(data, name))
     try:
         (control,) = (each for each in members if each.startswith("control.tar"))
@@ -90,10 +90,11 @@ def _tar_entries(archive: tarfile.TarFile) -> Iterator[tuple[str, Entry]]:
 CA_BUNDLE: Final = "etc/ssl/certs/ca-certificates.crt"
 _CERTIFICATES_DIR: Final = "usr/share/ca-certificates/"
 DPKG_STATUS_DIR: Final = "var/lib/dpkg/status.d"
-"""Where scanners look for Debian's packages in images that have no dpkg."""
+"""Vulnerability scanners look here for the Debian packages of an image that has no dpkg."""
 
 
 def root_file_system(packages: Iterable[Package]) -> dict[str, Entry]:
+    """Merge the packages' files, remove excluded paths, and add package metadata and configuration files."""
     tree: dict[str, Entry] = {}
     status_files = {}
     for package in packages:
@@ -105,7 +106,7 @@ def root_file_system(packages: Iterable[Package]) -> dict[str, Entry]:
 
 
 def post_install_files(tree: Tree) -> dict[str, Entry]:
-    """What the packages' own scripts would write while they are installed."""
+    """Return the files that the packages' maintainer scripts would create during installation."""
     roots = [entry.data for path, entry in sorted(tree.items()) if path.startswith(_CERTIFICATES_DIR)]
     with_parents = file_tree.with_parent_directories(tree)
     users = f"root:x:0:0:root:/root:/bin/bash\nnovacron:x:{USER_ID}:{USER_ID}:NovaCron:/tmp:/bin/bash\n"

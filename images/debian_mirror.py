@@ -1,4 +1,7 @@
-"""Which Debian packages are in the images, and `apt-get`, which has them from a mirror."""
+"""Selects, locks and downloads the images' Debian packages with `apt-get`.
+
+The locked package lists are in `images/packages/`, one per architecture.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,9 @@ REQUIRED_PACKAGES: Final = (
     *("base-files", "bash", "ca-certificates", "coreutils", "curl", "grep", "libpython3-stdlib"),
     *("libstdc++6", "python3-minimal", "sed"),
 )
-"""What the runtime needs, and what the deployment guide's commands call. The rest comes by what they need."""
+"""The packages that the runtime and the commands in the deployment guide need. apt adds their
+dependencies.
+"""
 
 EXCLUDED_PACKAGES: Final = {
     "debconf": "prompts during package installation, which never runs in the image",
@@ -45,7 +50,7 @@ EXCLUDED_PACKAGES: Final = {
     "tar": "only dpkg needs it",
     "tzdata": "all times are in UTC",
 }
-"""What Debian's packages ask for and an image can do without."""
+"""Declared dependencies that the images work without, each with the reason."""
 
 _TIMESTAMP_LINE = re.compile(r"^# Archive of (\d{8}T\d{6}Z)$", re.MULTILINE)
 _PIN_LINE = re.compile(r"(?P<name>\S+) (?P<version>\S+) sha256:(?P<digest>[0-9a-f]{64})")
@@ -53,18 +58,20 @@ _PIN_LINE = re.compile(r"(?P<name>\S+) (?P<version>\S+) sha256:(?P<digest>[0-9a-
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Pin:
-    """One package: exactly this file."""
+    """A package that is locked to one exact file."""
 
     name: str
     version: str
     digest: str
-    """SHA-256 of the file, in hexadecimal digits."""
+    """The file's SHA-256 digest in hexadecimal."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class PackageList:
     timestamp: str
-    """When the list was made, as `20261221T023000Z`: Debian keeps its archive as it was then."""
+    """When the list was locked, such as `20261221T023000Z`. Debian keeps a snapshot of its archive at that
+    time.
+    """
     pins: tuple[Pin, ...]
 
 
@@ -95,33 +102,36 @@ def parse(text: str, file: str) -> PackageList:
 
 
 def packages_to_install(simulation: str) -> list[tuple[str, str]]:
-    """Names and versions from what `apt-get install --simulate` prints, without those of LEFT_OUT."""
+    """Return the names and versions in the output of `apt-get install --simulate`, except
+    EXCLUDED_PACKAGES.
+    """
     matches = re.findall(r"^Inst (\S+) \((\S+) ", simulation, re.MULTILINE)
     return [(name, version) for name, version in matches if name not in EXCLUDED_PACKAGES]
 
 
 def parse_pins(paragraphs: str) -> Iterable[Pin]:
-    """A pin for each paragraph that `apt-cache show` prints."""
+    """Yield a pin for each paragraph in the output of `apt-cache show`."""
     for paragraph in paragraphs.strip().split("\n\n"):
         control = parse_fields(paragraph)
         yield Pin(name=control["Package"], version=control["Version"], digest=control["SHA256"])
 
 
 RELEASE: Final = "trixie"
-"""The Debian release that images are made of."""
+"""The Debian release that the images are based on."""
 
 KEYRING: Final = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
-"""Who may sign Debian's lists; Debian and Ubuntu have it in the package debian-archive-keyring."""
+"""The keys that may sign Debian's package indexes. Debian and Ubuntu ship them in debian-archive-keyring."""
 
 _SUITE = re.compile(r"(bookworm|trixie|forky|duke|sid|stable|testing)(-updates|-security)?")
 _HINT: Final = f"pass an apt sources file for {RELEASE} with --sources FILE (make images SOURCES=FILE)"
 
 
 def sources_from_targets(targets: str) -> str:
-    """The text of a sources file with this machine's mirrors, for RELEASE.
+    """Return an apt sources file that selects RELEASE from this computer's Debian mirrors.
 
-    targets: a line `URL SUITE ORIGIN` for each list that this machine's apt reads. Others name their suites
-    after Debian's, too.
+    Args:
+        targets: One `URL SUITE ORIGIN` line for each index that this computer's apt reads. The origin is
+            needed because third-party repositories use Debian's suite names too.
     """
     mirrors = set()
     for line in targets.splitlines():
@@ -140,17 +150,17 @@ def sources_from_targets(targets: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Mirror:
-    """Debian's archive for one architecture. Builds that share its folder take turns."""
+    """The Debian archive for one architecture. Builds that share its directory are serialized by a lock."""
 
     directory: Path
-    """Where its lists and packages are kept for the next build."""
+    """Caches the package indexes and packages between builds."""
     architecture: Architecture
     sources: Path | None = None
-    """An apt sources file to use in place of this machine's mirrors."""
+    """An apt sources file to use instead of this computer's mirrors."""
     log: Callable[[str], None]
 
     def newest(self) -> PackageList:
-        """What the images would have if their packages were chosen now."""
+        """Resolve the required packages to the newest versions on the mirror."""
         with self._lock():
             self._update()
             selected = packages_to_install(self._apt("apt-get", "install", "--simulate", *REQUIRED_PACKAGES))
@@ -159,7 +169,7 @@ class Mirror:
         return PackageList(timestamp=timestamp, pins=tuple(sorted(parse_pins(paragraphs))))
 
     def packages(self, packages: PackageList) -> Iterator[tuple[Pin, bytes]]:
-        """The files of a list, fetched where they aren't there yet, each checked by its digest."""
+        """Yield the content of each package. Download any that are not cached, and verify all digests."""
         with self._lock():
             missing = [pin for pin in packages.pins if not self._is_cached(pin)]
             if missing:
@@ -234,10 +244,10 @@ class Mirror:
             "APT::Architecture": self.architecture.name,
             "APT::Architectures": self.architecture.name,
             "APT::Install-Recommends": "false",
-            # Old lists of an archive are as good as on their day.
+            # The indexes of an archive snapshot are past their expiry date, but still usable.
             "Acquire::Check-Valid-Until": "false",
             "Acquire::Languages": "none",
-            # Its own user may not write in a checkout.
+            # apt's sandbox user has no write access to the checkout.
             "APT::Sandbox::User": "",
             "Dir::State": directory,
             "Dir::State::status": directory / "status",

@@ -1,4 +1,7 @@
-"""What packages bring and no process of ours reads: half of an image otherwise."""
+"""Removes unused files and debug sections, which would otherwise make up half of an image.
+
+It also reads ELF files to check that the remaining programs have all of their shared libraries.
+"""
 
 from __future__ import annotations
 
@@ -14,31 +17,31 @@ from images.file_tree import Entry, Tree
 from images.python_files import PACKAGES_DIR, STDLIB_DIR
 
 _EXCLUDED_PATHS: Final = (
-    # Debian's pages, translations and settings for programs that aren't here. Licences stay.
+    # Debian's documentation and translations, and configuration for absent programs. Licenses are kept.
     r"usr/share/doc/(?!.*/copyright$).*",
     r"usr/share/(bash-completion|bug|debianutils|gcc|info|libc-bin|lintian|locale|man|menu|pixmaps|polkit-1)/.*",
     r"usr/share/(applications|base-files|gdb|perl5|zsh|keyrings|doc-base|common-licenses/.*\.gz)/.*",
     r"etc/(apt|cron\..*|default|dpkg|init\.d|kernel|logcheck|skel|systemd|update-motd\.d|profile\.d)/.*",
     r"var/(backups|cache|lib/(apt|dpkg|pam)|local|mail|spool)(/.*)?",
-    # Encodings that the C library converts by itself are left; Python has its own.
+    # The C library's character set converters. Its built-in encodings remain, and Python has its own codecs.
     r"usr/lib/[^/]+/gconv/.*",
     r"usr/lib/(locale|systemd|tmpfiles\.d|sysusers\.d|mime|valgrind)/.*",
     r"usr/lib/[^/]+/(audit|perl-base|sasl2|engines-3|ossl-modules|krb5)/.*",
     r"usr/(games|include|libexec|src)/.*",
-    # They are in one file by now.
+    # These certificates have already been concatenated into one bundle.
     r"usr/share/ca-certificates/.*",
-    # Python's own tests, editor, installer and documentation.
+    # Python's test suite, IDLE, installer and documentation.
     rf"{re.escape(STDLIB_DIR)}/(idlelib|lib2to3|ensurepip|pydoc_data|test|turtledemo|tkinter|venv)/.*",
     rf"{re.escape(STDLIB_DIR)}/config-[^/]*/.*",
-    # What needs libraries that `debian_mirror.LEFT_OUT` names.
+    # Modules and programs that need libraries from `debian_mirror.EXCLUDED_PACKAGES`.
     rf"{re.escape(STDLIB_DIR)}/lib-dynload/(_curses|_dbm|_sqlite3|_uuid|readline)[._].*",
     rf"{re.escape(STDLIB_DIR)}/(curses|sqlite3)/.*",
     r"usr/bin/(pinky|users|who)",
-    # Tests, headers and types of the packages, and what is only for those who build with them.
+    # The Python packages' tests, headers, type stubs and other build-time files.
     rf"{re.escape(PACKAGES_DIR)}/(.*/)?(tests?|testing)/.*\.py",
     rf"{re.escape(PACKAGES_DIR)}/numpy/(f2py|_pyinstaller|distutils)/.*",
     rf"{re.escape(PACKAGES_DIR)}/numpy/_core/(include|lib)/.*",
-    # Its way for other Pythons than ours.
+    # The CFFI backend, which only other Python implementations use.
     rf"{re.escape(PACKAGES_DIR)}/zstandard/(_cffi\..*|backend_cffi\.py)",
     rf"{re.escape(PACKAGES_DIR)}/.*\.(a|c|h|hpp|lib|pxd|pxi|pyi|pyx|cc|cpp|rst|map)",
     r".*/__pycache__/.*",
@@ -52,27 +55,27 @@ def is_excluded(path: str) -> bool:
 
 
 def trim(tree: Tree) -> dict[str, Entry]:
-    """The tree without such files, and without what only debuggers read of the others."""
+    """Return the tree without excluded files, and with debug sections stripped from the remaining files."""
     remaining = file_tree.without(tree, is_excluded)
     return {path: replace(entry, data=strip_debug_sections(entry.data)) for path, entry in remaining.items()}
 
 
 _ELF_MAGIC = b"\x7fELF\x02\x01"
-"""Of 64 bits, the lowest byte first: all that Debian builds for our processors."""
+"""Identifies 64-bit little-endian ELF, which is all that Debian builds for the supported architectures."""
 
 _PT_LOAD, _PT_DYNAMIC = 1, 2
 _SHF_ALLOC = 2
-"""The flag of a section that a running program has."""
+"""The flag of a section that is loaded into memory at run time."""
 _SHT_NOBITS = 8
-"""The type of a section that takes no room in the file."""
+"""The type of a section that occupies no space in the file."""
 _DT_NEEDED, _DT_STRTAB = 1, 5
 
 
 def needed_libraries(data: bytes) -> tuple[str, ...]:
-    """The names of the libraries; none for a file that isn't linked with any.
+    """Return the shared libraries that a file needs, or nothing if it is not a dynamically linked ELF file.
 
-    They stand in the file's own tables (refspecs.linuxfoundation.org/elf/gabi4+/contents.html), whatever
-    processor this machine has.
+    This parses the dynamic section (refspecs.linuxfoundation.org/elf/gabi4+/contents.html), so it also works
+    for architectures other than this computer's.
     """
     if not data.startswith(_ELF_MAGIC):
         return ()
@@ -98,7 +101,7 @@ def needed_libraries(data: bytes) -> tuple[str, ...]:
 
 
 def missing_libraries(tree: Tree) -> Iterator[tuple[str, str]]:
-    """Each file of an image that is linked with a library which the image doesn't have, and the library."""
+    """Yield the path and library name for each file that needs a shared library that is not in the tree."""
     file_names = {posixpath.basename(path) for path in tree}
     for path, entry in tree.items():
         for name in needed_libraries(entry.data):
@@ -107,9 +110,10 @@ def missing_libraries(tree: Tree) -> Iterator[tuple[str, str]]:
 
 
 def strip_debug_sections(data: bytes) -> bytes:
-    """The file without its sections for debuggers, which are most of some wheels' libraries.
+    """Return an ELF file without its debug sections, which make up most of some wheels' libraries.
 
-    Programs run by segments, so the list of sections goes, too. What lies between segments becomes zeros.
+    The loader uses only segments, so the section header table is removed too. Removed sections that lie
+    between segments are zeroed.
     """
     if not data.startswith(_ELF_MAGIC):
         return data
@@ -131,7 +135,7 @@ def strip_debug_sections(data: bytes) -> bytes:
 
 
 def _segments(data: bytes) -> Iterator[tuple[int, int, int, int]]:
-    """Type, place in the file, address and length in the file of each segment."""
+    """Yield the type, file offset, virtual address and file size of each segment."""
     (table,) = struct.unpack_from("<Q", data, 32)
     size, count = struct.unpack_from("<HH", data, 54)
     for number in range(count):

@@ -1,4 +1,7 @@
-"""The files of an image, and how they are packed as a layer: the same files always give the same bytes."""
+"""An in-memory file system for an image, and reproducible packing of it into a layer.
+
+The same files always produce the same bytes.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ Kind = Literal["file", "directory", "link"]
 
 @dataclass(frozen=True, kw_only=True)
 class Entry:
-    """A file, a folder or a symbolic link. All belong to root: no process of ours may change them."""
+    """A file, directory or symbolic link. Root owns every entry, so NovaCron's processes cannot modify it."""
 
     kind: Kind
     mode: int
     data: bytes = b""
-    """What is in a file."""
+    """The content of a file."""
     target: str = ""
-    """Where a link leads, as it is written in it."""
+    """The target of a symbolic link, unresolved."""
 
 
 Tree = Mapping[str, Entry]
@@ -42,7 +45,7 @@ def link(target: str) -> Entry:
 
 
 def with_parent_directories(tree: Tree) -> dict[str, Entry]:
-    """The tree in the order of its paths, with the folders that its files lie in."""
+    """Return the tree sorted by path, with any missing parent directories added."""
     complete: dict[str, Entry] = dict(tree)
     for path in tree:
         for parent in parents(path):
@@ -51,14 +54,14 @@ def with_parent_directories(tree: Tree) -> dict[str, Entry]:
 
 
 def parents(path: str) -> Iterator[str]:
-    """The folders above `path`, the nearest first."""
+    """Yield the parent directories of `path`, nearest first."""
     while "/" in path:
         path = path.rpartition("/")[0]
         yield path
 
 
 def without(tree: Tree, is_excluded: Callable[[str], bool]) -> dict[str, Entry]:
-    """The tree less the paths that `left_out` names, and less the folders that this leaves empty."""
+    """Return the tree without the excluded paths, and without directories that become empty as a result."""
     remaining = {path: entry for path, entry in tree.items() if not is_excluded(path)}
     parents_of_removed = {parent for path in tree.keys() - remaining.keys() for parent in parents(path)}
     nonempty = {
@@ -70,34 +73,34 @@ def without(tree: Tree, is_excluded: Callable[[str], bool]) -> dict[str, Entry]:
 
 
 MERGED_USR_DIRS: Final = ("bin", "lib", "lib64", "sbin")
-"""Folders that lie in `/usr`, with a link to each at the top."""
+"""Directories that are located in `/usr` and have a symbolic link in the root directory."""
 
 
 def merged_usr(path: str) -> str:
-    """`path` without those links, so that each file has one name."""
+    """Resolve the merged-/usr links in `path`, so that each file has only one path."""
     return f"usr/{path}" if path.partition("/")[0] in MERGED_USR_DIRS else path
 
 
 def without_setuid(entry: Entry) -> Entry:
-    """The entry without the bits that give a program other rights than its caller's."""
+    """Return the entry with its setuid and setgid bits cleared."""
     return replace(entry, mode=entry.mode & 0o1777)
 
 
 ZSTD_LEVEL: Final = 9
-"""The highest ones take many times as long."""
+"""The highest compression levels are many times slower."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Layer:
     diff_id: str
-    """Digest of the tar archive, which names the content whoever compresses it."""
+    """The digest of the uncompressed tar archive, which does not depend on the compressor."""
     compressed: bytes
     description: str
-    """What is in it, for the history of an image."""
+    """Describes the layer in the image's history."""
 
 
 def pack(tree: Tree) -> bytes:
-    """A tar archive in the order of the paths, without times, names or numbers of this machine."""
+    """Return a tar archive that is sorted by path and has no timestamps, user names or user IDs."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as archive:
         for path, entry in with_parent_directories(tree).items():
@@ -106,7 +109,7 @@ def pack(tree: Tree) -> bytes:
 
 
 def compress(archive: bytes) -> bytes:
-    """With the zstd of the locked environment: what gzip makes depends on a machine's zlib."""
+    """Compress with the locked version of zstd. The output of gzip would depend on the computer's zlib."""
     return zstandard.ZstdCompressor(level=ZSTD_LEVEL, threads=2, write_checksum=True).compress(archive)
 
 

@@ -1,4 +1,4 @@
-"""`/health-check.sh`, as `kubectl exec` runs it."""
+"""Tests `/health-check.sh` the way `kubectl exec` runs it."""
 
 import os
 import subprocess

@@ -22,18 +22,18 @@ _NAME = re.compile(r"[A-Za-z0-9._-]+")
 class LockedPackage:
     name: str
     text: str
-    """Its lines: version, condition and hashes."""
+    """The package's lines in the lock file: version, environment marker and hashes."""
     needed_by: frozenset[str]
-    """The packages that ask for it."""
+    """The packages that depend on this one."""
 
 
 def canonical_name(name: str) -> str:
-    """A package's name in the one spelling that all of its spellings mean."""
+    """Return the normalized form of a package name."""
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
 def parse(lock: str) -> list[LockedPackage]:
-    """The packages of a lock file that `uv pip compile` wrote, with its notes on who needs what."""
+    """Parse a lock file from `uv pip compile`, including the `# via` comments that record dependencies."""
     entries: list[tuple[list[str], set[str]]] = []
     for line in lock.splitlines():
         if line and not line[0].isspace() and not line.startswith("#"):
@@ -55,7 +55,7 @@ def parse(lock: str) -> list[LockedPackage]:
 
 
 def select(lock: str, names: Iterable[str]) -> str:
-    """The part of a lock file that `names` and all that they need stand in."""
+    """Return the lock file entries for `names` and their transitive dependencies."""
     packages = parse(lock)
     known = {package.name for package in packages}
     selected = {canonical_name(name) for name in names}

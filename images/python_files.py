@@ -1,4 +1,4 @@
-"""The runtime, its locked dependencies and their bytecode as files of an image."""
+"""Produces the Python files of an image: the runtime, its locked dependencies and their bytecode."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from images.command import check_output
 from images.file_tree import Entry, Tree
 
 PACKAGES_DIR: Final = f"usr/local/lib/python{PYTHON}/dist-packages"
-"""Where Debian's Python looks for what Debian doesn't ship."""
+"""The directory in which Debian's Python looks for packages that Debian does not ship."""
 
 PROGRAMS_DIR: Final = "usr/local/bin"
 
 _INSTALLER_FILES: Final = ("INSTALLER", "RECORD", "REQUESTED", "direct_url.json")
-"""Notes for an installer: they list files that an image leaves out, and folders of this machine."""
+"""Installer metadata. It lists files that the image excludes and paths on the build computer."""
 
 
 def dependencies(checkout: Path, architecture: Architecture) -> dict[str, Entry]:
-    """What the runtime imports, as `requirements.lock` pins it by hashes."""
+    """Return the files of the runtime's dependencies, as pinned by hash in `requirements.lock`."""
     with tempfile.TemporaryDirectory(prefix="novacron-image-") as directory:
         requirements_file, site = Path(directory, "requirements.txt"), Path(directory, "site")
         requirements_file.write_text(lock_file.requirements(checkout))
@@ -46,8 +46,9 @@ def dependencies(checkout: Path, architecture: Architecture) -> dict[str, Entry]
 
 
 def runtime(checkout: Path) -> dict[str, Entry]:
+    """Build the runtime's wheel and return its files."""
     with tempfile.TemporaryDirectory(prefix="novacron-image-") as directory:
-        # -P: the folder has a package `operator`, which would take the place of the standard library's.
+        # Without -P, the `operator` package in the working directory would shadow the standard library's.
         hatch = (sys.executable, "-P", "-m", "hatchling", "build", "--target", "wheel")
         check_output(*hatch, "--directory", directory, cwd=checkout / "dwcp_runtime")
         (wheel,) = Path(directory).glob("*.whl")
@@ -55,7 +56,7 @@ def runtime(checkout: Path) -> dict[str, Entry]:
 
 
 def unpack_wheel(wheel: bytes) -> dict[str, Entry]:
-    """The files of a wheel that has only modules, and a program for each of its commands."""
+    """Return the files of a pure-Python wheel, plus a script for each of its console entry points."""
     files = {}
     with zipfile.ZipFile(io.BytesIO(wheel)) as archive:
         for name in archive.namelist():
@@ -68,7 +69,7 @@ def unpack_wheel(wheel: bytes) -> dict[str, Entry]:
 
 
 def console_script(entry_point: str) -> Entry:
-    """A program that calls a function, given as `module:function`."""
+    """Return a script that calls an entry point of the form `module:function`."""
     module, _, function = entry_point.partition(":")
     text = (
         f"#!/usr/bin/python3 -sP\nimport sys\n\nfrom {module} import {function}\n\nsys.exit({function}())\n"
@@ -96,13 +97,16 @@ STDLIB_DIR: Final = f"usr/lib/python{PYTHON}"
 
 
 def compile_bytecode(modules: Tree, interpreter: Tree, architecture: Architecture) -> dict[str, Entry]:
-    """The bytecode of the Python files in `modules`.
+    """Compile the Python files in `modules` and return the bytecode files.
 
-    A process can't write any where its files are read-only, and without it each start compiles thousands of
-    modules. It tells no times or folders of this machine, so that two builds make the same.
+    A process cannot cache bytecode on a read-only file system, so without these files every start would
+    compile thousands of modules. The bytecode contains no timestamps or local paths, which keeps builds
+    reproducible.
 
-    interpreter: files that have a Python for `architecture`, which is this machine's. Bytecode is the same
-    for every processor.
+    Args:
+        modules: The files to compile.
+        interpreter: A file tree that contains a Python for `architecture`.
+        architecture: This computer's architecture. The bytecode is the same for all architectures.
     """
     sources = {path: entry for path, entry in modules.items() if path.endswith(".py")}
     with tempfile.TemporaryDirectory(prefix="novacron-image-") as name:
@@ -135,7 +139,7 @@ for package in (charts_py.contract, dwcp_runtime):
 
 
 def check_imports(image: Tree, architecture: Architecture) -> None:
-    """UserError if a module of the runtime doesn't find what it imports, asked by the image's own Python."""
+    """Import every runtime module with the image's own Python, and raise UserError if an import fails."""
     with tempfile.TemporaryDirectory(prefix="novacron-image-") as name:
         _write_tree({path: entry for path, entry in image.items() if path.startswith("usr/")}, Path(name))
         result = _run_image_python(
@@ -148,7 +152,9 @@ def check_imports(image: Tree, architecture: Architecture) -> None:
 def _run_image_python(
     root: Path, architecture: Architecture, *arguments: str | Path, **variables: str
 ) -> subprocess.CompletedProcess[str]:
-    """The Python that lies below `root`, for this machine's processors, with its own libraries."""
+    """Run the Python under `root` with its own loader and libraries. It must be for this computer's
+    architecture.
+    """
     loader = (root / architecture.loader, "--library-path", root / architecture.library_dir)
     return subprocess.run(
         [str(argument) for argument in (*loader, root / f"usr/bin/python{PYTHON}", *arguments)],

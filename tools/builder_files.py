@@ -1,5 +1,8 @@
-"""Build hook of the `novacron` distribution. It records the commit, and adds the image builder to the wheel
-so that an installed NovaCron can build images too."""
+"""Hatch build hook for the `novacron` distribution.
+
+It records the commit, and adds the image builder to the wheel so that an installed NovaCron can build images
+too.
+"""
 
 from __future__ import annotations
 

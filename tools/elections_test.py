@@ -1,3 +1,5 @@
+"""Tests the Raft election simulator in `tools/elections`, and the election timings that NovaCron selects."""
+
 import re
 import subprocess
 from pathlib import Path

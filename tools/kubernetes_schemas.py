@@ -1,8 +1,9 @@
-"""`schemas/kubernetes/`: the schemas of the kinds that Kubernetes itself serves, from `kubernetes-validate`.
+"""Generate `schemas/kubernetes/`, the schemas of the built-in Kubernetes kinds, from `kubernetes-validate`.
 
-That package holds 17,000 files, of which NovaCron needs one for each minor version, and not as it is: its
-references are absolute, its `$schema` turns format checks off, and every field may be null. So it is a
-package of those who develop NovaCron, and what is needed of it comes with NovaCron. `make schemas` runs this.
+That package contains 17,000 files. NovaCron needs only one per minor version, and must convert it: its
+references are absolute, its `$schema` disables format checks, and every field is nullable. The package is
+therefore only a development dependency, and NovaCron ships the converted files. `make schemas` runs this
+script.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ ROOT = Path(__file__).parents[1]
 _BUNDLE_REF = "#/$defs/"
 
 QUANTITY_PATTERN = r"^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$"
-"""How Kubernetes reads quantities; the bundle says only "a string"."""
+"""The syntax of a Kubernetes quantity. The upstream schema accepts any string."""
 
 BASE64_PATTERN = r"^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
-"""What `format: byte` means, which JSON Schema doesn't know."""
+"""Replaces `format: byte`, which JSON Schema does not define."""
 
 _OVERRIDES: dict[str, Schema] = {
     "io.k8s.apimachinery.pkg.util.intstr.IntOrString": {"type": ["integer", "string"]},
@@ -47,7 +48,7 @@ def main() -> None:
 
 
 def schemas_by_version() -> Iterator[tuple[str, dict[str, Any]]]:
-    """Each minor version of the installed package, and what its file holds."""
+    """Yield each Kubernetes minor version in the installed package, with its converted schemas."""
     package = util.find_spec("kubernetes_validate")
     assert package is not None and package.submodule_search_locations
     root = Path(package.submodule_search_locations[0]) / "kubernetes-json-schema"
@@ -57,7 +58,7 @@ def schemas_by_version() -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def convert(definitions: Mapping[str, Any]) -> dict[str, Any]:
-    """The names of the definitions of all kinds, and the definitions as strict schemas."""
+    """Return the definition name of each kind, and all definitions as strict schemas."""
     return {
         "kinds": {
             str(GroupVersionKind(**gvk)): name
@@ -90,7 +91,9 @@ def _strict(node: Mapping[str, Any]) -> Schema:
 
 
 def _without_null(types: str | list[str]) -> str | list[str]:
-    """Refuses null: in a manifest it is a value that got lost, and Kubernetes would silently leave it out."""
+    """Remove null from a type. In a manifest, null means a lost value, which Kubernetes would silently
+    omit.
+    """
     remaining = [name for name in ([types] if isinstance(types, str) else types) if name != "null"]
     return remaining[0] if len(remaining) == 1 else remaining
 

@@ -1,6 +1,7 @@
-"""Compile `charts_py/charts/_jsii/src` by jsii and pack what Python loads: `novacron-manifests.tgz`.
+"""Compile `charts_py/charts/_jsii/src` with jsii and pack it as `novacron-manifests.tgz`, which Python loads.
 
-Run it as `python tools/manifests_jsii.py [OUTPUT]`. It needs npm's registry, unless npm has a cache.
+Run it as `python tools/manifests_jsii.py [OUTPUT]`. It needs the npm registry unless the packages are in
+npm's cache.
 """
 
 from __future__ import annotations
@@ -22,17 +23,17 @@ MODULES = sorted(file.stem for file in (ASSEMBLY / "src").glob("*.ts"))
 TYPESCRIPT = tuple(f"src/{module}.ts" for module in MODULES)
 SOURCES = ("package.json", "package-lock.json", "README.md", *TYPESCRIPT)
 MEMBERS = (".jsii", *(f"lib/{module}.js" for module in MODULES), "package.json", *TYPESCRIPT)
-"""What the kernel reads, and the source it was made from, so that a test can compare it offline."""
+"""The files that the jsii kernel reads, plus their sources, so that a test can compare them offline."""
 
 NO_REGISTRY = ("ENOTFOUND", "EAI_AGAIN", "ECONNREFUSED", "ECONNRESET", "ETIMEDOUT", "ENETUNREACH")
-"""npm's error codes when there is no network."""
+"""The error codes that npm reports when the network is unavailable."""
 
 
 def build(output: Path = ARCHIVE) -> None:
-    """Write the archive to `output`. The same sources give the same bytes: no time, owner or source map.
+    """Write the archive to `output`. It has no timestamps, owners or source maps, so it is reproducible.
 
     Raises:
-        subprocess.CalledProcessError: npm or the compiler failed; their output says why.
+        subprocess.CalledProcessError: npm or the compiler failed. Its output has the reason.
     """
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)

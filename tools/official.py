@@ -1,9 +1,9 @@
-"""Fetch the binaries that projects publish, so that nobody waits for a build who only wants to look.
+"""Download official release binaries, so that you can try NovaCron without waiting for them to compile.
 
-The versions are those that `build.py` pins. What arrives is compared with the sums that each project
-publishes beside it. What can't be had is left to `build.py`, and a line says so.
+The versions are the ones that `build.py` pins. Each download is verified against the checksums that its
+project publishes. Tools that cannot be downloaded are reported and left for `build.py` to build.
 
-Only the standard library is used, as in `build.py`.
+Like `build.py`, this script uses only the standard library.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from tools import build
 
 READ_TIMEOUT_SECONDS = 15
-"""How long a server may send nothing."""
+"""Give up if a server sends no data for this long."""
 
 MAX_PARALLEL_DOWNLOADS = 3
 
@@ -40,14 +40,17 @@ ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
-    """One file of a project. In `url` and `sums`, `{version}` is as in `v1.2.3`, `{bare}` as in `1.2.3`."""
+    """One release file of a project.
+
+    In the URLs, `{version}` expands to a version such as `v1.2.3`, and `{bare}` to `1.2.3`.
+    """
 
     tools: tuple[str, ...]
     url: str
     checksums_url: str
-    """Where its SHA-256 stands: alone, or in a line that ends with the file's name."""
+    """A file that contains the SHA-256 digest, either alone or on a line that ends with the file's name."""
     archive_dir: str | None = None
-    """Where in an archive the binaries are; None for a file that is the binary."""
+    """The directory of the binaries inside the archive, or None if the release file is the binary itself."""
 
 
 def _kubernetes(tool: str) -> Release:
@@ -67,7 +70,7 @@ _COREDNS = "coredns_{bare}_linux_{arch}.tgz"
 _ETCD = "etcd-{version}-linux-{arch}"
 
 RELEASES = (
-    # The largest first: what is last would keep everybody waiting.
+    # Start with the largest files, so that the run does not end with one long download.
     _github("argoproj/argo-cd", "argocd-linux-{arch}", "cli_checksums.txt", "argocd"),
     *map(
         _kubernetes,
@@ -91,23 +94,24 @@ RELEASES = (
 
 
 class DownloadError(Exception):
-    """Why a release could not be had."""
+    """A release could not be downloaded, verified or unpacked."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class ReleaseSource:
-    """Where releases come from. A mirror has each project's files below the name of its host."""
+    """Locates release files. A mirror serves each project's files under the name of the original host."""
 
     mirror: str | None
     architecture: str
 
     def expand(self, text: str, version: str) -> str:
+        """Fill in the placeholders of a URL or path, and point URLs at the mirror if there is one."""
         expanded = text.format(version=version, bare=version.removeprefix("v"), arch=self.architecture)
         return expanded.replace("https:/", self.mirror.rstrip("/"), 1) if self.mirror else expanded
 
 
 def parse_checksum(checksums: str, file: str) -> str:
-    """The SHA-256 of `file`, as a project tells it."""
+    """Return the SHA-256 digest of `file` from the text of a checksum file."""
     for line in checksums.splitlines():
         columns = line.split()
         if (
@@ -120,7 +124,11 @@ def parse_checksum(checksums: str, file: str) -> str:
 
 
 def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[str]) -> None:
-    """Put the wanted binaries of a release into a folder. Raises NotHadError."""
+    """Download a release and install the listed tools in the directory `into`.
+
+    Raises:
+        DownloadError: The download failed, its checksum is wrong, or it lacks one of the tools.
+    """
     version = release_version(release)
     url = source.expand(release.url, version)
     file = url.rpartition("/")[2]
@@ -188,7 +196,7 @@ def _unpack(archive: Path, archive_dir: str, names: Iterable[str], into: Path) -
 
 
 def fetch_all(names: Sequence[str], source: ReleaseSource, into: Path) -> list[str]:
-    """Fetch what projects publish of these tools and isn't there. The tools that are left to build."""
+    """Download the official releases of the tools that are missing, and return the tools that failed."""
     missing = {
         tool.name
         for tool in build.wanted(names)
@@ -223,7 +231,9 @@ def fetch_all(names: Sequence[str], source: ReleaseSource, into: Path) -> list[s
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Fetch what can be had; 0 also where nothing can, since `build.py` makes the rest."""
+    """Download the available tools. Exit with 0 even if none is available, because `build.py` builds the
+    rest.
+    """
     parser = argparse.ArgumentParser(
         prog="python tools/official.py",
         description="Fetch the binaries that projects publish into .novacron/bin. build.py makes the rest.",

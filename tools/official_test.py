@@ -1,4 +1,4 @@
-"""What projects publish is fetched from a server that lays its files out as theirs do."""
+"""Tests downloading official releases from a local mirror that has the projects' file layouts."""
 
 import functools
 import hashlib
@@ -16,7 +16,7 @@ CONTENT = b"#!/bin/sh\necho %s\n"
 
 @pytest.fixture
 def mirror_dir(tmp_path):
-    """A mirror's folder with all releases of amd64, each with its sums as its project writes them."""
+    """Create a mirror of all amd64 releases, with checksum files in each project's format."""
     root = tmp_path / "mirror"
     source = official.ReleaseSource(mirror=str(root), architecture="amd64")
     for release in official.RELEASES:

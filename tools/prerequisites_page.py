@@ -38,7 +38,9 @@ _REGION_WITH_ALL_FEATURES: Final = Region(
     monitoring=Monitoring(prometheus=True),
     backup=Backup(enabled=True, bucket=Bucket(name="backups", region="lab-1")),
 )
-"""Names that the fleet file gives stand for themselves by the path of their setting."""
+"""Where the fleet file would supply a name, the value is the path of that setting, which the page then
+shows.
+"""
 
 _PORT_TABLE: Final = "../concepts/security-model.md#ports-and-network-policies"
 
@@ -95,11 +97,11 @@ _PORTS: Final = (
     ("Velero and PostgreSQL", "The buckets under `backup`", "443/tcp"),
     ("API clients", "The region's `api.host`", "443/tcp"),
 )
-"""What a company's firewall has to let through."""
+"""The traffic that a corporate firewall must allow."""
 
 
 def page(schemas: Path) -> str:
-    """The whole text. schemas: the folder whose lock file says which releases the manifests are made for."""
+    """Return the page. `schemas` is the directory whose lock file lists the supported add-on releases."""
     releases = {each.project: each.release for each in read_lock(schemas)}
     versions = KUBERNETES_VERSIONS
     rows = [
@@ -157,7 +159,7 @@ def page(schemas: Path) -> str:
 
 
 def _minimal_region_requests() -> str:
-    """What the smallest region reserves, in words."""
+    """Describe the CPU, memory and storage that the smallest region requests."""
     parameters = {
         "environment": "lab",
         "region": "lab-1",

@@ -1,8 +1,8 @@
-"""Run tests on other Pythons than that of `.venv`, on which `make test` runs.
+"""Run tests on Python versions other than the one in `.venv`, which `make test` uses.
 
-The quick ones run on the oldest and the newest that the project allows and this machine has; those of the
-runtime run on the Python of the images, since that is where it works. Each has an environment of its own
-from the same lock.
+The quick tests run on the oldest and newest supported versions that are installed. The runtime's tests run on
+the version in the container images, because production uses that version. Each version gets its own virtual
+environment from the same lock file.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from images.architecture import PYTHON
 CHECKOUT = Path(__file__).resolve().parent.parent
 ENVIRONMENTS = CHECKOUT / ".novacron" / "pythons"
 MAX_MINOR_VERSION = 40
-"""Far above any `python3.N` there is."""
+"""An upper bound for the search, far above any existing `python3.N`."""
 
 Version = tuple[int, int]
 
 COMMON_OPTIONS = ("-n", "3", "-q", "--hypothesis-profile=brief")
-"""What may differ from Python to Python is seen with few examples."""
+"""A few Hypothesis examples are enough to reveal differences between Python versions."""
 
 QUICK_TESTS = ("-m", "not (slow or validator or long or tools)", "charts_py", "dwcp_runtime")
 RUNTIME_TESTS = ("-m", "not (slow or validator or long)", "dwcp_runtime")
@@ -40,7 +40,9 @@ def oldest_allowed(pyproject: str) -> Version:
 
 
 def candidates(min_version: Version) -> Iterator[Path]:
-    """Executables called `python3.N`: on PATH, and among pyenv's, whose names on PATH may be switched off."""
+    """Yield the `python3.N` executables on PATH and in pyenv's versions, whose shims on PATH may be
+    inactive.
+    """
     names = [f"python{min_version[0]}.{minor}" for minor in range(min_version[1], MAX_MINOR_VERSION)]
     for name in names:
         if executable := shutil.which(name):
@@ -52,7 +54,7 @@ def candidates(min_version: Version) -> Iterator[Path]:
 
 
 def version_of(python: Path) -> Version | None:
-    """Which Python it is; None if it does not run."""
+    """Return the interpreter's version, or None if it does not run."""
     script = "import sys, venv; print(*sys.version_info[:2])"
     result = subprocess.run([python, "-c", script], capture_output=True, text=True, check=False)
     if result.returncode != 0:
@@ -64,7 +66,7 @@ def version_of(python: Path) -> Version | None:
 def plan_runs(
     installed: Collection[Version], current: Version, image_version: Version
 ) -> dict[Version, tuple[str, ...]]:
-    """What pytest is told on which Python. own: the one that `make test` runs on."""
+    """Return the pytest arguments for each version, except `current`, which `make test` already covers."""
     plan = dict.fromkeys((min(installed), max(installed)), QUICK_TESTS)
     if image_version in installed:
         plan[image_version] = ("charts_py", *RUNTIME_TESTS) if image_version in plan else RUNTIME_TESTS

@@ -10,7 +10,7 @@ HERE = Path(__file__).resolve().parent
 
 
 def plan_by_minor(*minors, current, image_minor):
-    """Which tests run on which 3.N."""
+    """Return the pytest arguments for each minor version of Python 3."""
     plan = pythons.plan_runs([(3, minor) for minor in minors], (3, current), (3, image_minor))
     return {minor: arguments for (_, minor), arguments in plan.items()}
 

@@ -22,12 +22,12 @@ INCLUDED_PATHS: Final = (
     "charts_py/__init__.py",
     "charts_py/contract/",
     "charts_py/py.typed",
-    # What the operator applies where no Git does.
+    # The manifests that the operator applies in deployments without Git.
     "charts_py/resources/",
     "dwcp_runtime/",
 )
 EXCLUDED_PATH: Final = "charts_py/resources/argocd/"
-"""What only Argo CD's files need: it uses more of the generator."""
+"""Only the Argo CD manifests need this package, and it depends on other parts of the generator."""
 
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
@@ -36,7 +36,7 @@ BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/runtime_wheel.py")
 
 
 def select_requirements(requirements: list[str], names: list[str]) -> list[str]:
-    """Those of `requirements` that are for `names`. ValueError for a name that has none."""
+    """Return the requirement for each of `names`. Raise ValueError if a name has none."""
     by_name = {canonicalize_name(Requirement(each).name): each for each in requirements}
     if missing := [name for name in names if canonicalize_name(name) not in by_name]:
         raise ValueError(f"the checkout's pyproject.toml has no dependency {', '.join(missing)}")

@@ -1,6 +1,7 @@
-"""kubeconform over the published tree: a second opinion, beside the validator that a run itself uses.
+"""Validate the generated manifests with kubeconform, as a cross-check of NovaCron's built-in validator.
 
-`make check` runs it. It takes the same schemas, reads the files as kubectl will, and skips none.
+`make check` runs this script. kubeconform uses the same schemas, parses the files the way kubectl does, and
+skips none of them.
 """
 
 from __future__ import annotations
@@ -24,11 +25,13 @@ from charts_py.tree.schemas.structural import GroupVersionKind, SchemaError, sch
 
 ROOT: Final = Path(__file__).parents[1]
 _SCHEMA_LOCATION: Final = "{{.Group}}/{{.ResourceKind}}_{{.ResourceAPIVersion}}.json"
-"""Where kubeconform looks for a schema. `GroupVersionKind.schema_path` fills it in."""
+"""The path template by which kubeconform finds a schema. `GroupVersionKind.schema_path` produces such
+paths.
+"""
 
 
 def main(root: Path = ROOT) -> int:
-    """1 if kubeconform refuses a published object, or didn't see all of them."""
+    """Return 1 if kubeconform rejects a generated object. Fail as well if it did not check every object."""
     checked, rejected = 0, {}
     for version, directories in _directories_by_version(root).items():
         manifests = {
@@ -50,9 +53,12 @@ def main(root: Path = ROOT) -> int:
 def find_invalid_files(
     paths: Iterable[Path], manifests: Iterable[Mapping[str, Any]], kubernetes: str
 ) -> dict[str, str]:
-    """What kubeconform says of each file below `paths` that it refuses. `manifests` are the objects in them.
+    """Return kubeconform's error message for each invalid file under `paths`.
 
-    Raises ValueError if it didn't answer for every object.
+    `manifests` must be the objects in those files.
+
+    Raises:
+        ValueError: kubeconform did not report a result for every object.
     """
     objects = list(manifests)
     with tempfile.TemporaryDirectory(prefix="novacron-schemas-") as directory:
@@ -75,7 +81,7 @@ def find_invalid_files(
 
 
 def write_schemas(directory: Path, manifests: Iterable[Mapping[str, Any]], kubernetes: str) -> None:
-    """The schema of each kind in `manifests`, where kubeconform looks for it."""
+    """Write the schema of each kind in `manifests` to the path where kubeconform looks for it."""
     catalog, installed, kinds = Catalog(kubernetes, ROOT / SCHEMAS), {}, set()
     for manifest in manifests:
         kinds.add(GroupVersionKind.from_manifest(manifest))
@@ -89,7 +95,7 @@ def write_schemas(directory: Path, manifests: Iterable[Mapping[str, Any]], kuber
 
 
 def _directories_by_version(root: Path) -> dict[str, list[Path]]:
-    """The published folders by the version of Kubernetes that runs them."""
+    """Group the directories of generated manifests by the Kubernetes version of their cluster."""
     regions = [region for source in read_sources(root / "fleet") for region in source.environment.regions]
     by_version: dict[str, list[Path]] = {minor_version(regions[0].kubernetes): [root / ARGOCD]}
     for region in regions:

@@ -1,4 +1,4 @@
-"""A run's validator and kubeconform give one verdict, over every schema and many spoilt objects."""
+"""Checks that the built-in validator and kubeconform agree on every schema and on many mutated objects."""
 
 import copy
 import json
@@ -28,11 +28,11 @@ MUTATION_VALUES = (
     *("5s", "5 days", "Always", "a b", "A=B", "a.b/c", "x" * 70, "2026-01-01T00:00:00Z", "2026-01-01"),
     *([], ["x"], ["x", "x"], [1], {}, {"x": "y"}, {"name": "x"}),
 )
-"""What people write in the wrong place."""
+"""Values that users commonly put in the wrong field."""
 
 
 def generated_objects():
-    """The distinct objects of the committed tree, definitions of kinds first."""
+    """Return the distinct objects in the committed manifests, with CRDs first."""
     texts = dict.fromkeys(
         file.read_text().partition("\n")[2]
         for directory in ("generated", "argocd")
@@ -43,7 +43,7 @@ def generated_objects():
 
 
 def mutate(manifest, rng):
-    """The object with one field changed, dropped, added or given twice."""
+    """Return a copy of the object with one field changed, removed, added or duplicated."""
     mutated = copy.deepcopy(manifest)
     node = mutated
     while True:
@@ -68,7 +68,9 @@ def mutate(manifest, rng):
 
 
 def random_value(schema, root, rng, depth=0):
-    """A value that mostly fits `schema`: each kind has a shape that the tree doesn't show."""
+    """Return a value that mostly matches `schema`, to cover shapes that the generated manifests do not
+    have.
+    """
     while "$ref" in schema:
         schema = root["definitions"][schema["$ref"].removeprefix("#/definitions/")]
     if schema.get("enum"):
@@ -86,7 +88,7 @@ def random_value(schema, root, rng, depth=0):
 
 
 def run_both_validators(tmp_path, manifests):
-    """What both say of each object that one of them refuses."""
+    """Return the errors of the built-in validator and of kubeconform, by object index."""
     (tmp_path / "objects").mkdir()
     for number, manifest in enumerate(manifests):
         manifest["metadata"] = {**(manifest.get("metadata") or {}), "name": f"n{number}"}
@@ -97,7 +99,7 @@ def run_both_validators(tmp_path, manifests):
     }
     ours = {}
     for finding in SchemaCheck(ROOT / "schemas").run("a/b", KUBERNETES, manifests):
-        # A definition that gives no schema is refused before any validator is asked.
+        # A CRD that yields no schema is rejected before any validator runs, so it is not compared.
         if "(schema of" in finding.message:
             ours.setdefault(int(finding.object.name[1:]), []).append(f"{finding.field}: {finding.message}")
     return ours, theirs

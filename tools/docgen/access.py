@@ -1,4 +1,4 @@
-"""The tables of ports and clients in the security model."""
+"""Generates the tables of ports and clients in the security model."""
 
 from __future__ import annotations
 

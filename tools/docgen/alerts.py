@@ -1,4 +1,4 @@
-"""The alerts reference, which is also the index of the runbooks."""
+"""Generates the alerts reference, which is also the index of the runbooks."""
 
 from __future__ import annotations
 

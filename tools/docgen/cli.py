@@ -1,7 +1,7 @@
-"""The command-line reference.
+"""Generates the command-line reference.
 
-It is built from the parsers' actions, because the output of `format_help` depends on the Python version and
-the terminal width. argparse has no public accessor for actions.
+It reads the parsers' actions, because the output of `format_help` depends on the Python version and the
+terminal width. argparse has no public accessor for actions.
 """
 
 from __future__ import annotations

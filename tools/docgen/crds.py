@@ -1,4 +1,4 @@
-"""The CRD reference."""
+"""Generates the CRD reference."""
 
 from __future__ import annotations
 

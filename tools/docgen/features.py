@@ -1,4 +1,4 @@
-"""The table of the features that a fleet file can enable."""
+"""Generates the table of the features that a fleet file can enable."""
 
 from __future__ import annotations
 

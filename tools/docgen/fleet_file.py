@@ -1,4 +1,4 @@
-"""The fleet file reference."""
+"""Generates the fleet file reference."""
 
 from __future__ import annotations
 

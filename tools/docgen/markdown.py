@@ -1,4 +1,4 @@
-"""Markdown that renders the same on GitHub and on the documentation site."""
+"""Helpers that write Markdown which renders the same on GitHub and on the documentation site."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The metrics reference."""
+"""Generates the metrics reference."""
 
 from __future__ import annotations
 

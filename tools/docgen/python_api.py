@@ -1,4 +1,4 @@
-"""The Python API reference, from the signatures and docstrings of the public names."""
+"""Generates the Python API reference from the signatures and docstrings of the public names."""
 
 from __future__ import annotations
 

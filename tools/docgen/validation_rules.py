@@ -1,4 +1,4 @@
-"""The reference of validation rules and change risks."""
+"""Generates the reference of validation rules and change risks."""
 
 from __future__ import annotations
 
