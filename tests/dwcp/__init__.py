@@ -1,4 +1,4 @@
-"""Tests that run `dwcp` as real processes, including under crashes, corruption and network faults.
+"""Tests of `dwcp` and the replica store with real processes, sockets and file systems, mostly under faults.
 
-Start with `conftest.py`, which provides the certificates and the files to transfer.
+Start with `processes.py`, which runs senders and receivers, and `proxy.py`, which injects network faults.
 """

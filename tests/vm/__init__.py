@@ -1,4 +1,5 @@
-"""Replication, failover and migration tests with real VMs under QEMU and libvirt.
+"""End-to-end tests that replicate and fail over real QEMU and libvirt VMs. See `README.md`.
 
-Run them with `make e2e-vm`. Start with `README.md`, which lists the requirements of each scenario.
+The scenarios are in the `*_scenarios.py` modules, and `__main__.py` runs them. Start reading at `site.py`,
+the fixture that each scenario receives, and `guest.py`, which builds the test VM.
 """
