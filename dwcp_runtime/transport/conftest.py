@@ -15,7 +15,7 @@ from dwcp_runtime.encoding.conftest import block_calls
 from dwcp_runtime.transport.connection.channel import PlainChannel
 from dwcp_runtime.transport.connection.socket_options import SO_MAX_PACING_RATE
 
-__all__ = ["ends", "block_calls", "pacing", "plain_pair", "tcp_pair"]
+__all__ = ["block_calls", "ends", "pacing", "plain_pair", "tcp_pair"]
 
 
 @pytest.fixture

@@ -18,6 +18,7 @@ from dwcp_runtime.machines.protect.protector import Protection, Protector
 from dwcp_runtime.machines.protect.protector_test import QUIET, Machine
 from dwcp_runtime.machines.recovery_points.folder import SEALED, machine, points
 from dwcp_runtime.machines.recovery_points.record import state_of
+
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
