@@ -124,7 +124,7 @@ class Builder:
             files[source_map.FILE_NAME] = source_map.format_sources(sources)
         return replace(built, sources=sources, app_objects=app_objects(output.objects), app_files=app_files)
 
-    def argocd(self, environments: Sequence[Environment], layer_objects: argocd.Holds) -> BuildResult:
+    def argocd(self, environments: Sequence[Environment], layer_objects: argocd.LayerObjects) -> BuildResult:
         """Build `argocd/`. Raises UserError for environments that cannot share one hub."""
         header = provenance_header("fleet/")
         objects = ArgoCdChart(empty_app(), argocd.files(environments, layer_objects)).files()

@@ -57,9 +57,9 @@ _APP_BY_PREFIX: Final = {
 """The workload that exports a metric, by the prefix of the metric's name."""
 
 
-def _metric(kind: Kind, name: str, help: str, *labels: str, more: str = "") -> Metric:
+def _metric(kind: Kind, name: str, help: str, *labels: str, details: str = "") -> Metric:
     (app,) = (app for prefix, app in _APP_BY_PREFIX.items() if name.startswith(f"{prefix}_"))
-    return Metric(app=app, name=name, kind=kind, help=help, labels=labels, details=more)
+    return Metric(app=app, name=name, kind=kind, help=help, labels=labels, details=details)
 
 
 _counter: Final = partial(_metric, "counter")
