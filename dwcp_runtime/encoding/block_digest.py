@@ -57,6 +57,7 @@ def root_of_parts(size: int, block_size: int, parts: Iterable[Bytes]) -> bytes:
     expected = -(-size // block_size) * DIGEST_BYTES
     if total_bytes != expected:
         raise ValueError(
-            f"a file of {size} bytes in blocks of {block_size} has {expected} bytes of digests, not {total_bytes}"
+            f"a file of {size} bytes in blocks of {block_size} has {expected} bytes of digests, "
+            f"not {total_bytes}"
         )
     return hasher.digest(ROOT_BYTES)

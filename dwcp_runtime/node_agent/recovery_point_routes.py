@@ -399,7 +399,8 @@ class RecoveryPointRoutes:
             if point.path.name == point_name:
                 return point
         raise not_found(
-            f"{stored_vm.vm!r} has no recovery point {point_name[:200]!r}; the retention policy may have removed it",
+            f"{stored_vm.vm!r} has no recovery point {point_name[:200]!r}; "
+            "the retention policy may have removed it",
             f"a recovery point listed by GET {http_paths.DWCP_RECOVERY_POINTS}/NAME",
         )
 

@@ -156,7 +156,8 @@ class TransferRoutes:
             raise HttpError(
                 HTTPStatus.SERVICE_UNAVAILABLE,
                 "too many event streams are open",
-                f"at most {MAX_EVENT_STREAMS} streams; poll GET {request.path.removesuffix('/events')} instead",
+                f"at most {MAX_EVENT_STREAMS} streams; "
+                f"poll GET {request.path.removesuffix('/events')} instead",
                 retry_after=5,
             )
         async with self._event_stream_slots:

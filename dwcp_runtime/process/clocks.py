@@ -78,13 +78,15 @@ class Clocks:
             (first_name, first), (second_name, second) = readings.items()
             return [
                 (
-                    f"the clocks of {first_name} and {second_name} differ by {_format_skew(first - second)}; sync both with NTP"
+                    f"the clocks of {first_name} and {second_name} differ by {_format_skew(first - second)}; "
+                    "sync both with NTP"
                 )
             ]
         median = median_low(readings.values())
         direction = {True: "ahead", False: "behind"}
         return [
-            f"the clock of {name} is {_format_skew(reading - median)} {direction[reading > median]}; sync it with NTP"
+            f"the clock of {name} is {_format_skew(reading - median)} {direction[reading > median]}; "
+            "sync it with NTP"
             for name, reading in readings.items()
             if _differ(reading, median)
         ]

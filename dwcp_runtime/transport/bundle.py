@@ -197,7 +197,8 @@ def read(data: memoryview) -> tuple[BundleFlags, Iterator[tuple[Entry, memoryvie
     bits, count = _HEADER.unpack_from(data)
     if bits > _ALL_FLAGS or count > MAX_BUNDLED:
         raise _malformed(
-            f"the header has flags {bits} and {count} entries, but the maximums are {_ALL_FLAGS} and {MAX_BUNDLED}"
+            f"the header has flags {bits} and {count} entries, "
+            f"but the maximums are {_ALL_FLAGS} and {MAX_BUNDLED}"
         )
     flags = BundleFlags(bits)
     return flags, _entries(data, count, is_extended=BundleFlags.EXTENDED in flags)

@@ -32,8 +32,8 @@ _ALLOWED: Final = (
 def reserved_for_points_message(name: str) -> str:
     """Return the error message for a name that only a `PointHandler` may use."""
     return (
-        f"{name!r} is in {RECOVERY_POINTS_DIR}/, which is reserved for VM recovery points sent by `dwcp protect`; use "
-        "another name"
+        f"{name!r} is in {RECOVERY_POINTS_DIR}/, which is reserved for VM recovery points sent by "
+        "`dwcp protect`; use another name"
     )
 
 

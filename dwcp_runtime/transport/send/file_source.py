@@ -110,9 +110,9 @@ class FileSource(BlockSource):
         if mount_point is not None:
             raise DwcpError(
                 ErrorCode.IO,
-                f"{self.path} is mounted read-write at {mount_point}, so a copy could be inconsistent. Send a "
-                "snapshot, or mount it read-only. --force-mounted sends it anyway, provided that nothing "
-                "writes to it",
+                f"{self.path} is mounted read-write at {mount_point}, so a copy could be inconsistent. "
+                "Send a snapshot, or mount it read-only. --force-mounted sends it anyway, provided that "
+                "nothing writes to it",
             )
 
     def _counters(self) -> tuple[int, ...]:
