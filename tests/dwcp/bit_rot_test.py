@@ -11,7 +11,6 @@ import pytest
 
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.recovery_points import arrival
 from dwcp_runtime.vms.recovery_points.extents import storage_key
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
@@ -19,6 +18,7 @@ from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 from tests.fakes.scrubbing import scrub
 from tests.fakes.transfer_ends import receiving
+from tests.fakes.vm import FakeVm, make_protector, sync_and_verify
 
 BLOCKS = 40
 SIZE = BLOCKS * MIN_BLOCK

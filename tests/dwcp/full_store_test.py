@@ -8,10 +8,10 @@ import pytest
 
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
 from tests.fakes.transfer_ends import receiving, until
+from tests.fakes.vm import FakeVm, make_protector
 
 MIB = 1 << 20
 

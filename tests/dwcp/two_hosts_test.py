@@ -10,7 +10,6 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.protect.protector import Protector, ReplicationSettings
-from dwcp_runtime.vms.protect.protector_test import QUIET, FakeVm
 from dwcp_runtime.vms.recovery_points.store_layout import (
     find_newest_point,
     list_handles,
@@ -18,6 +17,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     vm_directory,
 )
 from tests.dwcp.processes import RECEIVER_NAME, receiving
+from tests.fakes.vm import QUIET, FakeVm
 
 NAMES = ("kvm-1.example", "kvm-2.example")
 UUIDS = ("5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11", "c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04")

@@ -8,10 +8,10 @@ from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.protect.protector import Protector, ReplicationSettings
-from dwcp_runtime.vms.protect.protector_test import QUIET, FakeVm
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import list_handles, list_points
 from tests.fakes.transfer_ends import receiving
+from tests.fakes.vm import QUIET, FakeVm
 from tests.released.data import unpack_unchanged
 
 DB = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"

@@ -6,8 +6,8 @@ from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.transport.conftest import ends
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import FakeVm
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
+from tests.fakes.vm import FakeVm
 
 __all__ = ["ends"]
 

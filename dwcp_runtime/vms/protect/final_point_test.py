@@ -7,8 +7,8 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import NoPointDueError, RetryableError
 from dwcp_runtime.vms.move.migrator import MigrationStateFile
 from dwcp_runtime.vms.protect.final_point import FinalPoint
-from dwcp_runtime.vms.protect.protector_test import QUIET, FakeVm, sync_and_verify
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
+from tests.fakes.vm import QUIET, FakeVm, sync_and_verify
 
 
 def is_due(final, uuid="u", version="1"):

@@ -11,12 +11,12 @@ import pytest
 
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.record import PointsError
 from dwcp_runtime.vms.recovery_points.store_layout import list_handles, list_points, vm_directory
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_vm, undo_failover
 from tests.fakes.transfer_ends import receiving
+from tests.fakes.vm import FakeVm, make_protector
 
 HOSTS_BY_OWNER = {"one": ("kvm-1.example", "kvm-2.example"), "two": ("kvm-3.example",)}
 """A VM migrates between the hosts of its owner."""

@@ -1,6 +1,6 @@
 import asyncio
 import shutil
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -8,18 +8,13 @@ import pytest
 
 from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.send import connections
-from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import RetryableError
-from dwcp_runtime.vms.protect.nbd import ALLOCATION, DIRTY, Extent, NbdError
-from dwcp_runtime.vms.protect.point_in_time import DiskView, FirmwareState, PointInTimeView
+from dwcp_runtime.vms.protect.point_in_time import FirmwareState
 from dwcp_runtime.vms.protect.protector import (
     REPORT_INTERVAL_SECONDS,
-    Protector,
-    ReplicationSettings,
-    SyncCallbacks,
     SyncSchedule,
 )
 from dwcp_runtime.vms.recovery_points import state_files
@@ -31,110 +26,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
 )
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover
 from tests.fakes.transfer_ends import random_bytes, receiving
-
-BLOCKS = 20
-CHANGES = "changes"
-
-
-class FakeDiskReader:
-    """Stands in for an NBD connection to a point-in-time view of a disk."""
-
-    def __init__(self, vm, content, written):
-        self.vm, self.content, self.written = vm, content, written
-        self.size = len(content)
-
-    def read(self, offset, into):
-        if offset // MIN_BLOCK == self.vm.failing_block:
-            raise NbdError("the scratch file is full")
-        self.vm.blocks_read.add(offset // MIN_BLOCK)
-        into[:] = self.content[offset : offset + len(into)]
-
-    def status(self, context, start, length):
-        if context == ALLOCATION:
-            yield Extent(start, length, 0)
-        else:
-            for block in sorted(self.written):
-                yield Extent(block * MIN_BLOCK, min(MIN_BLOCK, self.size - block * MIN_BLOCK), DIRTY)
-
-
-class FakeVm:
-    """A VM with disks of random bytes, and a set of dirty blocks for each checkpoint."""
-
-    def __init__(self, uuid=None, **disks):
-        self.uuid = uuid
-        self.disks = {name: bytearray(random_bytes(size)) for name, size in disks.items()}
-        self.bitmaps = {}
-        self.blocks_read = set()
-        self.view_count = 0
-        self.failing_block = None
-        self.off = False
-        self.firmware_state = FirmwareState()
-
-    def write(self, disk, block):
-        self.disks[disk][block * MIN_BLOCK] ^= 1
-        for written in self.bitmaps.values():
-            written.setdefault(disk, set()).add(block)
-
-    @asynccontextmanager
-    async def view(self, checkpoint_id, *, since):
-        if self.off:
-            raise RetryableError("the VM is off")
-        self.view_count += 1
-        self.blocks_read = set()
-        known = self.bitmaps.get(since)
-        self.bitmaps = {checkpoint_id: {}} | ({since: known} if known is not None else {})
-        disk_views = [
-            DiskView(
-                name=name,
-                connections=(FakeDiskReader(self, bytes(content), (known or {}).get(name, set())),),
-                dirty_context=CHANGES if known is not None else None,
-            )
-            for name, content in self.disks.items()
-        ]
-        yield PointInTimeView(
-            uuid=self.uuid,
-            timestamp=datetime.now(UTC),
-            disks=tuple(disk_views),
-            hypervisor="qemu",
-            definition="[]",
-            not_frozen_reason=None,
-            wait_for_abort=asyncio.Event().wait,
-            firmware_state=self.firmware_state,
-        )
-
-
-QUIET = SyncCallbacks(
-    on_start=lambda view, memory: None, on_complete=lambda result: None, on_retry=lambda reason, delay: None
-)
-
-
-def make_protector(source, ends, tmp_path, *, vm="web-1", keep=3, reports=QUIET, dial=None, **request):
-    return Protector(
-        source,
-        ReplicationSettings(vm=vm, host="kvm-1", every_seconds=60, keep=keep),
-        SendRequest(
-            **{
-                "name": "web-1",
-                "peer": "there",
-                "needs": Capability.POINTS,
-                "block_size": MIN_BLOCK,
-                "retry_timeout": 1,
-                "level": 0,
-                **request,
-            }
-        ),
-        dial=dial or ends.dial,
-        digest_path=tmp_path / "memory",
-        callbacks=reports,
-    )
-
-
-async def sync_and_verify(vm, ends, tmp_path, **options):
-    """Run one sync, and assert that the recovery point matches the VM's disks."""
-    result = await make_protector(vm, ends, tmp_path, **options).sync()
-    for disk, content in vm.disks.items():
-        assert find_newest_point(ends.directory, "web-1").disk(disk).read_bytes() == content
-    return result
+from tests.fakes.vm import BLOCKS, QUIET, FakeVm, make_protector, sync_and_verify
 
 
 async def test_firmware_state_is_replicated_with_disks_in_private_record(ends, tmp_path):

@@ -11,10 +11,10 @@ from dwcp_runtime.encoding.pages import PAGE
 from dwcp_runtime.transport.receive import fragmentation, staging
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.protect.protector_test import FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.recovery_points import reflink
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from tests.fakes.transfer_ends import receiving
+from tests.fakes.vm import FakeVm, make_protector, sync_and_verify
 
 BLOCKS = 8
 

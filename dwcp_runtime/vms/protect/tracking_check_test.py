@@ -10,7 +10,6 @@ from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.protect.disk_source import DigestCache, KnownBlocks
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, ZERO, Extent
 from dwcp_runtime.vms.protect.point_in_time import DiskView
-from dwcp_runtime.vms.protect.protector_test import BLOCKS, QUIET, FakeVm, make_protector, sync_and_verify
 from dwcp_runtime.vms.protect.tracking_check import (
     PERIOD_SECONDS,
     Mismatch,
@@ -20,6 +19,7 @@ from dwcp_runtime.vms.protect.tracking_check import (
     slice_length,
 )
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
+from tests.fakes.vm import BLOCKS, QUIET, FakeVm, make_protector, sync_and_verify
 
 DAY = 24 * 3600
 TWO_TIB = 2 << 20
