@@ -110,8 +110,8 @@ class Reconciler:
         if None not in expected and expected != actual:
             raise NoResponseError(
                 f"{self.member.etcd.url} is member {actual[1]:x} of cluster {actual[0]:x}, but this disk "
-                f"belongs to member {expected[1]:x} of cluster {expected[0]:x}; stop the other etcd that is using "
-                "this address"
+                f"belongs to member {expected[1]:x} of cluster {expected[0]:x}; stop the other etcd that is "
+                "using this address"
             )
 
     def _is_hung(self) -> bool:

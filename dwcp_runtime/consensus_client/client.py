@@ -254,7 +254,10 @@ async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: boo
             reason = str(error) or type(error).__name__
         if not silent and loop.time() - last_contact >= WATCH_IDLE_TIMEOUT_SECONDS:
             silent = True
-            silence = f"the watch has received nothing from any member for {WATCH_IDLE_TIMEOUT_SECONDS:g} s; last error: {reason}"
+            silence = (
+                f"the watch has received nothing from any member for {WATCH_IDLE_TIMEOUT_SECONDS:g} s; last "
+                f"error: {reason}"
+            )
             _log.warning("watch of %r: %s", prefix, silence)
             if tell_silence:
                 yield Changes(revision=after, put=(), deleted=(), silence=silence)

@@ -66,7 +66,8 @@ class PodClient:
             )
         if status >= 300:
             raise PodError(
-                f"{pod['metadata']['name']} rejected the change to {voters} voters: {status} {content[:400]!r}"
+                f"{pod['metadata']['name']} rejected the change to {voters} voters: {status} "
+                f"{content[:400]!r}"
             )
 
     async def links(self, store: Manifest) -> bytes:

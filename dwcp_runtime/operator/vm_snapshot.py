@@ -156,4 +156,7 @@ def _timeout_message(request: TakeSnapshot, snapshots: list[Manifest]) -> str:
         if not vm_plan.is_snapshot_taken(each)
     ]
     disks = ", ".join(pending) or "the last disk"
-    return f"the guest was quiesced for {FREEZE_TIMEOUT_SECONDS} s, which was not long enough to snapshot {disks}"
+    return (
+        f"the guest was quiesced for {FREEZE_TIMEOUT_SECONDS} s, which was not long enough to snapshot "
+        f"{disks}"
+    )

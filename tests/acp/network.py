@@ -117,7 +117,8 @@ class Network:
         for other in set(range(self.size)) - {member}:
             lines = [
                 f"neigh replace {_BLACKHOLE_GATEWAY} lladdr {_UNUSED_MAC} nud permanent dev eth0",
-                f"route replace {address}/32 via {_BLACKHOLE_GATEWAY} dev eth0 onlink table {_BLACKHOLE_TABLE}",
+                f"route replace {address}/32 via {_BLACKHOLE_GATEWAY} dev eth0 onlink table "
+                f"{_BLACKHOLE_TABLE}",
                 f"rule add to {address} ipproto tcp dport {port} lookup {_BLACKHOLE_TABLE}",
             ]
             _batch(self.namespace(other), lines)

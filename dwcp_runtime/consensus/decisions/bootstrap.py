@@ -237,7 +237,10 @@ def foreign_data_reason(name: str, disk: Disk, cluster: Cluster | None = None) -
     if disk.instance is None or (disk.cluster_id is None and disk.epoch is None):
         return f"it belongs to {_describe_owner(*log_ids)} and was not created by an agent"
     if None not in (*recorded_ids, *log_ids) and recorded_ids != log_ids:
-        return f"it belongs to {_describe_owner(*log_ids)}, but this disk last held {_describe_owner(*recorded_ids)}"
+        return (
+            f"it belongs to {_describe_owner(*log_ids)}, but this disk last held "
+            f"{_describe_owner(*recorded_ids)}"
+        )
     if disk.database_members and disk.log_member_id and disk.log_member_id not in disk.database_members:
         return f"its database belongs to another cluster, which has no member {disk.log_member_id:x}"
     if disk.runs > (disk.log_runs or 0):
@@ -290,8 +293,8 @@ def _decide_with_data(
         return Restart(record_grant=_needs_recording(grant))
     if grant.state is GrantState.UNKNOWN:
         return Wait(
-            reason=f"{grant.problem or GRANT_UNREADABLE}, and no peer responds, so the agent cannot tell whether "
-            "the cluster was recovered without this data"
+            reason=f"{grant.problem or GRANT_UNREADABLE}, and no peer responds, so the agent cannot tell "
+            "whether the cluster was recovered without this data"
         )
     return Restart(record_grant=_needs_recording(grant))
 
@@ -314,8 +317,8 @@ def _decide_join(
         )
     if ordinal is not None and cluster.desired_voters is not None and ordinal >= cluster.desired_voters:
         return Wait(
-            reason=f"retired: the desired number of voters is {cluster.desired_voters}, so only ordinals below "
-            f"{cluster.desired_voters} can join; raise the number to admit {name}",
+            reason=f"retired: the desired number of voters is {cluster.desired_voters}, so only ordinals "
+            f"below {cluster.desired_voters} can join; raise the number to admit {name}",
             retired=True,
         )
     return RequestJoin(instance=instance)
@@ -330,8 +333,9 @@ def _decide_without_cluster(
     """
     if other_cluster is not None:
         return Wait(
-            reason=f"the peers belong to cluster {other_cluster.label}, and this member is not known to belong to it. "
-            "To join it, pass that cluster's grant with --founding-grant; otherwise stop those peers"
+            reason=f"the peers belong to cluster {other_cluster.label}, and this member is not known to "
+            "belong to it. To join it, pass that cluster's grant with --founding-grant; otherwise stop "
+            "those peers"
         )
     if grant.state is GrantState.UNUSED:
         return Wait(reason="no peer responds, and bootstrapping a new cluster requires --founding-grant")
@@ -340,8 +344,8 @@ def _decide_without_cluster(
     if grant.state is GrantState.ABSENT:
         if ordinal != BOOTSTRAP_ORDINAL:
             return Wait(
-                reason=f"no peer responds, and only the member with ordinal {BOOTSTRAP_ORDINAL} can bootstrap "
-                "a new cluster"
+                reason=f"no peer responds, and only the member with ordinal {BOOTSTRAP_ORDINAL} can "
+                "bootstrap a new cluster"
             )
         return TakeGrant(instance=instance)
     if grant.holder == instance and not grant.founded and ordinal == BOOTSTRAP_ORDINAL:

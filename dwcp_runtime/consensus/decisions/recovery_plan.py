@@ -101,9 +101,9 @@ def plan(surviving: SurvivingState, *, grant_epoch: int = 1) -> RecoveryPlan | s
     needed = quorum(len(voters))
     if voters and len(voters_with_data) >= needed:
         return (
-            f"{len(voters_with_data)} of {len(voters)} voters still have their data ({', '.join(voters_with_data)}), and a quorum "
-            f"needs {needed}. Start those members and make sure that they can reach each other; no data "
-            "will be lost"
+            f"{len(voters_with_data)} of {len(voters)} voters still have their data "
+            f"({', '.join(voters_with_data)}), and a quorum needs {needed}. Start those members and make "
+            "sure that they can reach each other; no data will be lost"
         )
     source = _choose_source(intact, epoch)
     new_epoch = max(epoch, grant_epoch) + 1
@@ -185,9 +185,9 @@ def _may_lose(source: Survivor, voters_with_data: list[str], voters: int, log_en
     if not log_end_unknown or len(voters_with_data) < 2:
         return lost
     return (
-        f"{lost}. For {', '.join(log_end_unknown)}, only the commit index was compared, and the log may hold later "
-        "entries. An agent reports the end of its log a few seconds after the leader is lost, so create "
-        "the plan again"
+        f"{lost}. For {', '.join(log_end_unknown)}, only the commit index was compared, and the log may hold "
+        "later entries. An agent reports the end of its log a few seconds after the leader is lost, so "
+        "create the plan again"
     )
 
 
@@ -222,8 +222,8 @@ def _steps(source: Survivor, epoch: int) -> tuple[str, ...]:
         f"You run this plan with `--execute` where {source.name} runs. Leave all members running",
         f"The agent of {source.name} stops its etcd and raises the bootstrap grant to epoch {epoch}. From "
         "then on, members with data from an older epoch cannot vote",
-        f"The agent of {source.name} creates a single-member cluster from {source_phrase} {source.path}. Writes are "
-        "accepted again",
+        f"The agent of {source.name} creates a single-member cluster from {source_phrase} {source.path}. "
+        "Writes are accepted again",
         "The other agents set their old data aside and join as learners",
         "You replace any lost disks. If you start members manually and they do not share the bootstrap "
         f"grant, move their data away first; otherwise they can vote again while {source.name} is "

@@ -101,8 +101,9 @@ class DataDir:
             return _read_state(path)
         except (OSError, ValueError) as error:
             raise DataDirError(
-                f"{path} cannot be read ({_describe_error(error)}), so the agent cannot tell which member owns this "
-                f"data. Move {self.root} away, and the member will rejoin with an empty data directory"
+                f"{path} cannot be read ({_describe_error(error)}), so the agent cannot tell which member "
+                f"owns this data. Move {self.root} away, and the member will rejoin with an empty data "
+                "directory"
             ) from error
 
     def write(self, state: DiskState) -> None:

@@ -77,8 +77,8 @@ def submit(data: DataDir, plan: RecoveryPlan) -> bool:
 
 def cancel_hint(root: Path) -> str:
     return (
-        f"To cancel that recovery, remove {root / PLAN_FILE}. If you still need a recovery, create a new plan "
-        "with `consensus recover`"
+        f"To cancel that recovery, remove {root / PLAN_FILE}. If you still need a recovery, create a new "
+        "plan with `consensus recover`"
     )
 
 

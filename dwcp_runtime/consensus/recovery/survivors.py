@@ -116,7 +116,8 @@ async def find_survivors(member: LocalMember, snapshots: Iterable[Path] = ()) ->
     for etcd_dir, old_state in data.list_set_aside():
         if None not in (mark, old_state.mark) and old_state.mark != mark:
             problems.append(
-                f"skipped {etcd_dir}: its data belongs to cluster {old_state.mark}, but this is cluster {mark}"
+                f"skipped {etcd_dir}: its data belongs to cluster {old_state.mark}, but this is cluster "
+                f"{mark}"
             )
             continue
         stored = await asyncio.to_thread(stored_data.read, etcd_dir, old_state, me)

@@ -113,7 +113,8 @@ def reinitialized_notice(
         Health.READY,
         "FoundedAnew",
         "the etcd cluster was re-initialized and has none of the previous cluster's keys. The previous "
-        f"volumes were {', '.join(volumes[:_MAX_VOLUMES_IN_MESSAGE])}{suffix}. To restore a backup, run `{restore_command}` and see "
-        f"docs/runbooks/novacron-consensus-founded-anew.md. If this was intended, run `{accept_command}`",
+        f"volumes were {', '.join(volumes[:_MAX_VOLUMES_IN_MESSAGE])}{suffix}. To restore a backup, run "
+        f"`{restore_command}` and see docs/runbooks/novacron-consensus-founded-anew.md. If this was "
+        f"intended, run `{accept_command}`",
         notable=True,
     )

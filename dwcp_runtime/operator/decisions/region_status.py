@@ -250,8 +250,8 @@ def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:
     """
     pvc = names.consensus_claim(member)
     return (
-        f"The volume {observed.lost_volumes[pvc]} of {member} was lost, but the other members have the data. To "
-        f"replace it, run `kubectl delete pvc {pvc} -n {names.NAMESPACE} --wait=false`, then `kubectl "
+        f"The volume {observed.lost_volumes[pvc]} of {member} was lost, but the other members have the data. "
+        f"To replace it, run `kubectl delete pvc {pvc} -n {names.NAMESPACE} --wait=false`, then `kubectl "
         f"delete pod {member} -n {names.NAMESPACE}`"
     )
 
@@ -281,8 +281,8 @@ def _leaderless_health(observed: RegionObservations, *, bootstrapped: bool) -> C
         return ComponentHealth(
             Health.DEGRADED,
             "QuorumLost",
-            f"the etcd cluster has lost its quorum and rejects all writes{detail}. Do not delete volumes; see "
-            "docs/runbooks/novacron-consensus-quorum-lost.md",
+            f"the etcd cluster has lost its quorum and rejects all writes{detail}. Do not delete volumes; "
+            "see docs/runbooks/novacron-consensus-quorum-lost.md",
         )
     return ComponentHealth(Health.PROGRESSING, "ConsensusStarts", f"no member is responding yet{detail}")
 

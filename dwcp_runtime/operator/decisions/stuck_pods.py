@@ -170,7 +170,8 @@ def _diagnose_container(pod: str, container: Mapping[str, Any]) -> tuple[str, st
     if reason == "CreateContainerConfigError":
         return (
             reason,
-            f"cannot start: {_stable_message(message)} ({reason}): create the missing object, or {_REVERT_HINT}",
+            f"cannot start: {_stable_message(message)} ({reason}): create the missing object, or "
+            f"{_REVERT_HINT}",
         )
     if _is_crash_looping(container, reason):
         last = _last_termination(container)

@@ -105,8 +105,8 @@ def _membership_conflict(spec: DWCPFederationSpec, federation_by_region: dict[st
     for peer in spec.peers:
         if peer.region in federation_by_region:
             return (
-                f"{peer.region} already belongs to DWCPFederation {federation_by_region[peer.region]}, and a region can "
-                "be in only one federation"
+                f"{peer.region} already belongs to DWCPFederation {federation_by_region[peer.region]}, and a "
+                "region can be in only one federation"
             )
     return None
 

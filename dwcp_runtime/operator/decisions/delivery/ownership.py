@@ -195,8 +195,9 @@ def conflict_message(foreign: Sequence[ObjectId], existing: Mapping[ObjectId, Me
     )
     count = f" and {len(rest)} more" if rest else ""
     return (
-        f"{first}{count} already {'exist' if rest else 'exists'}, and {_describe_owner(existing[first])}. Nothing was "
-        f"applied. To transfer ownership, run `kubectl annotate {kubectl_target} {labels.HAND_OVER}={owner.handover_token}`"
+        f"{first}{count} already {'exist' if rest else 'exists'}, and {_describe_owner(existing[first])}. "
+        f"Nothing was applied. To transfer ownership, run `kubectl annotate {kubectl_target} "
+        f"{labels.HAND_OVER}={owner.handover_token}`"
     )
 
 
@@ -208,7 +209,10 @@ def _describe_owner(metadata: Metadata) -> str:
             f"{owner_labels[labels.OWNER]}"
         )
     if owner_labels:
-        return f"the owner is a NovaCronCluster named {owner_labels[labels.DELIVERED_BY]} whose UID is not recorded"
+        return (
+            f"the owner is a NovaCronCluster named {owner_labels[labels.DELIVERED_BY]} whose UID is not "
+            "recorded"
+        )
     return "the owner is not a NovaCronCluster"
 
 
@@ -223,7 +227,10 @@ def describe_occupant(existing: Mapping[ObjectId, Metadata], owner: Owner) -> st
             if owner_labels.get(labels.HUB) == owner.hub
             else f" on the hub with the UID {owner_labels.get(labels.HUB)}"
         )
-        return f"region {owner_labels[labels.DELIVERED_REGION]} of NovaCronCluster {owner_labels.get(labels.DELIVERED_BY)}{hub}"
+        return (
+            f"region {owner_labels[labels.DELIVERED_REGION]} of NovaCronCluster "
+            f"{owner_labels.get(labels.DELIVERED_BY)}{hub}"
+        )
     regions = sorted(
         each.name for each in existing if each.kind == "NovaCronRegion" and each.name != owner.region
     )

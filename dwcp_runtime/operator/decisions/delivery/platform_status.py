@@ -70,8 +70,8 @@ def not_registered(region: str) -> ComponentHealth:
         Health.DEGRADED,
         "ClusterNotRegistered",
         f"no Secret in {names.SYSTEM_NAMESPACE} registers the region's cluster. Create one from its "
-        f"kubeconfig with `kubectl create secret generic {secret_args} --from-file=kubeconfig=FILE` and `kubectl "
-        f"label secret {secret_args} {labels.REGION}={region}`",
+        f"kubeconfig with `kubectl create secret generic {secret_args} --from-file=kubeconfig=FILE` and "
+        f"`kubectl label secret {secret_args} {labels.REGION}={region}`",
     )
 
 
@@ -186,8 +186,8 @@ def _region_health(observed: ObservedRegion) -> ComponentHealth:
             return ComponentHealth(Health.PROGRESSING, "VersionWaits", observed.upgrade_wait_reason)
         if observed.deferred_scale_down is not None:
             message = (
-                f"the region keeps {observed.deferred_scale_down} for now, because only one region is scaled down or removed "
-                "per hour"
+                f"the region keeps {observed.deferred_scale_down} for now, because only one region is scaled "
+                "down or removed per hour"
             )
             return ComponentHealth(Health.PROGRESSING, "LossWaits", message)
         return ComponentHealth(Health.READY, "RegionReady", ready["message"])
