@@ -43,8 +43,8 @@ _SECURITY_SCHEME: Final = {
     "scheme": "bearer",
     "description": (
         f"A token created with `{RUNTIME} api token`. You can also send it as the password of HTTP Basic "
-        f"authentication. If the token expires, the `{UNTIL_HEADER}` header of each response contains its last "
-        "valid day."
+        f"authentication. If the token expires, the `{UNTIL_HEADER}` header of each response contains its "
+        "last valid day."
     ),
 }
 _BINARY_SCHEMA: Final = {"type": "string", "format": "binary"}

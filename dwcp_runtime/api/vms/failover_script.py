@@ -165,9 +165,9 @@ def _build_script(
     vm, host = escape_line(point_record.vm), escape_line(point_record.host)
     state = "shut off" if point_record.stopped else "running"
     precondition = (
-        f"{vm} must be off on its source host, {host}, where it was {state} {format_duration(point.age)} ago. Two "
-        "running instances use the same network addresses, and neither sees the other's writes. If you "
-        f"cannot reach {host}, disconnect it from power or from the network."
+        f"{vm} must be off on its source host, {host}, where it was {state} {format_duration(point.age)} "
+        "ago. Two running instances use the same network addresses, and neither sees the other's writes. "
+        f"If you cannot reach {host}, disconnect it from power or from the network."
     )
     if source.stays_off:
         script.add_difference(

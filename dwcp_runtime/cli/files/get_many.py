@@ -209,7 +209,8 @@ class _GetMany:
         )
         if not self.arguments.quiet or self.skipped:
             console.err(
-                f"{counts}, {format_size(self.report['wire'])} received in {format_duration(elapsed)}: {result}"
+                f"{counts}, {format_size(self.report['wire'])} received in {format_duration(elapsed)}: "
+                f"{result}"
             )
         return exit_codes.PARTIAL if self.skipped else exit_codes.OK
 

@@ -139,8 +139,8 @@ def _run(arguments: argparse.Namespace) -> int:
         (arguments.folder / RECEIVER_DIR).mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise UserError(
-            f"cannot write to {arguments.folder}: {describe_os_error(error)}; choose a directory that you can write "
-            "to or create"
+            f"cannot write to {arguments.folder}: {describe_os_error(error)}; choose a directory that you "
+            "can write to or create"
         ) from error
     # Without this, a warning would show only its event name, and not the file that it concerns.
     logs.configure(as_json=False, level=logging.WARNING)

@@ -97,7 +97,8 @@ def _ls(arguments: argparse.Namespace) -> int:
                 shown = partial_name or "(name not recorded by the older version that received it)"
                 console.out(
                     escape_line(
-                        f"partial: {format_size(stored)} of {format_size(total)}  {_format_time(modified)}  {shown}"
+                        f"partial: {format_size(stored)} of {format_size(total)}  {_format_time(modified)}  "
+                        f"{shown}"
                     )
                 )
         refused = [item for item in response.refused if not partials]

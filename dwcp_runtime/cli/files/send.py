@@ -303,12 +303,13 @@ def report_many(
         exceptions = ["the files listed above"] if skipped else []
         if unchanged_by_time:
             exceptions.append(
-                f"files skipped because their size and modification time match ({_format_file_count(unchanged_by_time)}; use "
-                "--checksum to compare their contents)"
+                "files skipped because their size and modification time match "
+                f"({_format_file_count(unchanged_by_time)}; use --checksum to compare their contents)"
             )
         summary = (
-            f"{progress.name}: {files}, {format_size(progress.wire)} sent in {format_duration(progress.elapsed)}: "
-            f"complete and verified, except for {' and '.join(exceptions)}"
+            f"{progress.name}: {files}, {format_size(progress.wire)} sent in "
+            f"{format_duration(progress.elapsed)}: complete and verified, except for "
+            f"{' and '.join(exceptions)}"
         )
     elif progress.state is State.DONE:
         summary += f"; {files}"

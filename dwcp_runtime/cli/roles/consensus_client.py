@@ -166,7 +166,8 @@ def _send_request(
         cause = getattr(error, "reason", None) or error
         reason = str(getattr(cause, "strerror", None) or cause or type(cause).__name__).lower()
         raise UnreachableError(
-            f"cannot reach an agent at {agent}: {reason}; start the agent, or pass its address with --agent URL"
+            f"cannot reach an agent at {agent}: {reason}; start the agent, or pass its address with --agent "
+            "URL"
         ) from error
 
 

@@ -76,7 +76,10 @@ def save(arguments: argparse.Namespace) -> int:
         snapshot = asyncio.run(
             snapshots.save(peers, directory, tls=client is not None, etcdutl=etcdutl, contexts=contexts)
         )
-    message = f"{snapshot.name}: {snapshot.size_bytes} bytes, revision {snapshot.revision}, sha256 {snapshot.sha256}"
+    message = (
+        f"{snapshot.name}: {snapshot.size_bytes} bytes, revision {snapshot.revision}, sha256 "
+        f"{snapshot.sha256}"
+    )
     console.out(json.dumps(vars(snapshot), indent=2) if arguments.json else message)
     return exit_codes.DONE
 

@@ -42,7 +42,8 @@ def add(roles: argparse._SubParsersAction[CommandParser]) -> None:
             f"*:{ports.DWCP_TRANSPORT.number})",
             "--admin HOST:PORT": (
                 "address to serve health checks, metrics and the transfer API on (default: "
-                f"*:{ports.DWCP_ADMIN.number}; with --insecure, {default_plain_http_host()}:{ports.DWCP_ADMIN.number})"
+                f"*:{ports.DWCP_ADMIN.number}; with --insecure, "
+                f"{default_plain_http_host()}:{ports.DWCP_ADMIN.number})"
             ),
             "--data DIR": "data directory; the agent sends and receives files only within it (default: "
             "%(default)s)",

@@ -67,7 +67,7 @@ def _summary(progress: Progress) -> str:
     if progress.state is State.CANCELLED and progress.error is None:
         receiving_side = "this host" if progress.direction == "in" else "the receiver"
         return (
-            f"{progress.name}: interrupted, {receiving_side} has {format_size(progress.durable)} of {format_size(progress.size)}; "
-            "run the command again to resume"
+            f"{progress.name}: interrupted, {receiving_side} has {format_size(progress.durable)} of "
+            f"{format_size(progress.size)}; run the command again to resume"
         )
     return f"{progress.name}: {progress.state}: {progress.error or ''}".rstrip(": ")

@@ -65,7 +65,8 @@ def map_remote_names(paths: Sequence[str], name: str) -> list[tuple[str, str]]:
         remote_name = "/".join(part for part in (base, basename if is_directory else "") if part)
         if basename and remote_name in path_by_name:
             raise ValueError(
-                f"{path_by_name[remote_name]} and {path} would both be stored as {remote_name}; send them separately"
+                f"{path_by_name[remote_name]} and {path} would both be stored as {remote_name}; send them "
+                "separately"
             )
         path_by_name[remote_name] = path
         pairs.append((path, remote_name))

@@ -90,7 +90,10 @@ class _Drill:
     def _status_line(self) -> str:
         verb = "read" if self._options.api is None else "received"
         amount = f", {format_size(self._bytes)} {verb}" if self._bytes else ""
-        return f"dwcp: {escape_line(self._options.vm)}: {self._phase} for {format_duration(self._phase_seconds())}{amount}"
+        return (
+            f"dwcp: {escape_line(self._options.vm)}: {self._phase} for "
+            f"{format_duration(self._phase_seconds())}{amount}"
+        )
 
     def _phase_seconds(self) -> float:
         return time.monotonic() - self._phase_started
@@ -160,7 +163,8 @@ def _report_failure(options: DrillOptions, reason: str, code: int, *, point: str
 def _format_result(result: dict[str, Any]) -> str:
     download = "" if result["got"] is None else f"downloaded the disks in {result['got']:.1f} s, "
     return escape_line(
-        f"{result['vm']}: test failover passed with recovery point {result['point']} ({format_duration(result['age'])} "
-        f"old): {download}{sandbox_boot.RESPONDER_LABELS[result['by']]} responded {result['answered']:.1f} s after the start, "
-        f"and stopping the VM took {result['ended']:.1f} s"
+        f"{result['vm']}: test failover passed with recovery point {result['point']} "
+        f"({format_duration(result['age'])} old): {download}{sandbox_boot.RESPONDER_LABELS[result['by']]} "
+        f"responded {result['answered']:.1f} s after the start, and stopping the VM took "
+        f"{result['ended']:.1f} s"
     )

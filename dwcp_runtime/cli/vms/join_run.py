@@ -53,8 +53,8 @@ def install_certificate(files: TlsFiles, directory: Path, *, replace: bool) -> N
         tls_files.write(directory, files)
     except OSError as error:
         raise UserError(
-            f"cannot write {error.filename or directory}: {describe_os_error(error)}; run this command as root, or "
-            "pass another directory with --tls"
+            f"cannot write {error.filename or directory}: {describe_os_error(error)}; run this command as "
+            "root, or pass another directory with --tls"
         ) from error
 
 
@@ -115,8 +115,8 @@ async def verify_enrollment(
         else "the region cannot renew it until you upgrade NovaCron there"
     )
     console.out(
-        f"{bundle.host} is enrolled. Its certificate expires on {expiry}, and {renewal_note}. To replicate its VMs, "
-        f"run:\n  {next_command}"
+        f"{bundle.host} is enrolled. Its certificate expires on {expiry}, and {renewal_note}. To replicate "
+        f"its VMs, run:\n  {next_command}"
     )
     return exit_codes.OK
 

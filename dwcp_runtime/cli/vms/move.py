@@ -90,7 +90,9 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
             "flushed is lost",
             "--network NAME": "libvirt network on the target host to use instead of the VM's own",
             "--cpu MODEL": "CPU model for the VM on the target host",
-            "--folder DIR": f"directory for the VM's disks on the target host (default: {_LIBVIRT_IMAGES_DIR}/NAME)",
+            "--folder DIR": (
+                f"directory for the VM's disks on the target host (default: {_LIBVIRT_IMAGES_DIR}/NAME)"
+            ),
             "--dry-run": "report what the target host lacks, and change nothing. Requires an existing "
             "recovery point",
             "--json": "print the result as a JSON line",

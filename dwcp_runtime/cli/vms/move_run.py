@@ -53,7 +53,9 @@ _PASSED_THROUGH_CODES: Final = (
 
 _SOURCE_STATE_MESSAGES = {
     SourceState.RUNNING: "The VM is running on this host",
-    SourceState.STARTED_PAUSED: "The VM is not running on this host: it was started paused, so that its disks can be read",
+    SourceState.STARTED_PAUSED: (
+        "The VM is not running on this host: it was started paused, so that its disks can be read"
+    ),
     SourceState.SUSPENDED: "The VM is paused on this host",
     SourceState.OFF: "The VM is shut off on this host",
     SourceState.SAVED: "The VM is shut off on this host, with a saved memory state",
@@ -132,7 +134,8 @@ class _Migration:
         finally:
             if self._target is not None and self._target.moved_aside_to:
                 self._report(
-                    f"the VM's earlier files on {self._target.name} were moved to {self._target.moved_aside_to}"
+                    f"the VM's earlier files on {self._target.name} were moved to "
+                    f"{self._target.moved_aside_to}"
                 )
 
     async def _move(self, journal: MigrationStateFile, region: RegionClient, uuid: str) -> None:
@@ -199,7 +202,8 @@ class _Migration:
         )
         if target.protect_service:
             self._report(
-                f"{target.protect_service} now replicates the VM from the target host to {self._options.reprotect_receiver}"
+                f"{target.protect_service} now replicates the VM from the target host to "
+                f"{self._options.reprotect_receiver}"
             )
         else:
             protect = shlex.join(["dwcp", "protect", self._options.vm])
@@ -288,8 +292,9 @@ def describe_vm_location(
         )
     check_command = shlex.join(["ssh", record.to or "", "virsh", "domstate", vm])
     return (
-        f"Check whether the VM is running on the target host: {check_command}. Then run the command again with --to "
-        f"{record.to}. If the VM can never run there again, delete {record_path} and start the VM on this host"
+        f"Check whether the VM is running on the target host: {check_command}. Then run the command again "
+        f"with --to {record.to}. If the VM can never run there again, delete {record_path} and start the VM "
+        "on this host"
     )
 
 

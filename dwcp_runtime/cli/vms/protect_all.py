@@ -162,7 +162,8 @@ class VmSelector:
             }
         for reason in sorted(set(unreported.values())):
             notify(
-                f"skipping {abbreviate_names([name for name in unreported if unreported[name] == reason])}: {reason}"
+                f"skipping {abbreviate_names([name for name in unreported if unreported[name] == reason])}: "
+                f"{reason}"
             )
         self._reported = skipped
         return chosen

@@ -259,8 +259,9 @@ class ProtectReporter:
         record = result.record
         diverged_note = "" if result.diverged_reason is None else " but was stored as diverged"
         notify(
-            f"{record.vm}: recovery point {record.point_name} is complete{diverged_note}: {format_size(result.dirty_bytes)} "
-            f"compared, {format_size(result.progress.wire)} sent, replication lag {result.age:.1f} s"
+            f"{record.vm}: recovery point {record.point_name} is complete{diverged_note}: "
+            f"{format_size(result.dirty_bytes)} compared, {format_size(result.progress.wire)} sent, "
+            f"replication lag {result.age:.1f} s"
         )
         divergence = None if result.diverged_reason is None else diverged_message(result.diverged_reason)
         if divergence != self._last_diverged_message and divergence is not None:
@@ -314,9 +315,9 @@ def exit_code_for(error: Exception) -> int:
 def diverged_message(reason: str) -> str:
     """Return the receiver's reason for storing a recovery point as diverged, with advice on what to do."""
     return (
-        f"{reason}, so the writes of this instance will be lost. Shut down this instance and stop replicating "
-        "it. To keep this instance instead, stop the other one and send DELETE to /v1/vms/NAME/takeover in "
-        "the receiver's region"
+        f"{reason}, so the writes of this instance will be lost. Shut down this instance and stop "
+        "replicating it. To keep this instance instead, stop the other one and send DELETE to "
+        "/v1/vms/NAME/takeover in the receiver's region"
     )
 
 
@@ -336,8 +337,9 @@ def _sync_notices(view: PointInTimeView, memory: DigestCache) -> Iterator[str]:
             )
     elif changes_unknown:
         yield (
-            f"the changed blocks of {', '.join(changes_unknown)} are unknown, for example after a restart, an "
-            "upgrade, or a change of disk or backing file. Reading all blocks and sending those that differ"
+            f"the changed blocks of {', '.join(changes_unknown)} are unknown, for example after a restart, "
+            "an upgrade, or a change of disk or backing file. Reading all blocks and sending those that "
+            "differ"
         )
 
 
@@ -392,8 +394,8 @@ async def _warn_about_unprotected(receiver: str, state_dir: Path) -> None:
         unprotected_names = find_unprotected(names, {each.vm for each in active_claims()}, state_dir)
         if unprotected_names:
             notify(
-                f"these running VMs are not replicated: {abbreviate_names(unprotected_names)}; to replicate every VM, run "
-                f"`dwcp protect --all {receiver}`"
+                f"these running VMs are not replicated: {abbreviate_names(unprotected_names)}; to replicate "
+                f"every VM, run `dwcp protect --all {receiver}`"
             )
 
 

@@ -268,7 +268,8 @@ class _Failover:
         elapsed = format_duration(time.monotonic() - self._started)
         activities = ", ".join(f"{name} {activity}" for name, activity in self._activities.items())
         return escape_line(
-            f"dwcp: {self._finished} of {self._total} VMs finished after {elapsed}{activities and f'; {activities}'}"
+            f"dwcp: {self._finished} of {self._total} VMs finished after "
+            f"{elapsed}{activities and f'; {activities}'}"
         )
 
     def _print_results(self, outcomes: Sequence[FailoverResult], verb: str) -> int:
@@ -329,7 +330,10 @@ def describe_attempt(attempt: FailoverResult) -> str:
         return _NOT_STARTED_NOTE
     if attempt.boot_seconds is None:
         return "running, but it has no console or guest agent to confirm that it has booted"
-    return f"running: {RESPONDER_LABELS[attempt.responder or 'console']} responded {attempt.boot_seconds:.1f} s after the start"
+    return (
+        f"running: {RESPONDER_LABELS[attempt.responder or 'console']} responded {attempt.boot_seconds:.1f} "
+        "s after the start"
+    )
 
 
 def outcomes_table(outcomes: Iterable[FailoverResult]) -> list[str]:

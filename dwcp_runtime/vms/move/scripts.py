@@ -108,7 +108,8 @@ class TargetScripts:
             'mkdir -p -m 711 "$folder"',
             'cd "$folder"',
             # The region's script verifies the disks of an interrupted download of the same content.
-            f"if ! {_marker_matches(_NEVER_RAN, record)} && ! {_marker_matches(_OLD_NEVER_RAN, record)}; then",
+            f"if ! {_marker_matches(_NEVER_RAN, record)} && ! {_marker_matches(_OLD_NEVER_RAN, record)}; "
+            "then",
             *_DISCARD_ALL,
             *ownership.require_free(_disk_files(record)),
             "fi",

@@ -73,9 +73,9 @@ class SourceHost:
             if now - started_at >= self._shutdown_timeout:
                 if not self._force:
                     raise RetryableError(
-                        f"the VM did not shut down within {self._shutdown_timeout:.0f} s. Check its console. If it "
-                        "still shuts down later, start it again. Use --within to wait longer, or "
-                        "--force-off to power it off after the timeout"
+                        f"the VM did not shut down within {self._shutdown_timeout:.0f} s. Check its "
+                        "console. If it still shuts down later, start it again. Use --within to wait "
+                        "longer, or --force-off to power it off after the timeout"
                     )
                 with suppress(VirshError):
                     await virsh("destroy", self._name, "--graceful")

@@ -114,7 +114,8 @@ class CertificateRenewer:
         except OSError as error:
             return f"cannot write {error.filename or self.directory}: {describe_os_error(error)}"
         self.report(
-            f"renewed this host's certificate; it is valid until {_expiry_date(leaf_certificate(new.certificate))}"
+            "renewed this host's certificate; it is valid until "
+            f"{_expiry_date(leaf_certificate(new.certificate))}"
         )
         return None
 
@@ -125,8 +126,9 @@ class CertificateRenewer:
         elif self._warned_at is None or clock - self._warned_at >= WARNING_INTERVAL_SECONDS:
             self._warned_at = clock
             self.report(
-                f"the certificate in {self.directory} expires on {_expiry_date(current)}, and replication stops then. "
-                f"Renewal failed: {failure}. Install a new certificate; for a region, use `novacron host`"
+                f"the certificate in {self.directory} expires on {_expiry_date(current)}, and replication "
+                f"stops then. Renewal failed: {failure}. Install a new certificate; for a region, use "
+                "`novacron host`"
             )
 
 

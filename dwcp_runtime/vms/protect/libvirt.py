@@ -354,8 +354,8 @@ def _domain_dir(domain: Domain) -> Path:
         for path in directory.expanduser().glob(f"domain-{domain.domain_id}-*"):
             return path
     raise PermanentError(
-        f"cannot find the VM's libvirt directory in {' or '.join(map(str, _DOMAIN_DIRS))}; run this command as "
-        "root on the VM's host"
+        f"cannot find the VM's libvirt directory in {' or '.join(map(str, _DOMAIN_DIRS))}; run this command "
+        "as root on the VM's host"
     )
 
 

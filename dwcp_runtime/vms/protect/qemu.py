@@ -386,8 +386,9 @@ async def _check_supported(monitor: Monitor, *, has_disk_lock: bool) -> None:
         )
     if monitor.version < MIN_VERSION_WITH_IOTHREADS:
         raise PermanentError(
-            f"the VM has I/O threads, so replication could crash QEMU {_format_version(monitor.version)}. Restart "
-            f"the VM with QEMU {_format_version(MIN_VERSION_WITH_IOTHREADS)} or newer, or without I/O threads"
+            f"the VM has I/O threads, so replication could crash QEMU {_format_version(monitor.version)}. "
+            f"Restart the VM with QEMU {_format_version(MIN_VERSION_WITH_IOTHREADS)} or newer, or without "
+            "I/O threads"
         )
 
 

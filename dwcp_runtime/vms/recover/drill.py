@@ -70,8 +70,9 @@ async def isolated_network(commands: Iterable[str]) -> AsyncIterator[Sequence[st
         if await holder.stdout.readline() != b"made\n":
             errors = (await holder.stderr.read()).decode(errors="replace").strip().splitlines()
             raise PermanentError(
-                f"cannot create the isolated test network: {errors[-1] if errors else 'no reason was given'}. "
-                "This requires root and `ip` (Debian: iproute2)"
+                "cannot create the isolated test network: "
+                f"{errors[-1] if errors else 'no reason was given'}. This requires root and `ip` (Debian: "
+                "iproute2)"
             )
         yield ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
     finally:

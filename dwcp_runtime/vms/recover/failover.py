@@ -414,7 +414,10 @@ def active_elsewhere_message(vm: Machine) -> str:
     failover = vm.takeover
     assert failover is not None
     since = f"{failover.at:%Y-%m-%dT%H:%M:%SZ}"
-    return f"{failover.by} failed this VM over to another host at {since}. If that instance is off too, use --again"
+    return (
+        f"{failover.by} failed this VM over to another host at {since}. If that instance is off too, use "
+        "--again"
+    )
 
 
 def describe_error(error: Exception) -> str:

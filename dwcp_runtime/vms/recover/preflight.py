@@ -77,7 +77,10 @@ def combine_requirements(
         ),
     ):
         if needed > free:
-            message = f"{resource}: the VMs need {_format_size(needed)} in total, but only {_format_size(free)} is free"
+            message = (
+                f"{resource}: the VMs need {_format_size(needed)} in total, but only {_format_size(free)} "
+                "is free"
+            )
             missing[message] = [name for name, each in requirements.items() if each.memory or each.disk_space]
     return missing
 

@@ -363,7 +363,8 @@ class RegionClient:
                         else "use --scratch to choose another directory"
                     )
                     raise InsufficientSpaceError(
-                        f"cannot write {into.name} to {into.parent}: {describe_network_error(error)}; {advice}"
+                        f"cannot write {into.name} to {into.parent}: {describe_network_error(error)}; "
+                        f"{advice}"
                     ) from None
 
     def _request(self, method: str, path: str, **options: Any) -> Any:
