@@ -125,8 +125,8 @@ def join_architectures(archives: Iterable[tuple[str, bytes]], name: str) -> tupl
         architecture = config["architecture"]
         if architecture in path_by_architecture:
             raise UserError(
-                f"{archive_path} and {path_by_architecture[architecture]} are both built for {architecture}; pass one directory "
-                "per architecture"
+                f"{archive_path} and {path_by_architecture[architecture]} are both built for {architecture}; "
+                "pass one directory per architecture"
             )
         path_by_architecture[architecture] = archive_path
         manifests.append({**descriptor(blobs[manifest["digest"]], MANIFEST_MEDIA_TYPE), "platform": platform})

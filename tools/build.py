@@ -443,8 +443,8 @@ def explain_failure(batch: Sequence[Tool], output: str) -> str:
         )
     if "no space left on device" in output:
         return (
-            f"{tool_names(batch)}: the disk is full. Building all tools needs about 12 GB for the Go caches.\n"
-            f"{tail}"
+            f"{tool_names(batch)}: the disk is full. "
+            f"Building all tools needs about 12 GB for the Go caches.\n{tail}"
         )
     if "checksum mismatch" in output:
         return (

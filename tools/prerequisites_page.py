@@ -145,7 +145,8 @@ def page(schemas: Path) -> str:
     add_ons = table(("Component", "Version", "Required by", "Provided by", "Configuration", "Impact"), rows)
     objects = table(("Object", "Provided by", "Pod labels"), _required_object_rows())
     return (
-        f"{_HEAD}\n{_COSTS.format(requests=_minimal_region_requests())}\n## Firewall ports\n\n{table(_PORTS[0], _PORTS[1:])}\n"
+        f"{_HEAD}\n{_COSTS.format(requests=_minimal_region_requests())}\n## Firewall ports\n\n"
+        f"{table(_PORTS[0], _PORTS[1:])}\n"
         f"NovaCron's NetworkPolicies allow the [traffic inside the cluster]({_PORT_TABLE}).\n\n"
         "## Required components\n\n"
         "A region needs a component only if its fleet file has the setting under *Required by*. Argo CD can "

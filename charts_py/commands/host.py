@@ -64,8 +64,8 @@ def run(arguments: argparse.Namespace) -> int:
     receiver = region.network.dwcp_endpoint
     if receiver is None:
         raise UserError(
-            f"{region.path} has no endpoint that hosts can connect to. Set one in {_fleet_file(region)}:\n  - "
-            f"name: {region.name}\n    network: {{dwcpEndpoint: 'HOST:8888'}}"
+            f"{region.path} has no endpoint that hosts can connect to. Set one in {_fleet_file(region)}:\n"
+            f"  - name: {region.name}\n    network: {{dwcpEndpoint: 'HOST:8888'}}"
         )
     print_output(
         EnrollmentBundle(
@@ -147,8 +147,8 @@ def _read_tls_files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str,
         else f"kubectl describe certificate {secret} -n {names.NAMESPACE}"
     )
     raise HostNotReadyError(
-        f"{host} has no certificate yet. It is normally issued within a minute; otherwise `{diagnostic_command}` shows "
-        "the reason"
+        f"{host} has no certificate yet. It is normally issued within a minute; "
+        f"otherwise `{diagnostic_command}` shows the reason"
     )
 
 

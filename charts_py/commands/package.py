@@ -109,8 +109,8 @@ def _previous_chart_entries(directory: Path) -> list[Path]:
         {each.relative_to(directory).as_posix(): each.read_bytes() for each in entries if each.is_file()}
     ):
         raise UserError(
-            f"--output {directory} is neither an empty directory nor an unmodified chart from an earlier run; "
-            "remove it or choose another directory"
+            f"--output {directory} is neither an empty directory nor an unmodified chart from an earlier "
+            "run; remove it or choose another directory"
         )
     return sorted(entries, key=lambda each: each != directory / CHART_FILE)
 

@@ -92,7 +92,8 @@ def _format_text(outcome: SynthResult, request: Request) -> str:
 
 def _summary(outcome: SynthResult, request: Request) -> str:
     if outcome.blocked:
-        return f"Validation failed with {_pluralize(len(outcome.findings), 'finding')}. No manifests were written."
+        count = _pluralize(len(outcome.findings), "finding")
+        return f"Validation failed with {count}. No manifests were written."
     if outcome.differences:
         count = _pluralize(len(outcome.differences), "difference")
         return f"The generated manifests are out of date ({count}). Run: novacron synth"

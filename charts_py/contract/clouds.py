@@ -114,7 +114,9 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         load_balancer_annotations={
             f"{_AWS_LOAD_BALANCER}-type": "nlb",
             f"{_AWS_LOAD_BALANCER}-cross-zone-load-balancing-enabled": "true",
-            f"{_AWS_LOAD_BALANCER}-target-group-attributes": "stickiness.enabled=true,stickiness.type=source_ip",
+            f"{_AWS_LOAD_BALANCER}-target-group-attributes": (
+                "stickiness.enabled=true,stickiness.type=source_ip"
+            ),
         },
         load_balancer_scope_annotations={
             "public": {f"{_AWS_LOAD_BALANCER}-scheme": "internet-facing"},
@@ -128,8 +130,8 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         csi_driver="pd.csi.storage.gke.io",
         ssd_parameters={"type": "pd-ssd"},
         spot_labels=(NodeLabel("cloud.google.com/gke-spot", "true"),),
-        no_autoscaler_message="GKE adds and removes nodes itself: remove this key, and create its node pools with "
-        "--enable-autoscaling",
+        no_autoscaler_message="GKE adds and removes nodes itself: remove this key, "
+        "and create its node pools with --enable-autoscaling",
         built_in_add_ons=frozenset({"metrics_server", "snapshot_controller"}),
         istio_platform="gke",
         load_balancer_scope_annotations={
@@ -146,8 +148,8 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         csi_driver="disk.csi.azure.com",
         ssd_parameters={"skuName": "Premium_LRS"},
         spot_labels=(NodeLabel("kubernetes.azure.com/scalesetpriority", "spot"),),
-        no_autoscaler_message="AKS adds and removes nodes itself: remove this key, and create its node pools with "
-        "--enable-cluster-autoscaler",
+        no_autoscaler_message="AKS adds and removes nodes itself: remove this key, "
+        "and create its node pools with --enable-cluster-autoscaler",
         built_in_add_ons=frozenset({"metrics_server", "snapshot_controller"}),
         load_balancer_scope_annotations={
             "private": {"service.beta.kubernetes.io/azure-load-balancer-internal": "true"}

@@ -63,7 +63,8 @@ def _endpoint_rule(key: str) -> Rule:
     """
     return Rule(
         path=("backup", key, "endpoint"),
-        message=f"backup.{key}.endpoint applies only to S3, so it requires provider {' or '.join(_S3_PROVIDERS)}",
+        message=f"backup.{key}.endpoint applies only to S3, "
+        f"so it requires provider {' or '.join(_S3_PROVIDERS)}",
         cel=f"!has(self.provider) || self.provider in {_S3_PROVIDERS} || !has(self.backup) "
         f"|| !has(self.backup.{key}) || !has(self.backup.{key}.endpoint)",
     )

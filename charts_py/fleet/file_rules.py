@@ -156,8 +156,8 @@ def _shared_host_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Find
         first_position, other = first.setdefault(shared.host, (position, shared))
         if other.by != shared.by:
             message = (
-                f"regions[{first_position}] routes {shared.host} by {other.by}; all regions that share a host must "
-                "use the same routing policy"
+                f"regions[{first_position}] routes {shared.host} by {other.by}; "
+                "all regions that share a host must use the same routing policy"
             )
             yield Finding((*path, "by"), message)
         elif shared.by == "place":

@@ -74,7 +74,8 @@ def in_history(root: Path, name: str, environment: str | None) -> LocatedRegion:
             source = f"{FLEET_DIR}/{region.environment}{SUFFIX} at commit {commit[:12]}, {day}"
             return LocatedRegion(region=region, source=source, commit=commit)
     raise UserError(
-        f"region {region_path} was not found in {FLEET_DIR}/ or in its Git history{unreadable}. Correct the name, "
+        f"region {region_path} was not found in {FLEET_DIR}/ or in its Git history{unreadable}. "
+        "Correct the name, "
         "run `git fetch --unshallow` if this clone is shallow, or pass a fleet file that defines the "
         "region with --fleet FILE"
     )

@@ -328,8 +328,8 @@ def _check_nodes(settings: FleetSettings, nodes: Nodes) -> Iterator[Finding]:
     max_nodes, planned = sum(group.max_nodes for group in nodes.groups), settings.agent.max_nodes
     if max_nodes > planned:
         message = (
-            f"the node groups can grow to {max_nodes} nodes, but the region is sized for {planned}; lower their "
-            "maxNodes, or raise agent.maxNodes"
+            f"the node groups can grow to {max_nodes} nodes, but the region is sized for {planned}; "
+            "lower their maxNodes, or raise agent.maxNodes"
         )
         yield Finding(("nodes", "groups"), message, scope=())
 

@@ -41,14 +41,15 @@ def _too_small(region: Region) -> Iterator[tuple[KeyPath, str]]:
     if _is_less_than(effective_limit, MIN_MEMORY_BYTES):
         yield (
             ("resources", "limits" if limit else "requests", "memory"),
-            f"a consensus member limited to {effective_limit} of memory can be OOM-killed by about a hundred large "
-            f"values; raise the limit to {_format_bytes(MIN_MEMORY_BYTES)}",
+            f"a consensus member limited to {effective_limit} of memory can be OOM-killed by about a hundred "
+            f"large values; raise the limit to {_format_bytes(MIN_MEMORY_BYTES)}",
         )
     if _is_less_than(volume.size, MIN_VOLUME_BYTES):
         yield (
             ("volume", "size"),
             f"a consensus volume of {volume.size} has no space for snapshots; raise it to "
-            f"{_format_bytes(MIN_VOLUME_BYTES)}. Existing volumes are expanded if their StorageClass allows it",
+            f"{_format_bytes(MIN_VOLUME_BYTES)}. Existing volumes are expanded if their StorageClass allows "
+            "it",
         )
 
 

@@ -78,7 +78,8 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
         yield (
             _BOLD,
             escape_line(
-                f"{pluralize(entry.count, 'built-in object')}: {effect}{detail and f' ({detail})'} in {region_list}"
+                f"{pluralize(entry.count, 'built-in object')}: "
+                f"{effect}{detail and f' ({detail})'} in {region_list}"
             ),
         )
         if entry.causes:
@@ -118,7 +119,8 @@ def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
         yield (
             "",
             escape_line(
-                f"    {join_truncated(grouping.objects(group), limit)} in {join_truncated(grouping.regions(group), limit)}"
+                f"    {join_truncated(grouping.objects(group), limit)} in "
+                f"{join_truncated(grouping.regions(group), limit)}"
             ),
         )
     rows = grouping.effects_by_region(report.verdicts)

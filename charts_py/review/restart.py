@@ -14,7 +14,8 @@ def describe_restart(review: ObjectReview) -> str:
     """Describe the rollout, for example as "20 to 100 pods, maxSurge 1, maxUnavailable 0"."""
     spec = mapping_at(review.new, "spec")
     if review.is_a("DaemonSet.apps"):
-        return f"one pod per node, {value_at(spec, 'updateStrategy.rollingUpdate.maxUnavailable') or 1} at a time"
+        max_unavailable = value_at(spec, "updateStrategy.rollingUpdate.maxUnavailable") or 1
+        return f"one pod per node, {max_unavailable} at a time"
     if review.is_a("StatefulSet.apps"):
         # Without `replicas`, NovaCron's operator decides how many consensus members there are.
         return f"{_describe_replicas(review, review.new, unset='all pods')}, one at a time"

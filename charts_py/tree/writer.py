@@ -300,7 +300,7 @@ def _directory_exists(root: Path, output_dir: str) -> bool:
         if not stat.S_ISDIR(mode):
             file_type = "a symbolic link" if stat.S_ISLNK(mode) else "a file"
             raise UserError(
-                f"{path}: is {file_type}, but the generated manifests need a directory here. Rename it and run "
-                "the command again."
+                f"{path}: is {file_type}, but the generated manifests need a directory here. "
+                "Rename it and run the command again."
             )
     return True

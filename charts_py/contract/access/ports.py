@@ -99,7 +99,8 @@ PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
     },
     names.CONSENSUS: {
         CONSENSUS_HTTP: PortGuard(
-            authentication="client certificate of an etcd member, the regional API or your application, except for "
+            authentication="client certificate of an etcd member, the regional API or your application, "
+            "except for "
             f"health checks and `{http_paths.CONSENSUS_STATUS}`. In a mesh, the sidecars' mutual TLS "
             "replaces it. `consensus.plainKeys` turns it off",
             exposes="etcd cluster status, and read and write access to members and keys. `consensus.rights` "

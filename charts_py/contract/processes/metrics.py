@@ -175,8 +175,8 @@ CONNECTIONS: Final = _gauge(
     "Connections to peer regions. `state` is `healthy` or `degraded`.",
     "peer",
     "state",
-    details="A connection is degraded if it loses more than 2% of its packets or is not established within 10 "
-    "seconds.",
+    details="A connection is degraded if it loses more than 2% of its packets or is not established within "
+    "10 seconds.",
 )
 STREAMS: Final = _gauge("novacron_dwcp_streams", "Data streams of active transfers.", "peer", "direction")
 RTT: Final = _gauge(
@@ -272,8 +272,8 @@ VM_RECOVERY_POINT_DUE: Final = _gauge(
     "Time at which the VM's latest recovery point becomes overdue. Absent if the replication interval is "
     "unknown, if the VM is shut off, or while it is running from a recovery point.",
     "vm",
-    details="A recovery point is overdue after three replication intervals. If the host reports no interval, it "
-    "is inferred from evenly spaced recovery points.",
+    details="A recovery point is overdue after three replication intervals. If the host reports no interval, "
+    "it is inferred from evenly spaced recovery points.",
 )
 VM_DAMAGED_COPIES: Final = _gauge(
     "novacron_dwcp_vm_damaged_copies",

@@ -55,7 +55,8 @@ local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - {REGION_WAIT_SECONDS}
 local function waiting(since)
   if since ~= nil and since < long_ago then
     hs.status = "Degraded"
-    hs.message = hs.message .. ". Over {REGION_WAIT_SECONDS // 60} minutes so far; a newer commit would supersede it"
+    hs.message = hs.message .. ". Over {REGION_WAIT_SECONDS // 60} minutes so far; \
+a newer commit would supersede it"
   end
   return hs
 end

@@ -169,8 +169,8 @@ ALERTS: Final = (
         app=names.OPERATOR,
         # A rollout that is making progress may take any time. Without a series, the region's state is
         # unknown.
-        expression=f"(max({series(metrics.REGION_READY)}) < 1 unless max({series(metrics.REGION_DEGRADED)}) < 1) "
-        f"or absent({series(metrics.REGION_READY)})",
+        expression=f"(max({series(metrics.REGION_READY)}) < 1 unless "
+        f"max({series(metrics.REGION_DEGRADED)}) < 1) or absent({series(metrics.REGION_READY)})",
         for_duration="15m",
         summary="The region is not ready and is not making progress",
         description="A component has failed, a rollout has stalled, or the operator is not reporting. The "
@@ -295,7 +295,8 @@ ALERTS: Final = (
         name="NovaCronConsensusStoreFilling",
         app=names.CONSENSUS,
         # Unused space is reclaimed before the database reaches this size.
-        expression=f"max by (pod) ({series(metrics.DATABASE_SIZE)} / {series(metrics.DATABASE_LIMIT)}) > 0.85",
+        expression=f"max by (pod) ({series(metrics.DATABASE_SIZE)} / {series(metrics.DATABASE_LIMIT)}) > "
+        "0.85",
         for_duration="15m",
         summary="The etcd database is almost full",
         description="The etcd database on {{ $labels.pod }} is at "
@@ -307,7 +308,8 @@ ALERTS: Final = (
     Alert(
         name="NovaCronApiTokenExpiry",
         app=names.API,
-        expression=f"min by (name) ({series(metrics.TOKEN_EXPIRY)}) - time() < {metrics.TOKEN_WARNING_DAYS} * 86400",
+        expression=f"min by (name) ({series(metrics.TOKEN_EXPIRY)}) - time() < {metrics.TOKEN_WARNING_DAYS} "
+        "* 86400",
         for_duration="15m",
         summary="An API token expires soon or has expired",
         description="API token {{ $labels.name }} expires in {{ $value | humanizeDuration }}. Clients that "

@@ -335,7 +335,8 @@ ADD_ONS: Final = (
         setting="`backup.enabled`",
         is_required=lambda region: region.backup.enabled,
         install="--features=EnableCSI --use-node-agent",
-        if_missing="Without it, no backups are made. Without its node agent, backups contain no etcd snapshot.",
+        if_missing="Without it, no backups are made. Without its node agent, "
+        "backups contain no etcd snapshot.",
         paths=lambda _: (
             "/apis/velero.io/v1",
             f"/apis/apps/v1/namespaces/{names.VELERO_NAMESPACE}/daemonsets/{names.VELERO_NODE_AGENT}",

@@ -151,7 +151,10 @@ def containers(review: ObjectReview) -> Iterator[Risk]:
 def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]:
     old_value, new_value = value_at(old, "limits.memory"), value_at(new, "limits.memory")
     if is_smaller(new_value, old_value):
-        consequence = f"the memory limit drops from {old_value} to {new_value}, and a container that uses more is killed"
+        consequence = (
+            f"the memory limit drops from {old_value} to {new_value}, "
+            "and a container that uses more is killed"
+        )
         yield Risk(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
     for name, old_value in mapping_at(old, "requests").items():
         before, after = (
@@ -159,7 +162,10 @@ def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]
             parse_quantity(new_value := mapping_at(new, "requests").get(name)),
         )
         if name != "storage" and before and after and after >= _LARGE_GROWTH_FACTOR * before:
-            consequence = f"the {name} request grows from {old_value} to {new_value}, and pods stay Pending if no node has room"
+            consequence = (
+                f"the {name} request grows from {old_value} to {new_value}, "
+                "and pods stay Pending if no node has room"
+            )
             yield Risk(
                 RiskRule.LARGER_PODS, consequence, "make sure that old and new pods fit during the rollout"
             )

@@ -21,7 +21,8 @@ def left_behind(review: ObjectReview) -> Iterator[Risk]:
             RiskRule.DATA_LEFT_BEHIND,
             f"its volumes stay in cluster {review.argocd_cluster}, and the region starts without them in "
             f"{review.other_cluster}",
-            f"keep the region's cluster set to {review.argocd_cluster}, or restore a backup in the new cluster",
+            f"keep the region's cluster set to {review.argocd_cluster}, "
+            "or restore a backup in the new cluster",
         )
     if review.is_a("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps"):
         moved = f" while the region runs in {review.other_cluster}" if review.other_cluster else ""

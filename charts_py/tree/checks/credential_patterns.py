@@ -17,7 +17,8 @@ CREDENTIAL_NAME: Final = re.compile(rf"(?:.*[_.-])?{CREDENTIAL_WORDS}", re.IGNOR
 """A name that ends in a whole credential word: DB_PASSWORD, but not TOKEN_TTL or PASSWORD_FILE."""
 
 ASSIGNMENT: Final = re.compile(
-    rf"""^[ \t]*(?:-[ \t]+)?(?:--)?["']?(?:[\w.-]*[_.-])?{CREDENTIAL_WORDS}["']?[ \t]*[:=][ \t]*(\S.*?)[ \t]*,?$""",
+    rf"""^[ \t]*(?:-[ \t]+)?(?:--)?["']?(?:[\w.-]*[_.-])?{CREDENTIAL_WORDS}"""
+    r"""["']?[ \t]*[:=][ \t]*(\S.*?)[ \t]*,?$""",
     re.IGNORECASE | re.MULTILINE,
 )
 CREDENTIAL_VALUE: Final = re.compile(
