@@ -7,14 +7,18 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from dwcp_runtime.encoding.block_digest import ROOT_BLOCK_BYTES, digest, root, zero_digest
 from dwcp_runtime.encoding.page_buffer import page_buffer
 from dwcp_runtime.encoding.pages import is_zero
 
-if TYPE_CHECKING:
-    from dwcp_runtime.encoding.baseline import BaselineFile
+
+class RangeReader(Protocol):
+    """An open file that can be read at any offset, such as a baseline."""
+
+    def read_into(self, offset: int, into: memoryview) -> bool:
+        """Fill `into` from `offset`. Return False if the range cannot be read completely."""
 
 
 class SourceChangedError(OSError):
@@ -41,14 +45,14 @@ def read_into(descriptor: int, offset: int, into: memoryview) -> bool:
     return True
 
 
-def read_ranges(baseline: BaselineFile, ranges: Sequence[tuple[int, int]]) -> bytes | None:
-    """Return the concatenated (offset, length) ranges of the baseline, or None if one cannot be read
+def read_ranges(file: RangeReader, ranges: Sequence[tuple[int, int]]) -> bytes | None:
+    """Return the concatenated (offset, length) ranges of the file, or None if one cannot be read
     completely.
     """
     content = bytearray(sum(length for _, length in ranges))
     view = memoryview(content)
     for offset, length in ranges:
-        if not baseline.read_into(offset, view[:length]):
+        if not file.read_into(offset, view[:length]):
             return None
         view = view[length:]
     return bytes(content)

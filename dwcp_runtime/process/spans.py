@@ -24,7 +24,7 @@ from opentelemetry.trace import NonRecordingSpan, Span, SpanContext, Status, Sta
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from charts_py.contract import names
-from dwcp_runtime.process.traces import ENDPOINT_VARIABLE, PARENT_HEADER, Attributes
+from dwcp_runtime.process.trace_definitions import ENDPOINT_VARIABLE, PARENT_HEADER, Attributes
 
 EXPORT_TIMEOUT_SECONDS: Final = 2
 SHUTDOWN_TIMEOUT_SECONDS: Final = 3.0

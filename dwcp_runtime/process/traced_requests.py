@@ -12,6 +12,7 @@ from typing import Any
 from aiohttp import web
 
 from dwcp_runtime.process import traces
+from dwcp_runtime.process.trace_definitions import PARENT_HEADER
 
 _Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
@@ -26,7 +27,7 @@ def middlewares() -> tuple[Any, ...]:
 
 @web.middleware
 async def _traced(request: web.Request, handler: _Handler) -> web.StreamResponse:
-    parent = request.headers.get(traces.PARENT_HEADER)
+    parent = request.headers.get(PARENT_HEADER)
     if parent is None:
         return await handler(request)
     resource = request.match_info.route.resource

@@ -11,17 +11,10 @@ from collections.abc import Mapping
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Final
 
+from dwcp_runtime.process.trace_definitions import ENDPOINT_VARIABLE, Attributes
+
 if TYPE_CHECKING:
     from dwcp_runtime.process.spans import SpanRecorder
-
-ENDPOINT_VARIABLE: Final = "OTEL_EXPORTER_OTLP_ENDPOINT"
-"""The environment variable with the collector's URL (OTLP over HTTP)."""
-
-PARENT_HEADER: Final = "traceparent"
-"""The header that makes a request part of a trace (W3C Trace Context)."""
-
-Attributes = Mapping[str, str | int | float | None]
-"""Span attributes by name. Attributes whose value is None are omitted."""
 
 _NO_ATTRIBUTES: Final[Attributes] = {}
 _NO_SPAN: Final = nullcontext()

@@ -10,6 +10,7 @@ from contextlib import AbstractContextManager
 
 from charts_py.contract import names
 from dwcp_runtime.process import traces
+from dwcp_runtime.process.trace_definitions import Attributes
 from dwcp_runtime.transport.progress import Progress, State
 
 
@@ -34,7 +35,7 @@ def record_received(progress: Progress, parent: bytes | None) -> None:
         )
 
 
-def _attributes(progress: Progress) -> traces.Attributes:
+def _attributes(progress: Progress) -> Attributes:
     return {
         names.TRANSFER_ATTRIBUTE: progress.transfer,
         "novacron.transfer.name": progress.name,

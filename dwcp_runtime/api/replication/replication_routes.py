@@ -31,6 +31,7 @@ from dwcp_runtime.api.replication.job_store import JobStore, schedule_id
 from dwcp_runtime.api.replication.schedules import Schedule, ScheduleRecord, Schedules, Wish
 from dwcp_runtime.process import logs, traces
 from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
+from dwcp_runtime.process.trace_definitions import PARENT_HEADER
 from dwcp_runtime.transport.file_version import ANYTHING, NOTHING, TAG
 
 _JOB_PATH: Final = http_paths.API_REPLICATIONS + "/{id}"
@@ -126,7 +127,7 @@ def _add_replication_routes(routes: Routes, store: ReplicaStoreClient, jobs: Job
                 until=until,
                 replaces=replaces,
                 once=etcd_key,
-                trace=traces.headers().get(traces.PARENT_HEADER),
+                trace=traces.headers().get(PARENT_HEADER),
             )
             job = await jobs.create(new_job)
             logs.event(_log, "replication-ordered", id=job.id, image=body.image, region=body.region, by=by)

@@ -25,6 +25,7 @@ from dwcp_runtime.api.http.routes import Route, Routes
 from dwcp_runtime.api.serving.shared_metrics import ProcessMetrics
 from dwcp_runtime.process import logs, traces
 from dwcp_runtime.process.http_error import HttpError
+from dwcp_runtime.process.trace_definitions import PARENT_HEADER
 
 _, LIVE, READY = ports.HEALTH_PATHS[names.API]
 
@@ -71,7 +72,7 @@ class Middleware:
             response: web.StreamResponse = problem.error_response(refusal)
         else:
             attributes = {"http.request.method": request.method, "http.route": route.path}
-            parent = request.headers.get(traces.PARENT_HEADER)
+            parent = request.headers.get(PARENT_HEADER)
             with traces.span(f"{request.method} {route.path}", attributes, parent=parent):
                 response, store_unavailable = await _call_route(route, request, path_parameters)
                 failed = f"responded with HTTP {response.status}" if response.status >= 500 else None
