@@ -14,37 +14,13 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.exit_code import ExitCode
-from dwcp_runtime.cli.shared import exit_codes, quantities
+from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
+from dwcp_runtime.cli.vms import drill_exit_codes
 from dwcp_runtime.process.options import is_loopback
 from dwcp_runtime.vms.recover import point_in_time
 
 MAX_TIMEOUT_SECONDS: Final = 24 * 3600.0
-
-OK: Final = ExitCode(0, "the VM booted from the recovery point")
-NO_RECOVERY_POINT: Final = ExitCode(
-    exit_codes.UNREACHABLE, "there is no complete recovery point yet, or the API is unreachable; try again"
-)
-REFUSED: Final = ExitCode(exit_codes.REFUSED, "the API rejected the token")
-NO_SPACE: Final = ExitCode(
-    exit_codes.NO_SPACE, "this host does not have enough free space for the VM's disks"
-)
-NOT_STARTED: Final = ExitCode(
-    exit_codes.VERIFICATION_FAILED, "the recovery point is damaged, or the VM did not boot in time"
-)
-_EXIT_CODES: Final = (
-    OK,
-    exit_codes.BAD_INPUT,
-    NO_RECOVERY_POINT,
-    REFUSED,
-    NO_SPACE,
-    NOT_STARTED,
-    exit_codes.INTERNAL_ERROR,
-    ExitCode(
-        exit_codes.INTERRUPTED, "interrupted by Ctrl-C or SIGTERM; the test VM and its files were removed"
-    ),
-)
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -58,7 +34,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "are discarded.",
         example="dwcp drill web-1 --api http://localhost:8080 --token-file token\n"
         "dwcp drill web-1 --from /srv/copies --json",
-        exit_codes=_EXIT_CODES,
+        exit_codes=drill_exit_codes.ALL,
     )
     parser.add_argument("vm", metavar="NAME", help="name of the VM, as passed to `dwcp protect`")
     source = parser.add_mutually_exclusive_group(required=True)

@@ -15,7 +15,7 @@ from typing import Any
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration, format_size
-from dwcp_runtime.cli.vms import drill as codes
+from dwcp_runtime.cli.vms import drill_exit_codes
 from dwcp_runtime.vms.errors import (
     DamagedPointError,
     InsufficientSpaceError,
@@ -30,11 +30,11 @@ from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint
 from dwcp_runtime.vms.recover.selection import choose, describe_skipped, explain_no_point, skipped_as_json
 
 _EXIT_CODE_BY_ERROR = {
-    RetryableError: codes.NO_RECOVERY_POINT,
-    TokenRejectedError: codes.REFUSED,
-    InsufficientSpaceError: codes.NO_SPACE,
+    RetryableError: drill_exit_codes.NO_RECOVERY_POINT,
+    TokenRejectedError: drill_exit_codes.REFUSED,
+    InsufficientSpaceError: drill_exit_codes.NO_SPACE,
     PermanentError: exit_codes.BAD_INPUT,
-    StartFailedError: codes.NOT_STARTED,
+    StartFailedError: drill_exit_codes.NOT_STARTED,
 }
 
 
@@ -57,7 +57,7 @@ def run(options: DrillOptions) -> int:
         result = asyncio.run(_Drill(options).run_with_progress())
     except DamagedPointError as error:
         advice = f"To test an older recovery point, use {point_in_time.OPTION}"
-        return _report_failure(options, f"{error}. {advice}", codes.NOT_STARTED, point=error.point)
+        return _report_failure(options, f"{error}. {advice}", drill_exit_codes.NOT_STARTED, point=error.point)
     except VmError as error:
         code = next(code for kind, code in _EXIT_CODE_BY_ERROR.items() if isinstance(error, kind))
         return _report_failure(options, str(error), code)
@@ -66,7 +66,7 @@ def run(options: DrillOptions) -> int:
     if result is None:
         return exit_codes.INTERRUPTED
     console.out(json.dumps(result) if options.as_json else _format_result(result))
-    return codes.OK
+    return drill_exit_codes.OK
 
 
 class _Drill:

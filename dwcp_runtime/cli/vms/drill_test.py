@@ -6,7 +6,7 @@ import pytest
 
 from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.cli.shared import exit_codes
-from dwcp_runtime.cli.vms import drill
+from dwcp_runtime.cli.vms import drill_exit_codes
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 
@@ -60,12 +60,12 @@ def test_drill_provides_the_tpm_state_to_the_vm(run):
 def test_drill_that_does_not_boot_reports_last_console_output(run):
     run.store.seal(definition='["-m", "64"]')
     code, result, stderr = run("echo no bootable device; sleep 60", "--within", "1")
-    assert code == drill.NOT_STARTED
+    assert code == drill_exit_codes.NOT_STARTED
     assert "did not respond within 1 s; last console output: no bootable device" in stderr
     assert result["error"] in stderr
     code, result, _ = run("echo out of memory >&2")
     assert (code, result["error"]) == (
-        drill.NOT_STARTED,
+        drill_exit_codes.NOT_STARTED,
         "the VM stopped before it responded; last console output: out of memory",
     )
 
@@ -73,7 +73,7 @@ def test_drill_that_does_not_boot_reports_last_console_output(run):
 def test_drill_fails_without_recovery_point_or_required_kernel(run):
     code, result, _ = run("")
     assert (code, result["error"].partition("has ")[2]) == (
-        drill.NO_RECOVERY_POINT,
+        drill_exit_codes.NO_RECOVERY_POINT,
         "no recovery points of 'web-1'. VMs in that directory: none",
     )
     run.store.seal(definition='["-kernel", "/no/kernel"]')
@@ -106,7 +106,7 @@ def test_damaged_point_exits_6_and_the_older_one_passes_with_point_in_time(run, 
     older, newer = two_points(run.store)
     damage(newer)
     code, result, _ = run(BOOTS)
-    assert (code, result["point"]) == (drill.NOT_STARTED, newer.name)
+    assert (code, result["point"]) == (drill_exit_codes.NOT_STARTED, newer.name)
     assert f"recovery point {newer.name} is damaged: " in result["error"]
     code, result, _ = run(BOOTS, "--point-in-time", "2026-12-22 07:28+01:00")
     assert (code, result["point"]) == (0, older.name)
@@ -139,5 +139,5 @@ def test_directory_restored_by_tar_passes(run, tmp_path, options):
 def test_point_in_time_before_the_oldest_point_names_that_point(run):
     two_points(run.store)
     code, result, _ = run(BOOTS, "--point-in-time", "2026-12-01T00:00Z")
-    assert code == drill.NO_RECOVERY_POINT
+    assert code == drill_exit_codes.NO_RECOVERY_POINT
     assert result["error"].endswith("the oldest one is from 2026-12-22T06:25:37Z")

@@ -11,47 +11,14 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.exit_code import ExitCode
-from dwcp_runtime.cli.shared import exit_codes, tls_options
+from dwcp_runtime.cli.shared import tls_options
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
-from dwcp_runtime.cli.vms import drill, protect
+from dwcp_runtime.cli.vms import drill, move_exit_codes, protect
 from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name
 
 _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
 """A directory that libvirt and the security policies around it allow a VM to read."""
-
-OK: Final = ExitCode(0, "the VM runs on the target host. Without --to: the VM is off and fully replicated")
-PREREQUISITE_MISSING: Final = ExitCode(
-    exit_codes.BAD_INPUT,
-    "an argument is invalid, or the target host lacks a prerequisite; the VM keeps running here",
-)
-TRY_AGAIN: Final = ExitCode(
-    exit_codes.UNREACHABLE,
-    "the VM did not shut down, or a host is unreachable; the VM keeps running here, so try again",
-)
-MANUAL_CHECK_REQUIRED: Final = ExitCode(
-    exit_codes.VERIFICATION_FAILED,
-    "the VM was not started because it may be running elsewhere; the message explains how to check",
-)
-UNFINISHED: Final = ExitCode(
-    exit_codes.PARTIAL, "the VM runs on the target host, but a final step failed; run the command again"
-)
-_EXIT_CODES: Final = (
-    OK,
-    PREREQUISITE_MISSING,
-    TRY_AGAIN,
-    ExitCode(exit_codes.REFUSED, "the API rejected the token, or the receiver rejected the certificate"),
-    exit_codes.NO_SPACE,
-    MANUAL_CHECK_REQUIRED,
-    exit_codes.PROTOCOL,
-    UNFINISHED,
-    exit_codes.INTERNAL_ERROR,
-    ExitCode(
-        exit_codes.INTERRUPTED,
-        "interrupted by Ctrl-C or SIGTERM; the VM keeps running here unless the message says otherwise",
-    ),
-)
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -65,7 +32,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "If it is interrupted, run the command again. Requires root.",
         example="dwcp move web-1 dwcp.eu-west-1.example --api http://localhost:8080 --token-file token \\\n"
         "  --to root@kvm-2.example --back dwcp.us-east-1.example",
-        exit_codes=_EXIT_CODES,
+        exit_codes=move_exit_codes.ALL,
     )
     parser.add_argument("vm", metavar="NAME", help="name of the libvirt domain")
     parser.add_argument(

@@ -23,7 +23,7 @@ from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.api.replica_store import child_path
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration
-from dwcp_runtime.cli.vms import move as codes
+from dwcp_runtime.cli.vms import move_exit_codes
 from dwcp_runtime.vms.errors import PermanentError, TokenRejectedError, VmError
 from dwcp_runtime.vms.move.decision import (
     ActiveElsewhereError,
@@ -120,7 +120,7 @@ class _Migration:
         if work.cancelled():
             self._report(f"interrupted. {await self._describe_state()}")
             return exit_codes.INTERRUPTED
-        return codes.OK
+        return move_exit_codes.OK
 
     async def _run(self) -> None:
         options = self._options
@@ -267,14 +267,16 @@ class _Migration:
 
 def exit_code_for(error: Exception) -> ExitCode:
     if isinstance(error, SyncFailedError):
-        return next((each for each in _PASSED_THROUGH_CODES if each == error.code), codes.TRY_AGAIN)
+        return next((each for each in _PASSED_THROUGH_CODES if each == error.code), move_exit_codes.TRY_AGAIN)
     if isinstance(error, TokenRejectedError):
         return exit_codes.REFUSED
     if isinstance(error, MigrationIncompleteError):
-        return codes.UNFINISHED
+        return move_exit_codes.UNFINISHED
     if isinstance(error, (ManualCheckRequiredError, ActiveElsewhereError)):
-        return codes.MANUAL_CHECK_REQUIRED
-    return codes.PREREQUISITE_MISSING if isinstance(error, (PermanentError, OSError)) else codes.TRY_AGAIN
+        return move_exit_codes.MANUAL_CHECK_REQUIRED
+    if isinstance(error, (PermanentError, OSError)):
+        return move_exit_codes.PREREQUISITE_MISSING
+    return move_exit_codes.TRY_AGAIN
 
 
 def describe_vm_location(

@@ -15,7 +15,7 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from dwcp_runtime.cli.shared import console, exit_codes, systemd_unit
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
-from dwcp_runtime.cli.vms import drill
+from dwcp_runtime.cli.vms import drill, drill_exit_codes
 
 _LIBVIRT_IMAGES_DIR: Final = "/var/lib/libvirt/images"
 """A directory that libvirt and the security policies around it allow a VM to read."""
@@ -57,7 +57,7 @@ _EXIT_CODES: Final = (
     ExitCode(
         exit_codes.UNREACHABLE, "the API is unreachable, or the region has no recovery points; try again"
     ),
-    drill.REFUSED,
+    drill_exit_codes.REFUSED,
     ExitCode(
         exit_codes.PARTIAL,
         "some VMs did not start or boot, or a prerequisite is missing; the output has the details",
