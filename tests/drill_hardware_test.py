@@ -16,9 +16,9 @@ import pytest
 
 from dwcp_runtime.vms.hardware import StartOverrides
 from dwcp_runtime.vms.recover.sandbox_boot import LocalPoint, command_line
-from dwcp_runtime.vms.start.cross_hypervisor_test import here_document, many_disks, source
 from dwcp_runtime.vms.start.kubevirt_hardware import read_hardware
 from dwcp_runtime.vms.start.targets import _HARDWARE_READERS, Hypervisor, generate_start_script
+from tests.fakes.cross_hypervisor import here_document, many_disks, source
 from tests.harness.processes import Supervisor
 from tests.vm.libvirt import Libvirt
 

@@ -15,14 +15,14 @@ from itertools import count
 import pytest
 
 from dwcp_runtime.cli.dwcp import main
-from dwcp_runtime.cli.vms import drill
+from dwcp_runtime.cli.vms import drill_exit_codes
 from dwcp_runtime.vms.hardware import StartOverrides
 from dwcp_runtime.vms.move.scripts import TargetScripts, install_protect_service
 from dwcp_runtime.vms.recovery_points.record import StateFile
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
-from dwcp_runtime.vms.start.targets_test import KUBEVIRT, PROXMOX, remote_point
 from tests.fakes.point_store import PointStore
 from tests.fakes.target_host import TargetHost, install_programs
+from tests.fakes.vm_configs import KUBEVIRT, PROXMOX, remote_point
 
 UUID = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
 LIBVIRT = f"""<domain type='kvm'><name>web-1</name><uuid>{UUID}</uuid><memory>65536</memory>
@@ -306,9 +306,9 @@ def test_proxmox_script_leaves_nothing_and_removes_only_a_directory_that_it_crea
 @pytest.mark.parametrize(
     ("guest", "code"),
     [
-        ("echo login:; sleep 60", drill.OK),
-        ("exit 1", drill.NOT_STARTED),
-        ("kill -s KILL $$", drill.NOT_STARTED),
+        ("echo login:; sleep 60", drill_exit_codes.OK),
+        ("exit 1", drill_exit_codes.NOT_STARTED),
+        ("kill -s KILL $$", drill_exit_codes.NOT_STARTED),
     ],
     ids=["boots", "fails", "is killed"],
 )

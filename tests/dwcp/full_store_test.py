@@ -1,37 +1,18 @@
 """Replication to a replica store on a small ext4 file system that runs full."""
 
-import os
-import shutil
-import subprocess
-
 import pytest
 
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
+from tests.dwcp.small_volume import MIB, volume
 from tests.fakes.transfer_ends import receiving, until
 from tests.fakes.vm import FakeVm, make_protector
 
-MIB = 1 << 20
+__all__ = ["volume"]
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture
-def volume(tmp_path):
-    """Mount an ext4 file system that has space for three recovery points of 8 MiB, but not for four."""
-    image, mount = tmp_path / "ext4.img", tmp_path / "volume"
-    mount.mkdir()
-    image.touch()
-    os.truncate(image, 32 * MIB)
-    if not shutil.which("mkfs.ext4"):
-        pytest.skip("needs mkfs.ext4")
-    subprocess.run(["mkfs.ext4", "-q", "-m0", "-b4096", "-N256", "-O^has_journal", image], check=True)
-    if subprocess.run(["mount", "-o", "loop", image, mount], capture_output=True, check=False).returncode:
-        pytest.skip("needs permission to mount a loop device")
-    yield mount
-    subprocess.run(["umount", "-l", mount], check=True)
 
 
 class SourceVm:

@@ -6,8 +6,8 @@ from datetime import datetime, timedelta
 import pytest
 
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
+from tests.dwcp.hypervisor_host import NAMES, UUIDS, Host
 from tests.dwcp.processes import receiving, start
-from tests.dwcp.two_hosts_test import NAMES, UUIDS, Host
 from tests.fakes.point_store import PointStore
 
 

@@ -10,7 +10,7 @@ from dwcp_runtime.node_agent.agent import Agent, AgentOptions
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms.recovery_points import scrub
-from tests.dwcp.full_store_test import MIB, volume
+from tests.dwcp.small_volume import MIB, volume
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import PointStore
 from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, running_agent

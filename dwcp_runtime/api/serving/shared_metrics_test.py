@@ -5,13 +5,7 @@ from charts_py.contract.processes.metrics import METRICS
 from dwcp_runtime.api.auth.token_directory import TokenDirectory
 from dwcp_runtime.api.serving.shared_metrics import SharedMetrics
 from dwcp_runtime.process import metrics
-
-
-def scrape(shared):
-    lines = metrics.exposition(metrics.registry(shared)).decode().splitlines()
-    return {
-        name: float(value) for name, _, value in (line.rpartition(" ") for line in lines) if name[0] != "#"
-    }
+from tests.fakes.api_metrics import scrape
 
 
 def test_scrape_reports_the_sum_over_all_processes():

@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from dwcp_runtime.api.vms.vm_routes_test import QEMU
 from dwcp_runtime.vms.recovery_points.seal import IN_USE_SECONDS
 from dwcp_runtime.vms.recovery_points.store_layout import USED_FILE, list_points
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover
+from tests.fakes.failover_script_host import QEMU
 from tests.fakes.point_store import PointStore
 from tests.fakes.regional_api import ADMIN, READER
 

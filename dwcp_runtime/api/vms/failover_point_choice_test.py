@@ -5,14 +5,13 @@ import os
 
 import pytest
 
-from dwcp_runtime.api.vms import failover_script_test
-from dwcp_runtime.api.vms.failover_script_test import fetch_script
 from tests.fakes.bit_rot import flip_bit
+from tests.fakes.failover_script_host import QEMU, fetch_script, host, store
 from tests.fakes.regional_api import ADMIN
 
-DEFINITION = json.dumps(failover_script_test.QEMU)
+DEFINITION = json.dumps(QEMU)
 
-host, store = failover_script_test.host, failover_script_test.store
+__all__ = ["host", "store"]
 
 
 @pytest.mark.parametrize(("query", "boots"), [("", False), ("&bootStopped=1", True)])

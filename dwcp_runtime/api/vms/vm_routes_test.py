@@ -15,6 +15,7 @@ from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.seal import seal
 from dwcp_runtime.vms.recovery_points.thin_disk import CLUSTER
 from tests.fakes.bit_rot import flip_bit
+from tests.fakes.failover_script_host import QEMU
 from tests.fakes.point_store import PointStore
 from tests.fakes.regional_api import ADMIN, READER
 from tests.fakes.scrubbing import scrub
@@ -281,7 +282,6 @@ async def test_client_disconnect_ends_the_download_without_an_error(caplog, api,
     assert [record for record in caplog.records if record.levelname == "ERROR"] == []
 
 
-QEMU = ["qemu-system-x86_64", "-m", "64", "-drive", "file=/old/a.qcow2,if=none,id=vda"]
 KERNEL = ["-kernel", "it's the kernel"]
 
 

@@ -10,18 +10,17 @@ import pytest
 
 from dwcp_runtime.cli.dwcp import main
 from dwcp_runtime.cli.shared import exit_codes
-from dwcp_runtime.cli.vms import recover_test
 from dwcp_runtime.cli.vms.recover_run import recover
-from dwcp_runtime.cli.vms.recover_test import DEFINITION, states
 from dwcp_runtime.vms.recover import script_runner
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.point_store import FIRST
+from tests.fakes.recover_host import DEFINITION, host, states
 from tests.fakes.regional_api import ADMIN
 
 pytestmark = pytest.mark.slow
 
-host = recover_test.host
+__all__ = ["host"]
 
 
 def add_point(host, minute, name="web", **fields):

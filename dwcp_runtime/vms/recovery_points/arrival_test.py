@@ -1,109 +1,23 @@
 import asyncio
 import os
 from contextlib import closing
-from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from dwcp_runtime.encoding.block_digest import digest
-from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
+from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import file_digests
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive.staging import Staging
-from dwcp_runtime.transport.send.file_source import FileSource
-from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import ErrorCode
 from dwcp_runtime.transport.wire.frames import Open
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
-from dwcp_runtime.vms.recovery_points import record, reflink
+from dwcp_runtime.vms.recovery_points import reflink
 from dwcp_runtime.vms.recovery_points.arrival import RecoveryPointHandler
 from dwcp_runtime.vms.recovery_points.identity import owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point, list_points, name_to_send
+from tests.fakes.point_source import BLOCKS, PointSource
 from tests.fakes.transfer_ends import image, random_bytes, receiving, until
-
-BLOCKS = 20
-NOON = datetime(2026, 12, 22, 12, tzinfo=UTC)
-
-
-class ChangedDisk(FileSource):
-    """A disk that reports the digests of an earlier sync, except for the blocks that changed since."""
-
-    def __init__(self, path, known, changed):
-        super().__init__(path)
-        self.known, self.changed, self.blocks_read = known.copy(), changed, set()
-
-    def known_digests(self, block_size):
-        for index in self.changed:
-            self.known.fill(index, 1, UNKNOWN)
-        return self.known
-
-    def read(self, offset, into):
-        self.blocks_read.add(offset // MIN_BLOCK)
-        super().read(offset, into)
-
-
-class FakeVm:
-    """A VM with one disk that sends its recovery points to `ends`."""
-
-    def __init__(self, ends, directory):
-        self.ends, self.digests, self.point_count = ends, None, 0
-        self.path, self.record_path = directory / "vda", directory / "record"
-        image(self.path, BLOCKS * MIN_BLOCK + 5)
-
-    def write(self, block, seed=7, size=MIN_BLOCK):
-        with self.path.open("r+b") as file:
-            file.seek(block * MIN_BLOCK)
-            file.write(random_bytes(size, seed=seed))
-
-    async def send_disk(self, changed=(), level=0, **request):
-        self.disk = None
-
-        def open_source():
-            self.disk = (
-                ChangedDisk(self.path, self.digests, changed) if self.digests else FileSource(self.path)
-            )
-            return self.disk
-
-        sender = self.ends.sender(
-            None,
-            name_to_send("web-1", "vda"),
-            source=open_source,
-            needs=Capability.POINTS,
-            level=level,
-            **request,
-        )
-        result = await sender.run()
-        self.digests = sender.digests
-        return result
-
-    async def send_record(self, *, digests=None):
-        self.point_count += 1
-        size = self.path.stat().st_size
-        root_digest = (digests or self.digests).root(size, MIN_BLOCK).hex()
-        point_record = record.Record(
-            vm="web-1",
-            instant=NOON + timedelta(minutes=self.point_count),
-            host="kvm-1",
-            hypervisor="qemu",
-            definition="[]",
-            frozen=False,
-            keep=24,
-            disks=(record.Disk(name="vda", size=size, block_size=MIN_BLOCK, root=root_digest),),
-        )
-        self.record_path.write_bytes(record.write(point_record))
-        return await self.ends.send(self.record_path, name_to_send("web-1", None))
-
-    @property
-    def stored_disk(self):
-        return find_newest_point(self.ends.directory, "web-1").disk("vda")
-
-    async def sync(self, **options):
-        """Send a complete recovery point, check its content, and return the result of the disk's transfer."""
-        result = await self.send_disk(**options)
-        assert result.state is State.DONE
-        assert (await self.send_record()).state is State.DONE
-        assert self.stored_disk.read_bytes() == self.path.read_bytes()
-        return result
 
 
 @pytest.fixture(params=["shared", "copied"])
@@ -115,7 +29,7 @@ def cloning(request, monkeypatch, tmp_path):
 
 
 async def test_incremental_sync_sends_only_changed_blocks(ends, tmp_path, cloning):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.send_disk()
     assert find_newest_point(ends.directory, "web-1") is None
     await vm.send_record()
@@ -129,7 +43,7 @@ async def test_incremental_sync_sends_only_changed_blocks(ends, tmp_path, clonin
 
 
 async def test_next_sync_reuses_disk_of_an_incomplete_recovery_point(ends, tmp_path):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.send_disk()
     vm.write(0)
     result = await vm.sync(changed={0})
@@ -137,7 +51,7 @@ async def test_next_sync_reuses_disk_of_an_incomplete_recovery_point(ends, tmp_p
 
 
 async def test_grown_disk_reuses_its_existing_blocks(ends, tmp_path, cloning):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.sync()
     with vm.path.open("ab") as file:
         file.write(random_bytes(3 * MIN_BLOCK, seed=3))
@@ -148,7 +62,7 @@ async def test_grown_disk_reuses_its_existing_blocks(ends, tmp_path, cloning):
 
 
 async def test_modified_block_of_the_base_is_sent_again(ends, tmp_path):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.sync()
     with vm.stored_disk.open("r+b") as file:
         file.write(b"a person started the machine from it")
@@ -156,7 +70,7 @@ async def test_modified_block_of_the_base_is_sent_again(ends, tmp_path):
 
 
 async def test_record_that_does_not_match_the_disks_creates_no_recovery_point(ends, tmp_path):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.send_disk()
     result = await vm.send_record(digests=DigestTable(vm.digests.count))
     assert (result.code, "vda" in result.error) == (ErrorCode.ROOT_MISMATCH.label, True)
@@ -165,7 +79,7 @@ async def test_record_that_does_not_match_the_disks_creates_no_recovery_point(en
 
 async def test_resent_record_succeeds_and_leaves_the_recovery_point_intact(ends, tmp_path):
     """A sender resends the record if the connection was lost before the confirmation arrived."""
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.sync()
     os.utime(vm.record_path)
     assert (await ends.send(vm.record_path, name_to_send("web-1", None))).state is State.DONE
@@ -179,7 +93,7 @@ async def test_concurrent_syncs_of_one_vm_from_two_hosts_never_mix_disks(ends, t
     async def send_many(number):
         directory = tmp_path / f"{number}"
         directory.mkdir()
-        vm = FakeVm(ends, directory)
+        vm = PointSource(ends, directory)
         vm.point_count = 100 * number
         for block in range(8):
             vm.write(block, seed=vm.point_count)
@@ -199,7 +113,7 @@ async def test_slow_host_does_not_block_another_host_that_sends_the_same_vm(ends
     vms = []
     for host in hosts:
         (tmp_path / host).mkdir()
-        vms.append(FakeVm(ends, tmp_path / host))
+        vms.append(PointSource(ends, tmp_path / host))
     old, new = vms
     ends.owner = owner_of("old", hosts, [hosts])
     slow = asyncio.create_task(old.send_disk(rate_limit=MIN_BLOCK))
@@ -220,7 +134,7 @@ async def test_other_files_are_refused_in_the_recovery_points_directory(ends, tm
 
 async def test_sender_limited_to_recovery_points_cannot_store_files_or_directories(tmp_path):
     async with receiving(tmp_path / "there", only_points=True) as ends:
-        vm = FakeVm(ends, tmp_path)
+        vm = PointSource(ends, tmp_path)
         await vm.sync()
         for is_bundle in (False, True):
             result = await ends.send(image(tmp_path / "disk.img", 5), "disk.img", is_bundle=is_bundle)

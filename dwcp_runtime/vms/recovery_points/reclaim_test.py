@@ -5,7 +5,6 @@ import pytest
 
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.vms.recovery_points import arrival
-from dwcp_runtime.vms.recovery_points.arrival_test import FakeVm
 from dwcp_runtime.vms.recovery_points.reclaim import apply_retention, recover_from_full_volume
 from dwcp_runtime.vms.recovery_points.retention import set_policy
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest, split_request
@@ -13,6 +12,7 @@ from dwcp_runtime.vms.recovery_points.seal import mark_in_use, seal
 from dwcp_runtime.vms.recovery_points.store_layout import NEXT_DIR, list_points, name_to_send, vm_directory
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_point
 from dwcp_runtime.vms.recovery_points.vm_config import tag_qemu_options
+from tests.fakes.point_source import PointSource
 
 NOW = datetime(2026, 12, 22, 7, tzinfo=UTC)
 FAILOVER_ID = "a" * 32
@@ -92,7 +92,7 @@ def test_full_volume_applies_a_shortened_policy_to_other_vms_and_keeps_their_par
 
 
 async def test_sync_completes_when_its_base_point_is_deleted_during_the_copy(ends, tmp_path, monkeypatch):
-    vm = FakeVm(ends, tmp_path)
+    vm = PointSource(ends, tmp_path)
     await vm.sync()
     vm.write(0)
     await vm.sync(changed={0})

@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from dwcp_runtime.vms.hardware import StartOverrides
-from dwcp_runtime.vms.start.cross_hypervisor_test import source
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
-from dwcp_runtime.vms.start.targets_test import remote_point
+from tests.fakes.cross_hypervisor import source
+from tests.fakes.vm_configs import remote_point
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("qemu-system-x86_64", "qemu-img")]
 

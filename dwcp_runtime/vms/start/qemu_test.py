@@ -8,6 +8,7 @@ from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
 from dwcp_runtime.vms.start.qemu import adapt
 from dwcp_runtime.vms.start.qemu_hardware import read_hardware
 from dwcp_runtime.vms.start.start_script import StartScript
+from tests.fakes.qemu_command_lines import CODE, HARMLESS, NODES
 
 DISK = ("-drive", "file=/old/a,if=none,id=a", "-device", "virtio-blk-pci,drive=a,id=vda")
 
@@ -66,26 +67,6 @@ HARMFUL = {
     "a keyboard of the host": ("-object", "input-linux,id=k,evdev=/evil"),
     "path traversal from a firmware directory": ("-bios", "/usr/share/qemu/../../../evil.fd/x.json"),
 }
-HARMLESS = [
-    ("-m", "2G"),
-    ("-smp", "cores=2,sockets=2"),
-    ("-machine", "q35,accel=kvm"),
-    ("-device", "virtio-scsi-pci,id=s,bus=pcie.0"),
-    ("-device", "virtio-balloon-pci"),
-    ("-device", "virtio-serial"),
-    ("-chardev", "socket,path=web.agent,server=on,wait=off,id=agent"),
-    ("-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0"),
-    ("-netdev", "user,id=u"),
-    ("-device", "virtio-net-pci,netdev=u,mac=52:54:00:11:22:33"),
-    ("-object", "rng-random,filename=/dev/urandom,id=rng"),
-    ("-qmp", "unix:web.qmp,server=on,wait=off"),
-    ("-vnc", "127.0.0.1:1"),
-    ("-bios", "/usr/share/OVMF/OVMF_CODE.fd"),
-    ("-global", "driver=cfi.pflash01,property=secure,value=on"),
-    ("-global", "ICH9-LPC.disable_s3=1"),
-    ("-nographic",),
-    ("-usbdevice", "tablet"),
-]
 
 
 @given(st.lists(st.sampled_from([*HARMFUL.values(), *HARMLESS]), unique=True))
@@ -163,14 +144,6 @@ def test_firmware_behind_block_nodes_is_kept():
     file = "file.driver=file,file.filename=/usr/share/OVMF/CODE.fd"
     assert groups[-1] == ["-blockdev", f"driver=raw,node-name=flash,{file},read-only=on"]
     assert (len(groups), script.lost) == (5, [])
-
-
-CODE = "/usr/share/OVMF/OVMF_CODE_4M.fd"
-NODES = (
-    *("-machine", "q35,pflash0=code,pflash1=own"),
-    *("-blockdev", f"driver=raw,node-name=code,file.driver=file,file.filename={CODE},read-only=on"),
-    *("-blockdev", "driver=raw,node-name=own,file.driver=file,file.filename=/old/web_VARS.fd"),
-)
 
 
 @pytest.mark.parametrize(

@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 from dwcp_runtime.vms.config_limits import MAX_DEFINITION_BYTES, check_definition
 from dwcp_runtime.vms.hardware import DefinitionError, StartOverrides
 from dwcp_runtime.vms.qemu_options import format_properties, parse_properties
-from dwcp_runtime.vms.start import cross_hypervisor_test, targets_test
-from dwcp_runtime.vms.start.cross_hypervisor_test import SOURCES, source
-from dwcp_runtime.vms.start.qemu_test import HARMLESS, NODES
 from dwcp_runtime.vms.start.targets import Hypervisor, drill_hardware, generate_start_script
+from tests.fakes.cross_hypervisor import QEMU, SOURCES, source
+from tests.fakes.qemu_command_lines import HARMLESS, NODES
+from tests.fakes.vm_configs import KUBEVIRT, LIBVIRT, PROXMOX, remote_point
 
 HOST_FILE = "/etc/host-file"
 
@@ -135,15 +135,15 @@ CHANGES = {
 }
 MORE_QEMU = [*(word for option in HARMLESS for word in option), *NODES, "-global", "ICH9-LPC.disable_s3=1"]
 EXAMPLES = {
-    "libvirt": [source("libvirt"), targets_test.remote_point(targets_test.LIBVIRT, hypervisor="libvirt")],
+    "libvirt": [source("libvirt"), remote_point(LIBVIRT, hypervisor="libvirt")],
     "qemu": [
         source("qemu"),
-        targets_test.remote_point([*cross_hypervisor_test.QEMU.split(), *MORE_QEMU], "root", "data"),
+        remote_point([*QEMU.split(), *MORE_QEMU], "root", "data"),
     ],
-    "proxmox": [source("proxmox"), targets_test.remote_point(targets_test.PROXMOX, hypervisor="proxmox")],
+    "proxmox": [source("proxmox"), remote_point(PROXMOX, hypervisor="proxmox")],
     "kubevirt": [
         source("kubevirt"),
-        targets_test.remote_point(json.dumps(targets_test.KUBEVIRT), hypervisor="kubevirt"),
+        remote_point(json.dumps(KUBEVIRT), hypervisor="kubevirt"),
     ],
 }
 
