@@ -16,8 +16,7 @@ from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, thin_file
-from dwcp_runtime.vms.recovery_points.verification import cached_sha256 as known_sha256
-from dwcp_runtime.vms.recovery_points.verification import delete_cached_sha256, verify_disk
+from dwcp_runtime.vms.recovery_points.verification import cached_sha256, delete_cached_sha256, verify_disk
 
 MAX_CONCURRENT_READS: Final = 2
 
@@ -115,7 +114,7 @@ class DiskChecksums:
 
 
 def cached_sha256(point: StoredPoint, disk: Disk, *, thin: bool) -> str | None:
-    return thin_disks.known_sha256(point, disk) if thin else known_sha256(point, disk.name)
+    return thin_disks.cached_sha256(point, disk) if thin else cached_sha256(point, disk.name)
 
 
 def _job_key(point: StoredPoint, disk: Disk, *, thin: bool) -> Path:

@@ -7,8 +7,7 @@ import pytest
 
 from dwcp_runtime.node_agent import recovery_point_watcher
 from dwcp_runtime.node_agent.recovery_point_watcher import RecoveryPointWatcher, VmMetrics
-from dwcp_runtime.vms.recovery_points import store_layout as points
-from dwcp_runtime.vms.recovery_points import stored_vms
+from dwcp_runtime.vms.recovery_points import store_layout, stored_vms
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, delete_vm
 from tests.fakes.point_store import FIRST
 from tests.fakes.scrubbing import scrub
@@ -93,11 +92,11 @@ async def test_recovery_points_are_cached_and_evicted_when_vm_is_deleted(watcher
     store.seal(0, "b")
     await refreshed_metrics(watcher)
     read = []
-    monkeypatch.setattr(points.record, "read", read.append)
+    monkeypatch.setattr(store_layout.record, "read", read.append)
     assert [each.usable_points for each in await refreshed_metrics(watcher)] == [1, 1]
     assert not read
     delete_vm(store.directory, "a")
     await refreshed_metrics(watcher)
     assert [
-        point_dir.name for point_dir in points._point_cache if point_dir.is_relative_to(store.directory)
+        point_dir.name for point_dir in store_layout._point_cache if point_dir.is_relative_to(store.directory)
     ] == ["b"]

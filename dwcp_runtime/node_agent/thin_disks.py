@@ -44,7 +44,7 @@ def _digests(point: Path, disk: Disk) -> bytes:
     raise ValueError("its block digests are missing or corrupt")
 
 
-def known_sha256(point: StoredPoint, disk: Disk) -> str | None:
+def cached_sha256(point: StoredPoint, disk: Disk) -> str | None:
     with suppress(OSError, ValueError):
         return bytes.fromhex(_sha256_file(point, disk).read_text("ascii")).hex()
     return None

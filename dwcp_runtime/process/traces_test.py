@@ -1,8 +1,4 @@
-import os
-import subprocess
-import sys
 import timeit
-from pathlib import Path
 
 import pytest
 
@@ -10,9 +6,8 @@ from dwcp_runtime.process import traced_requests, traces
 from dwcp_runtime.process.spans import SHUTDOWN_TIMEOUT_SECONDS
 from tests import worker
 from tests.fakes.collector import collecting
+from tests.fakes.traced_process import PARENT, WORK, run_python
 
-ROOT = Path(__file__).parents[2]
-PARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 TRACE, SPAN = PARENT.split("-")[1:3]
 
 IMPORTS = """
@@ -26,35 +21,6 @@ print("opentelemetry" in sys.modules)
 import dwcp_runtime.api.server
 print(any(name.startswith("opentelemetry.sdk") for name in sys.modules))
 """
-
-WORK = f"""
-from dwcp_runtime.process import traces
-traces.start("here")
-with traces.span("request", {{"method": "GET", "nothing": None}}, parent="{PARENT}"):
-    print(traces.headers()["traceparent"])
-    with traces.span("part"):
-        place = traces.context()
-    traces.outcome({{"status": 503}}, failed="returned status 503")
-traces.record("there", {{"size": 5}}, seconds=2.0, parent=place)
-try:
-    with traces.span("alone"):
-        raise OSError("the disk is full")
-except OSError:
-    traces.stop()
-"""
-
-
-def run_python(code, **environment):
-    """Run `code` in a new Python process and return its output."""
-    clean = {name: value for name, value in os.environ.items() if not name.startswith("OTEL_")}
-    result = subprocess.run(
-        [sys.executable, "-c", code],
-        env={**clean, "PYTHONPATH": str(ROOT), **environment},
-        capture_output=True,
-        text=True,
-    )
-    assert result.returncode == 0, result.stderr
-    return result.stdout.strip()
 
 
 @pytest.mark.slow

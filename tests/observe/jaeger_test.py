@@ -7,8 +7,8 @@ import pytest
 from charts_py.contract.access import ports
 from charts_py.contract.settings.platform import Traces
 from charts_py.resources.monitoring.traces import configuration
-from dwcp_runtime.process.traces_test import WORK, run_python
 from tests import worker
+from tests.fakes.traced_process import WORK, run_python
 from tests.harness.processes import Supervisor
 from tests.observe.region import request_json, until
 from tests.repository import ROOT

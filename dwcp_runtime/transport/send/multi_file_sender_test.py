@@ -13,7 +13,7 @@ from dwcp_runtime.transport.bundle import LARGE_BYTES
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.transport.receive import unpack
 from dwcp_runtime.transport.receive.bundle_paths import BundlePaths
-from dwcp_runtime.transport.send.conftest import start_transfer
+from dwcp_runtime.transport.send.conftest import make_sender, start_transfer
 from dwcp_runtime.transport.send.file_content import read_small_file
 from dwcp_runtime.transport.send.listing import Listing
 from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
@@ -38,11 +38,6 @@ def source_tree(source_dir):
     image(source_dir / "b.img", LARGE_BYTES + 1)
     (source_dir / "none").write_bytes(b"")
     return source_dir
-
-
-def make_sender(ends, directory, *, name="there", archive=False, **options):
-    request = SendRequest(path=directory, name="photos", peer="test", retry_timeout=5.0)
-    return MultiFileSender(request, [(str(directory), name)], archive=archive, dial=ends.dial, **options)
 
 
 async def send_tree(ends, directory, **options):

@@ -16,10 +16,10 @@ from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.send import bundle_sender, comparison, listing
 from dwcp_runtime.transport.send.changes import Change
 from dwcp_runtime.transport.send.comparison import Comparison
+from dwcp_runtime.transport.send.conftest import make_sender
 from dwcp_runtime.transport.send.file_source import FileSource
 from dwcp_runtime.transport.send.filters import Filters, parse_rules
 from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
-from dwcp_runtime.transport.send.multi_file_sender_test import make_sender
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import ALL, Capability, Offer
 from tests.fakes.transfer_ends import image, receiving

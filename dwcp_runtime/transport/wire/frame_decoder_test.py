@@ -18,9 +18,9 @@ from dwcp_runtime.transport.wire.frame_decoder import (
     FrameDecoder,
     _Phase,
 )
-from dwcp_runtime.transport.wire.frame_examples_test import EXAMPLES
 from dwcp_runtime.transport.wire.frames import BlockHeader, Codec
 from dwcp_runtime.transport.wire.payloads import LAYOUTS
+from tests.fakes.frame_examples import EXAMPLES
 
 MAX_BLOCK = limits.MIN_BLOCK
 
