@@ -21,8 +21,8 @@ three or support them.
    block that is ready. On a path with very low latency, a stream prepares and sends blocks in one thread for
    a while.
 5. Four times a second, `SendSteering` passes its measurements to functions without I/O. They choose the
-   number of streams (`stream_controller`) and the compression level (`encoding/level_choice`), and identify
-   the bottleneck to show to the user (`bottleneck`).
+   number of streams (`stream_controller`) and the compression level (`encoding/level_selector`), and
+   identify the bottleneck to show to the user (`bottleneck`).
 6. When all blocks are in flight, FINISH carries the digest of the whole file. FINISHED confirms that the
    receiver has the file on disk under its final name.
 

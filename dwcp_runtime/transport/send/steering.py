@@ -1,7 +1,7 @@
 """Steer a transfer by its measurements: choose the stream count and compression level, and identify the
 bottleneck.
 
-The decisions are made without I/O in `stream_controller`, `level_choice` and `bottleneck`. This module
+The decisions are made without I/O in `stream_controller`, `level_selector` and `bottleneck`. This module
 supplies their inputs and applies their results.
 """
 
