@@ -14,8 +14,9 @@ from dwcp_runtime.node_agent.agent import Agent, AgentOptions, ShutdownOutcome
 from dwcp_runtime.node_agent.config import load_config
 from dwcp_runtime.process import logs
 from dwcp_runtime.transport.progress import State
+from tests.fakes import transfer_agent
 from tests.fakes.mounted_volume import update_volume
-from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, running_agent, write_certificate
+from tests.fakes.transfer_agent import LOOPBACK, admin_request, metric, write_certificate
 from tests.fakes.transfer_engine import FakeEngine
 
 VALID_CONFIG = "environment: lab\nregion: lab-1\npeers:\n- {region: lab-2, endpoint: '127.0.0.1:9'}\n"
@@ -55,7 +56,7 @@ class AgentHarness:
 @asynccontextmanager
 async def running_agent(root, **options):
     harness = AgentHarness(root, **options)
-    async with running_agent(harness.agent) as harness.task:
+    async with transfer_agent.running_agent(harness.agent) as harness.task:
         yield harness
 
 

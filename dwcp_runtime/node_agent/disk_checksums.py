@@ -14,9 +14,9 @@ from typing import Final
 
 from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
+from dwcp_runtime.vms.recovery_points import verification
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, thin_file
-from dwcp_runtime.vms.recovery_points.verification import cached_sha256, delete_cached_sha256, verify_disk
 
 MAX_CONCURRENT_READS: Final = 2
 
@@ -68,7 +68,7 @@ class DiskChecksums:
             logs.event(_log, "disk-reread-requested", vm=point.vm, point=point.path.name, disk=disk.name)
             # On a read-only volume, the result could not be recorded either.
             with suppress(OSError):
-                await asyncio.to_thread(delete_cached_sha256, point, disk.name)
+                await asyncio.to_thread(verification.delete_cached_sha256, point, disk.name)
 
     async def sha256(self, point: StoredPoint, disk: Disk, *, thin: bool) -> str | ChecksumJob:
         """Return the SHA-256 of the raw or thin disk, or the job that is computing it.
@@ -94,7 +94,7 @@ class DiskChecksums:
 
     def _read(self, point: StoredPoint, disk: Disk, thin: bool, job: ChecksumJob) -> None:
         path = _job_key(point, disk, thin=thin)
-        read = thin_disks.read_thin if thin else partial(verify_disk, sha256=True)
+        read = thin_disks.read_thin if thin else partial(verification.verify_disk, sha256=True)
         try:
             error = read(self._directory, point, disk, on_progress=job.advance)
         except _AbandonedError:
@@ -114,7 +114,7 @@ class DiskChecksums:
 
 
 def cached_sha256(point: StoredPoint, disk: Disk, *, thin: bool) -> str | None:
-    return thin_disks.cached_sha256(point, disk) if thin else cached_sha256(point, disk.name)
+    return thin_disks.cached_sha256(point, disk) if thin else verification.cached_sha256(point, disk.name)
 
 
 def _job_key(point: StoredPoint, disk: Disk, *, thin: bool) -> Path:
