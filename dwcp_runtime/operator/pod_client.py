@@ -19,7 +19,7 @@ from charts_py.contract.access import http_paths, ports
 from charts_py.contract.access.ports import Port
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.consensus_client.status import ClusterStatus, read_status
-from dwcp_runtime.operator.kube.client import KubeClient
+from dwcp_runtime.operator.kube.client import KubeClient, RequestError
 from dwcp_runtime.operator.kube.kind import SECRETS
 from dwcp_runtime.process import tls_context
 from dwcp_runtime.process.tls_context import TlsFilesError
@@ -30,7 +30,7 @@ REQUEST_TIMEOUT_SECONDS: Final = 3.0
 MAX_RESPONSE_BYTES: Final = 1 << 20
 
 
-class PodError(Exception):
+class PodError(RequestError):
     """A pod rejected a request or did not respond."""
 
 

@@ -66,7 +66,7 @@ class ConcurrencyLimits:
 
 @dataclass(frozen=True, kw_only=True)
 class RemoteServer:
-    """An API server as described by a cluster Secret, with the same interface as `ApiServer`.
+    """A `KubeServer` as described by a cluster Secret.
 
     A changed Secret results in a new instance.
     """

@@ -11,17 +11,13 @@ import json
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, Protocol, TypeVar
 
 import aiohttp
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from dwcp_runtime.process.clocks import Clocks
-
-if TYPE_CHECKING:
-    from dwcp_runtime.operator.delivery.remote_cluster import RemoteServer
-    from dwcp_runtime.process.api_server import ApiServer
 
 FIELD_MANAGER: Final = names.OPERATOR
 """The field manager under which the API server records the operator's writes."""
@@ -59,7 +55,28 @@ stored.
 T = TypeVar("T")
 
 
-class KubeError(Exception):
+class KubeServer(Protocol):
+    """The address and credentials of an API server, either the pod's own or a remote cluster's."""
+
+    @property
+    def url(self) -> str:
+        """The base URL, without a trailing slash."""
+
+    def token(self) -> str | None:
+        """Return the bearer token, or None if the client authenticates with a certificate."""
+
+    def state(self) -> Hashable:
+        """Return a value that changes whenever the result of `context` would change."""
+
+    def context(self) -> ssl.SSLContext:
+        """Return the TLS context for connections to the server."""
+
+
+class RequestError(Exception):
+    """A server rejected a request or did not respond. `WorkQueue` logs any other error as a bug."""
+
+
+class KubeError(RequestError):
     """The API server rejected a request or did not respond."""
 
     def __init__(
@@ -156,7 +173,7 @@ class KubeClient:
 
     def __init__(
         self,
-        server: ApiServer | RemoteServer,
+        server: KubeServer,
         *,
         field_manager: str = FIELD_MANAGER,
         silence_seconds: float = WATCH_SILENCE_TIMEOUT_SECONDS,

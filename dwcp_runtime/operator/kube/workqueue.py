@@ -10,8 +10,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from dwcp_runtime.operator.kube.client import KubeError
-from dwcp_runtime.operator.pod_client import PodError
+from dwcp_runtime.operator.kube.client import KubeError, RequestError
 from dwcp_runtime.process import logs
 
 MIN_BACKOFF_SECONDS: Final = 0.25
@@ -122,7 +121,7 @@ class WorkQueue:
             self._not_before[name] = asyncio.get_running_loop().time() + backoff
             self.add(name)
             if not (isinstance(error, KubeError) and error.is_conflict):
-                self._failure_log.add(name, error, fault=not isinstance(error, KubeError | PodError))
+                self._failure_log.add(name, error, fault=not isinstance(error, RequestError))
         else:
             self._runs[self._kind(name), "done"] += 1
             self._failure_log.resolve(name)

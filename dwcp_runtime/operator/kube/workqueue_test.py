@@ -4,6 +4,9 @@ from collections import Counter
 from contextlib import suppress
 from itertools import pairwise
 
+import pytest
+
+from dwcp_runtime.operator.kube.client import KubeError, RequestError
 from dwcp_runtime.operator.kube.workqueue import MAX_BACKOFF_SECONDS, MAX_LOGGED_ERRORS, FailureLog, WorkQueue
 from tests.fakes.virtual_time_loop import run
 
@@ -77,6 +80,23 @@ def test_failure_is_retried_with_growing_backoff_despite_new_adds():
     assert backoffs == sorted(backoffs)
     assert backoffs[0] < 1
     assert round(backoffs[-1], 3) == MAX_BACKOFF_SECONDS
+
+
+@pytest.mark.parametrize(
+    ("error", "messages"),
+    [
+        (RequestError("no response"), ["failed"]),
+        (KubeError("forbidden", status=403), ["failed"]),
+        (KubeError("conflict", status=409), []),
+        (ValueError("bug"), ["fault"]),
+    ],
+)
+def test_only_errors_other_than_failed_requests_are_logged_as_bugs(caplog, error, messages):
+    async def work(_):
+        raise error
+
+    run_queue(work, lambda queue: queue.add("a"), 1)
+    assert [record.getMessage() for record in caplog.records] == messages
 
 
 def test_each_error_is_logged_once_until_recovery(caplog):
