@@ -17,6 +17,7 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.vms.recovery_points import verification
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, thin_file
+from dwcp_runtime.vms.recovery_points.verification import verify_disk
 
 MAX_CONCURRENT_READS: Final = 2
 
@@ -94,7 +95,7 @@ class DiskChecksums:
 
     def _read(self, point: StoredPoint, disk: Disk, thin: bool, job: ChecksumJob) -> None:
         path = _job_key(point, disk, thin=thin)
-        read = thin_disks.read_thin if thin else partial(verification.verify_disk, sha256=True)
+        read = thin_disks.read_thin if thin else partial(verify_disk, sha256=True)
         try:
             error = read(self._directory, point, disk, on_progress=job.advance)
         except _AbandonedError:
