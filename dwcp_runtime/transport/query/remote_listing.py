@@ -193,7 +193,7 @@ def _remove_stage(stage: Path) -> bool:
     """Remove the stage of a partial transfer, and return whether there was one.
 
     Raises:
-        RefusedError: The transfer is still running.
+        PathRefusedError: The transfer is still running.
     """
     if not stage.with_suffix(".journal").exists():
         return False

@@ -33,7 +33,7 @@ class BundlePaths:
         Symlinks to directories are followed if they stay within the served directory.
 
         Raises:
-            RefusedError: The name is invalid, reserved or leads outside.
+            PathRefusedError: The name is invalid, reserved or leads outside.
         """
         parts = tuple(os.fsdecode(name).split("/"))
         if "" in parts or "." in parts or ".." in parts or b"\0" in name:
@@ -67,7 +67,7 @@ class BundlePaths:
         parent is requested.
 
         Raises:
-            RefusedError: The directory is on another mount.
+            PathRefusedError: The directory is on another mount.
             OSError: The directory cannot be opened or created.
         """
         parent = parts[:-1]

@@ -45,7 +45,7 @@ def remove(
     """Remove a file or a directory tree. Return the number of files and directories removed.
 
     Raises:
-        RefusedError: The digest of the directory's listing differs from `expected_digest`.
+        PathRefusedError: The digest of the directory's listing differs from `expected_digest`.
         OSError: Removal failed. A mount point in the tree is detected before anything is removed.
     """
     parent, name = paths.parent(parts), parts[-1]

@@ -336,7 +336,7 @@ class BundleTarget(TargetFile):
         entry.
 
         Raises:
-            RefusedError: The parent directory was refused.
+            PathRefusedError: The parent directory was refused.
         """
         would_exist = self._absent_directories.get(entry.name.rpartition(b"/")[0])
         if would_exist is None:
@@ -450,7 +450,7 @@ def _transferred_name(entry: Entry) -> bytes:
     """Return the temporary name under which a separate transfer delivered the entry's content.
 
     Raises:
-        RefusedError: The entry refers to any other file.
+        PathRefusedError: The entry refers to any other file.
     """
     if entry.link != substitute_name(entry.name):
         raise PathRefusedError("its content was sent under a different name")
