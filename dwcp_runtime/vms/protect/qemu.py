@@ -1,7 +1,8 @@
 """Point-in-time views of a VM that runs under QEMU without libvirt, controlled through QMP.
 
-Do not rename this module. If a sync is killed, its watchdog runs the module with `python -m` to clean up, and
-a service that was started before an upgrade still uses the old name.
+If a sync is killed, its watchdog runs this module with `python -m` to clean up. A service that was started
+before an upgrade still uses the name that it knew, so a rename must leave an entry point behind, such as
+`dwcp_runtime.machines.protect.qemu`.
 """
 
 from __future__ import annotations
@@ -427,5 +428,10 @@ async def _clean_up_after_kill(path: Path) -> None:
             await _clean_up(monitor, _NbdServer(monitor))
 
 
-if __name__ == "__main__":
+def main() -> None:
+    """Run the watchdog's cleanup. The only argument is the path of the QMP socket."""
     asyncio.run(_clean_up_after_kill(Path(sys.argv[1])))
+
+
+if __name__ == "__main__":
+    main()
