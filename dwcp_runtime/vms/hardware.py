@@ -165,17 +165,19 @@ class StartOverrides:
     """Whether to start the VM before its disks have been downloaded."""
 
 
+# A setting that may differ on the target and should be reviewed. The class name, the field names and the
+# docstrings are published in the OpenAPI document.
 @dataclass(frozen=True, kw_only=True)
 class Difference:
-    """A setting that may differ on the target and should be reviewed. The field names are part of the API."""
+    """Something that a host has otherwise, and that is to be looked at."""
 
     what: str
-    """The name of the setting, such as `network`."""
+    """Such as `network`."""
     was: str
     now: str
-    """The value that the script uses."""
+    """What the commands have in its place."""
     change: str
-    """How to choose another value."""
+    """How it gets another one."""
 
     def __str__(self) -> str:
         return f"{self.what}: {self.was} on the source, {self.now} on the target"
