@@ -11,7 +11,8 @@ import pytest
 
 from charts_py.contract.settings.dwcp import Recovery, RecoveryGroup
 from dwcp_runtime.api.vms import sha256_sums
-from dwcp_runtime.cli.vms.recover_run import RecoverOptions, Wanted, recover
+from dwcp_runtime.cli.vms.recover_run import RecoverOptions, recover
+from dwcp_runtime.vms.recover.failover import FailoverOptions
 from tests.fakes.point_store import PointStore
 from tests.fakes.region_services import node_agent
 from tests.fakes.regional_api import ADMIN, running_api
@@ -44,7 +45,9 @@ class Host:
             api=api.base,
             token=ADMIN.token,
             only=(),
-            settings=Wanted(images_dir=self.images, expected_output="login:", boot_timeout=60, again=False),
+            settings=FailoverOptions(
+                images_dir=self.images, expected_output="login:", boot_timeout=60, again=False
+            ),
             parallelism=4,
             strict=False,
             dry_run=False,

@@ -102,7 +102,7 @@ def rehearse(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.consensus.etcd.tools import find_tools
     from dwcp_runtime.consensus.member import private_files
     from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
-    from dwcp_runtime.consensus.recovery.rehearse import rehearse as attempt
+    from dwcp_runtime.consensus.recovery.rehearse import rehearse as rehearse_restore
 
     directory = Path(arguments.folder)
     if not directory.is_dir():
@@ -112,7 +112,7 @@ def rehearse(arguments: argparse.Namespace) -> int:
     private_files.set_private_umask()
     tools = find_tools(Path(arguments.tools) if arguments.tools else None)
     with user_errors(RecoveryError, into=RefusedError):
-        result = asyncio.run(attempt(directory, tools))
+        result = asyncio.run(rehearse_restore(directory, tools))
     message = (
         f"{result.snapshot}: restored a single-member etcd cluster at revision {result.revision} with "
         f"{result.keys} keys"

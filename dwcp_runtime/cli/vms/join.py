@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.processes import commands as started
 from charts_py.contract.processes import host_enrollment
+from charts_py.contract.processes.commands import TLS_MOUNT
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.exit_code import ExitCode
 from charts_py.contract.program.user_error import UserError
@@ -52,7 +52,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         "--tls",
         type=Path,
         metavar="DIR",
-        default=Path(started.TLS_MOUNT),
+        default=Path(TLS_MOUNT),
         help="directory to install the certificate in; use a separate one for each region (default: "
         "%(default)s)",
     )

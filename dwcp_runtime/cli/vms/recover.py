@@ -147,13 +147,14 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
 
 def _run(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.cli.vms import recover_run
+    from dwcp_runtime.vms.recover.failover import FailoverOptions
 
     with user_errors(ValueError):
         options = recover_run.RecoverOptions(
             api=drill.check_api_url(arguments.api),
             token=drill.read_token(arguments.token_file),
             only=tuple(arguments.only),
-            settings=recover_run.Wanted(
+            settings=FailoverOptions(
                 images_dir=_images_dir(arguments.folder),
                 overrides={} if arguments.network is None else {"network": arguments.network},
                 expected_output=drill.check_expected_text(arguments.expect),

@@ -30,13 +30,13 @@ from dwcp_runtime.vms.recover import hypervisor
 from dwcp_runtime.vms.recover.drill import DrillVm, drill_environment
 from dwcp_runtime.vms.recover.failover import (
     FAILOVER_ERRORS,
+    FailoverOptions,
     FailoverResult,
     VmFailover,
     boot_groups,
     describe_error,
     filter_vms,
 )
-from dwcp_runtime.vms.recover.failover import FailoverOptions as Wanted
 from dwcp_runtime.vms.recover.preflight import MAX_CONCURRENT_CHECKS, check_host
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recover.sandbox_boot import RESPONDER_LABELS
@@ -51,7 +51,7 @@ class RecoverOptions:
     api: str
     token: str
     only: tuple[str, ...]
-    settings: Wanted
+    settings: FailoverOptions
     parallelism: int
     strict: bool
     dry_run: bool
@@ -120,7 +120,7 @@ async def _select_points(region: RegionClient, options: RecoverOptions) -> list[
     raise RetryableError(f"{options.api} has no recovery points for any VMs{filter_note}")
 
 
-def _confirm_sources_off(selections: Sequence[Selection], settings: Wanted) -> bool:
+def _confirm_sources_off(selections: Sequence[Selection], settings: FailoverOptions) -> bool:
     """Print the plan, and return whether the user confirms that the source VMs are off."""
     console.err("\n".join(plan_table(selections, settings)))
     console.err(
@@ -358,7 +358,7 @@ def _in_boot_order(selections: Iterable[Selection]) -> list[list[Selection]]:
     return [[by_vm[vm] for vm in group] for group in boot_groups(by_vm)]
 
 
-def plan_table(selections: Iterable[Selection], settings: Wanted) -> list[str]:
+def plan_table(selections: Iterable[Selection], settings: FailoverOptions) -> list[str]:
     """Return a table of the VMs that are about to start, in boot order."""
     rows = [
         (
