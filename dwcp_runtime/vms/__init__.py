@@ -5,4 +5,7 @@
 - `start` generates the scripts and definitions that start a VM from a recovery point.
 - `recover` fails over the VMs that a region has replicas of, or tests that it could (a drill).
 - `move` migrates one VM to another host.
+
+The modules at this level are shared by those packages: `errors.py`, the hypervisor-neutral `hardware.py`, the
+parser in `qemu_options.py`, and the size limits in `config_limits.py`.
 """

@@ -1,5 +1,5 @@
 """The VM commands of `dwcp`: `join`, `protect`, `drill`, `recover` and `move`.
 
 `<command>.py` defines and validates a command's options. `<command>_run.py` executes the command, and is
-imported only then. Start with `protect.py`.
+imported only then. Exit codes that both need are in `<command>_exit_codes.py`. Start with `protect.py`.
 """

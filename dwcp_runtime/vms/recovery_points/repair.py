@@ -35,7 +35,7 @@ def report_uninherited(store_dir: Path, vm: str, disk: str, digests: DigestTable
 def distrust_inherited_disks(store_dir: Path, vm: str, record: Record) -> None:
     """Make `seal` read each arriving disk whose base is damaged, by deleting the disk's digest file.
 
-    The damage may have been found after the transfer began. Hold `held_next`. Raises OSError.
+    The damage may have been found after the transfer began. Hold `lock_vm`. Raises OSError.
     """
     for last in list_points(store_dir, vm)[-1:]:
         for disk in last.damage().keys() & {each.name for each in record.disks}:
