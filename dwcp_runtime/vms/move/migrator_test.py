@@ -1,4 +1,4 @@
-"""Randomized test of a migration that is interrupted at arbitrary steps and then run again."""
+"""Tests of the migrator, mainly of migrations that are interrupted at random steps and then run again."""
 
 import asyncio
 import random
@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from dwcp_runtime.vms.errors import RetryableError
+from dwcp_runtime.vms.errors import NoPointDueError, RetryableError
 from dwcp_runtime.vms.move.decision import (
     ManualCheckRequiredError,
     MigrationIncompleteError,
@@ -14,7 +14,8 @@ from dwcp_runtime.vms.move.decision import (
     SourceState,
     TargetState,
 )
-from dwcp_runtime.vms.move.migrator import Migrator
+from dwcp_runtime.vms.move.migrator import MigrationStateFile, Migrator
+from dwcp_runtime.vms.protect.final_point import FinalPoint
 
 SEEDS = 150
 
@@ -183,3 +184,17 @@ def test_interrupted_migration_completes_without_split_brain_or_lost_writes(seed
         world.tick()
     assert (world.source, world.target, world.autostart) == (SourceState.OFF, TargetState.RUNNING, False)
     assert world.is_marked_moved
+
+
+def test_moved_vm_gets_no_final_point_until_it_has_run_here_again(tmp_path):
+    final, state_file = FinalPoint(tmp_path / "db@there"), MigrationStateFile(tmp_path, "u")
+    state_file.path.touch()
+    with pytest.raises(NoPointDueError, match="is migrating it"):
+        final.check_not_migrated("u")
+    state_file.mark_moved()
+    state_file.remove()
+    with pytest.raises(NoPointDueError, match="has migrated"):
+        final.check_not_migrated("u")
+    final.check_not_migrated("neighbor")
+    final.record_running("u")
+    final.check_not_migrated("u")

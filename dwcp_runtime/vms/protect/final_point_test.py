@@ -5,7 +5,6 @@ import pytest
 
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import NoPointDueError, RetryableError
-from dwcp_runtime.vms.move.migrator import MigrationStateFile
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.recovery_points.store_layout import list_points
 from tests.fakes.vm import QUIET, FakeVm, sync_and_verify
@@ -35,20 +34,6 @@ def test_failed_final_point_stays_due(tmp_path):
     with pytest.raises(RetryableError), final.once("u", "1"):
         raise RetryableError
     assert is_due(final)
-
-
-def test_moved_vm_gets_no_final_point_until_it_has_run_here_again(tmp_path):
-    final, state_file = FinalPoint(tmp_path / "db@there"), MigrationStateFile(tmp_path, "u")
-    state_file.path.touch()
-    with pytest.raises(NoPointDueError, match="is migrating it"):
-        final.check_not_migrated("u")
-    state_file.mark_moved()
-    state_file.remove()
-    with pytest.raises(NoPointDueError, match="has migrated"):
-        final.check_not_migrated("u")
-    final.check_not_migrated("neighbor")
-    final.record_running("u")
-    final.check_not_migrated("u")
 
 
 class StartsDuringSync(FakeVm):
