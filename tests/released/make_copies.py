@@ -1,8 +1,10 @@
-"""Makes `copies.tar.xz`: what a receiver has of two machines. Run it in a checkout of the commit whose data
-it is to be.
+"""Writes `copies.tar.xz`, the recovery points of two VMs. Copy it into a checkout of 6b2d225a and run:
 
-python -m tests.released.make_copies FOLDER
+python -m tests.released.make_copies DIRECTORY
 """
+
+# These imports exist only in the old release, so ruff would sort them as third-party modules.
+# ruff: noqa: I001
 
 from __future__ import annotations
 
@@ -14,11 +16,11 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from dwcp_runtime.machines.protect.protector import Protection, Protector
-from dwcp_runtime.machines.protect.protector_test import QUIET, Machine
-from dwcp_runtime.machines.recovery_points.folder import SEALED, machine, points
-from dwcp_runtime.machines.recovery_points.record import state_of
-
+from dwcp_runtime.protect.point_sender import Protection
+from dwcp_runtime.protect.protector import Protector
+from dwcp_runtime.protect.protector_test import QUIET, Machine
+from dwcp_runtime.recovery_points.folder import SEALED, machine, points
+from dwcp_runtime.recovery_points.sealed import state_of
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
@@ -30,7 +32,7 @@ BLOCKS = 16
 
 
 class Domain(Machine):
-    """One of libvirt."""
+    """A libvirt domain."""
 
     uuid = ""
 
@@ -56,7 +58,7 @@ async def make(folder: Path) -> None:
                 memory = folder / "memory"
                 memory.unlink(missing_ok=True)
                 await Protector(domain, protection, request, ends.dial, memory, QUIET).copy()
-    # An archive keeps whole seconds.
+    # The archive keeps only whole seconds of an mtime, and a recovery point records the mtimes of its disks.
     for vm in ("db", "web-1"):
         for point in points(folder / "received", vm):
             sealed = point.sealed

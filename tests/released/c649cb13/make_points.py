@@ -3,6 +3,9 @@
 python make_points.py DIRECTORY
 """
 
+# These imports exist only in the old release, so ruff would sort them as third-party modules.
+# ruff: noqa: I001
+
 from __future__ import annotations
 
 import asyncio
@@ -18,13 +21,12 @@ from typing import Final
 from dwcp_runtime.machines.protect.protector import Protection, Protector
 from dwcp_runtime.machines.protect.protector_test import QUIET, Machine
 from dwcp_runtime.machines.protect.view import Kept, View
+from dwcp_runtime.machines.recovery_points import held_drill
 from dwcp_runtime.machines.recovery_points.definition import Starts, into_domain
 from dwcp_runtime.machines.recovery_points.folder import SEALED, handles, points
 from dwcp_runtime.machines.recovery_points.identity import owner_of
 from dwcp_runtime.machines.recovery_points.machines import take_over
 from dwcp_runtime.machines.recovery_points.record import state_of
-
-from dwcp_runtime.machines.recovery_points import held_drill
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK

@@ -1,11 +1,18 @@
 """Recovery points, VM identities and failover records that release c649cb13 stored keep their meaning."""
 
+from contextlib import asynccontextmanager
+from dataclasses import replace
+
 import pytest
 
+from dwcp_runtime.transport.send.request import SendRequest
+from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.protect.disk_source import DigestCache
+from dwcp_runtime.vms.protect.point_in_time import FirmwareState
+from dwcp_runtime.vms.protect.protector import Protector, ReplicationSettings
 from dwcp_runtime.vms.recovery_points import drill_result, state_files, vm_metadata
-from dwcp_runtime.vms.recovery_points.identity import VmMetadata
+from dwcp_runtime.vms.recovery_points.identity import VmMetadata, owner_of
 from dwcp_runtime.vms.recovery_points.store_layout import (
     RECORD_FILE,
     find_newest_point,
@@ -14,10 +21,48 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
 )
 from dwcp_runtime.vms.recovery_points.stored_vms import find_vm
 from dwcp_runtime.vms.recovery_points.verification import verify_disk
-from tests.released.c649cb13.make_points import DB, FAILOVER_ID, HOSTS, OTHER_DB, WEB, Domain, disk, replicate
+from dwcp_runtime.vms.recovery_points.vm_config import tag_domain_xml
+from tests.fakes.transfer_ends import receiving
+from tests.fakes.vm import QUIET, FakeVm
 from tests.released.data import unpack_unchanged
 
+# What `make_points.py` wrote to the archive. That script can be imported only in a checkout of the release.
+HOSTS = ("kvm-1.example", "kvm-2.example")
+DB = "5b1c1d8e-4f0a-4c9e-9d53-0a3f1f0d2c11"
+OTHER_DB = "0e2f6a77-1c3b-4d5e-8a90-b1c2d3e4f506"
+WEB = "c7a6b1f2-93d4-4f58-8f0e-6f1b7a2e9d04"
+FAILOVER_ID = "0123456789abcdef0123456789abcdef"
 CONTENTS = {"db": ["db"], "db@kvm-2.example": ["other db"], "web-1": ["before", "after", "diverged"]}
+
+
+def disk(label):
+    return f"{label:15}\n".encode() * MIN_BLOCK
+
+
+class Domain(FakeVm):
+    """A libvirt domain with UEFI variables, whose disk repeats `label`."""
+
+    def __init__(self, uuid, label, failover_ids=()):
+        super().__init__(uuid)
+        self.disks["vda"] = bytearray(disk(label))
+        self.firmware_state = FirmwareState(contents={"nvram": b"UEFI variables"})
+        self._definition = tag_domain_xml(f"<domain type='kvm'><uuid>{uuid}</uuid></domain>", failover_ids)
+
+    @asynccontextmanager
+    async def view(self, checkpoint_id, *, since):
+        async with super().view(checkpoint_id, since=since) as view:
+            yield replace(view, hypervisor="libvirt", definition=self._definition)
+
+
+async def replicate(directory, host, vm, domain):
+    """Create a recovery point in `directory`/received, and return the number of bytes that were sent."""
+    # web-1 fails over between the two hosts, so they form a group for it.
+    owner = owner_of(host, HOSTS, [HOSTS] if vm == "web-1" else ())
+    async with receiving(directory / "received", owner=owner) as ends:
+        settings = ReplicationSettings(vm=vm, host=host, every_seconds=60, keep=24)
+        request = SendRequest(name=vm, peer="there", needs=Capability.POINTS, block_size=MIN_BLOCK, level=0)
+        state = directory / f"{vm}@{host}.state"
+        return (await Protector(domain, settings, request, ends.dial, state, QUIET).sync()).progress.wire
 
 
 @pytest.fixture
