@@ -27,6 +27,9 @@ MEMBERS = 3
 SKIPPED_STEPS = {
     "disk image transfer between regions": "pods of your cluster cannot reach an agent on this computer",
     "rollout of a new version": "your nodes have only one version of the images",
+    "the scenario `policies`": "your cluster might not enforce NetworkPolicies",
+    "the scenario `night`": "it disconnects a node and destroys a volume",
+    "the scenario `quorum`": "it destroys volumes on the nodes",
 }
 """The reason for each step that is skipped on an existing cluster."""
 
@@ -41,7 +44,7 @@ def use_existing_cluster(
     """Yield the cluster that KUBECONFIG selects, and afterwards remove everything that the run installed.
 
     Raises:
-        UnfitClusterError: The cluster is unreachable, already has NovaCron or Argo CD, or lacks a
+        UnusableClusterError: The cluster is unreachable, already has NovaCron or Argo CD, or lacks a
             prerequisite.
     """
     cluster = ExistingCluster.connect(kubeconfig, supervisor.directory / "cache")
@@ -76,7 +79,7 @@ def _run_doctor(kubeconfig: Path) -> None:
     indefinitely.
 
     Raises:
-        UnfitClusterError: `novacron doctor --cluster` failed.
+        UnusableClusterError: `novacron doctor --cluster` failed.
     """
     result = subprocess.run(
         [sys.executable, "-m", "charts_py.cli", "doctor", "--cluster", f"{ENVIRONMENT}/{REGION}"],
