@@ -28,8 +28,8 @@ from charts_py.contract.access.clients import (
 )
 from charts_py.contract.access.ports import PORT_GUARDS
 from dwcp_runtime.api.auth import scoped_token, tokens
+from tests.fakes.region_programs import STORE_TOKEN, Endpoint, running_programs
 from tests.harness.wait import wait_until
-from tests.port_guards_test import STORE_TOKEN, Endpoint, running_programs
 
 POINT: Final = "20260101T000000.000Z"
 DISK: Final = f"{http_paths.API_VMS}/db/points/{POINT}/vda"

@@ -9,8 +9,8 @@ import pytest
 from dwcp_runtime.vms.recovery_points.proxmox_config import identity
 from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 from tests.fakes.hypervisor_tools import read_config
+from tests.fakes.start_scripts import recovery_point, start_script
 from tests.fakes.target_host import TargetHost, install_programs
-from tests.foreign_files_test import recovery_point, start_script
 
 pytestmark = pytest.mark.slow
 

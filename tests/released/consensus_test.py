@@ -10,7 +10,7 @@ import pytest
 
 from tests.released import public
 from tests.released.data import unpack
-from tests.released.public_test import removed_names
+from tests.released.released_names import removed_names
 from tests.repository import ROOT
 
 METRICS_PORT = 18081
