@@ -48,10 +48,7 @@ async def test_preallocate_allocates_disk_space_for_zeros(ends, tmp_path):
     assert await allocated_bytes() == 0
     # This also applies if the file already exists, whether it is sparse or not.
     for _ in range(2):
-        assert (
-            await allocated_bytes(store_flags=StoreFlags.PREALLOCATE, required_capability=Capability.PUT)
-            >= 2 << 20
-        )
+        assert await allocated_bytes(store_flags=StoreFlags.PREALLOCATE, needs=Capability.PUT) >= 2 << 20
 
 
 async def test_concurrent_in_place_transfers_to_two_names_of_one_file_are_refused(ends, tmp_path):

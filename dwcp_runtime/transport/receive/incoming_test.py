@@ -44,11 +44,11 @@ async def test_finish_before_the_last_block_is_answered_once_the_block_arrives(e
     await connection.send(Finish(root=expected))
     response = asyncio.ensure_future(finished(connection))
     await asyncio.sleep(0.1)
-    assert ends.published() == {}
+    assert ends.received_files() == {}
     assert not response.done()
     await send(stream, 2, blocks[2])
     assert await response == Finished(root=expected)
-    assert ends.published() == {"disk.img": content}
+    assert ends.received_files() == {"disk.img": content}
 
 
 async def test_block_that_arrives_during_publish_is_ignored(ends, block_calls):
@@ -61,7 +61,7 @@ async def test_block_that_arrives_during_publish_is_ignored(ends, block_calls):
     await asyncio.sleep(0.1)
     resume.set()
     await finished(connection)
-    assert ends.published() == {"disk.img": CONTENT}
+    assert ends.received_files() == {"disk.img": CONTENT}
 
 
 async def test_publish_waits_for_zeros_that_a_thread_is_still_writing(ends, block_calls):
@@ -81,7 +81,7 @@ async def test_publish_waits_for_zeros_that_a_thread_is_still_writing(ends, bloc
     # The zeros were written last, so the root no longer matches.
     with pytest.raises(DwcpError, match="root-mismatch: "):
         await finished(connection)
-    assert ends.published() == {}
+    assert ends.received_files() == {}
 
 
 async def test_cancel_after_the_file_is_complete_is_ignored(ends, block_calls):
@@ -96,7 +96,7 @@ async def test_cancel_after_the_file_is_complete_is_ignored(ends, block_calls):
     await next_frame(connection, Pong)
     resume.set()
     await finished(connection)
-    assert ends.published() == {"disk.img": CONTENT}
+    assert ends.received_files() == {"disk.img": CONTENT}
 
 
 @pytest.mark.parametrize("blocks", [0, 1, 64])

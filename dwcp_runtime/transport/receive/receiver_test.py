@@ -81,7 +81,7 @@ async def test_one_of_several_concurrent_reconnects_takes_over_the_transfer(ends
     await send(stream, 0, content)
     await connections[token].send(Finish(root=expected))
     await finished(connections[token])
-    assert ends.published() == {"disk.img": content}
+    assert ends.received_files() == {"disk.img": content}
 
 
 async def test_reconnecting_sender_gets_pings_while_the_old_session_syncs(ends, monkeypatch, block_calls):

@@ -184,7 +184,7 @@ async def test_interrupted_directory_transfer_reports_durable_bytes_and_resumes(
 async def test_small_files_are_sent_in_one_bundle(ends, source_tree):
     await send_tree(ends, source_tree)
     # One transfer each for the query, the large file and all other files.
-    await until(lambda: len(ends.completed) == 3)
+    await until(lambda: len(ends.ended) == 3)
 
 
 async def test_bundle_is_rejected_up_front_without_space_for_both_bundle_and_files(

@@ -62,7 +62,7 @@ def simulate(path, caps, samples, *, sent=1e6, doubling=0.33):
     """Simulate streams whose uncapped rate grows by the fraction `doubling` with each sample."""
     arrivals, queues = [], []
     for _ in range(samples):
-        arrived, queue = path.sample(sent)
+        arrived, queue = path.step(sent)
         result = sample(caps, arrived / 2, arrived / 2, queue=queue, rtt=path.rtt)
         sent *= 1 + doubling
         sent = min(sent, sum(result.values())) if result else sent

@@ -60,7 +60,7 @@ async def receiver_with_images(directory, images, **options):
 async def test_file_of_any_size_arrives_complete_without_errors(tmp_path, ends, size):
     source = image(tmp_path / "disk.img", size)
     assert succeeded(await ends.send(source))
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
     await until(lambda: bool(ends.ended))
     assert [ended.state for ended in ends.ended] == [State.DONE]
     assert not ends.reported
@@ -297,7 +297,7 @@ async def test_resume_sends_only_the_blocks_that_were_not_durable(source, ends, 
     assert done.resumed >= max(stored, first.progress().durable)
     assert done.wire < SIZE - done.resumed + 100 * (SIZE // MIN_BLOCK + 1)
     assert done.resent == 0
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
 
 
 async def test_partial_file_survives_a_temporary_lack_of_space(source, ends, monkeypatch):
@@ -315,7 +315,7 @@ async def test_resume_never_mixes_old_and_new_content_of_a_modified_file(source,
     await interrupt_transfer(ends, source)
     rewrite(source, random_bytes(SIZE, seed=7))
     assert succeeded(await ends.send(source))
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
 
 
 async def test_outdated_blocks_are_not_published_while_their_replacements_are_in_flight(
@@ -326,7 +326,7 @@ async def test_outdated_blocks_are_not_published_while_their_replacements_are_in
         assert (await ends.send(source)).code == "no-space"
     rewrite(source, random_bytes(SIZE, seed=7))
     assert succeeded(await ends.send(source, **SLOW))
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
 
 
 async def test_file_modified_during_transfer_is_not_published_and_retry_sends_only_changes(source, ends):
@@ -339,7 +339,7 @@ async def test_file_modified_during_transfer_is_not_published_and_retry_sends_on
     failed = await running
     assert failed.code == "source-changed"
     assert sender.error.code is ErrorCode.SOURCE_CHANGED
-    assert ends.published() == {}
+    assert ends.received_files() == {}
     again = await ends.send(source)
     assert succeeded(again)
     assert again.resumed >= SIZE - 2 * MIN_BLOCK
@@ -355,7 +355,7 @@ async def test_block_reread_after_the_final_source_check_does_not_change_the_roo
 
     monkeypatch.setattr(FileSource, "check_unchanged", check_then_reread)
     assert succeeded(await sender.run())
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
 
 
 async def test_blocks_lost_by_the_receiver_are_resent(tmp_path, source, ends):
@@ -366,7 +366,7 @@ async def test_blocks_lost_by_the_receiver_are_resent(tmp_path, source, ends):
     done = await running
     assert succeeded(done)
     assert done.resumed == 0
-    assert ends.published() == {"disk.img": source.read_bytes()}
+    assert ends.received_files() == {"disk.img": source.read_bytes()}
 
 
 async def test_restarted_transfer_is_retried_as_long_as_it_makes_progress(source, ends):
@@ -390,7 +390,7 @@ async def test_second_transfer_to_the_same_name_waits_for_the_first(tmp_path, en
     waiting = asyncio.ensure_future(ends.send(second, "disk.img"))
     assert succeeded(await running)
     assert succeeded(await waiting)
-    assert ends.published() == {"disk.img": second.read_bytes()}
+    assert ends.received_files() == {"disk.img": second.read_bytes()}
     assert any(problem.code is ErrorCode.BUSY for problem in ends.reported)
 
 
@@ -400,7 +400,7 @@ async def test_draining_receiver_finishes_running_transfers_and_rejects_new_ones
     assert (await ends.send(source, "other.img", retry_timeout=0.0)).code == "draining"
     await ends.receiver.wait_idle()
     assert succeeded(await running)
-    assert set(ends.published()) == {"disk.img"}
+    assert set(ends.received_files()) == {"disk.img"}
 
 
 async def test_sender_reports_draining_when_the_receiver_is_slow_to_flush_its_disk(source, ends, monkeypatch):
@@ -422,7 +422,7 @@ async def test_repeatedly_rejected_block_fails_the_transfer_as_corrupt(tmp_path,
     failed = await ends.send(image(tmp_path / "disk.img", MIN_BLOCK))
     assert (failed.state, failed.code) == (State.FAILED, "corrupt")
     assert "rejected block 0" in failed.error
-    assert ends.published() == {}
+    assert ends.received_files() == {}
 
 
 async def test_internal_receiver_error_is_reported_on_both_sides_without_hanging(tmp_path, ends, monkeypatch):

@@ -164,7 +164,7 @@ async def test_file_published_before_cancel_arrives_is_reported_as_done(tmp_path
     assert not running.done()
     resume.set()
     assert (await running).state is State.DONE
-    assert set(ends.published()) == {"disk.img"}
+    assert set(ends.received_files()) == {"disk.img"}
 
 
 async def test_cancel_after_finished_is_reported_as_done(tmp_path):

@@ -129,7 +129,7 @@ async def test_slow_host_does_not_block_another_host_that_sends_the_same_vm(ends
 async def test_other_files_are_refused_in_the_recovery_points_directory(ends, tmp_path, name):
     result = await ends.send(image(tmp_path / "disk.img", 5), name)
     assert result.code == ErrorCode.BAD_NAME.label
-    assert not ends.published()
+    assert not ends.received_files()
 
 
 async def test_sender_limited_to_recovery_points_cannot_store_files_or_directories(tmp_path):
