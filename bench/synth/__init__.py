@@ -1,5 +1,4 @@
 """Benchmark manifest generation against Helm, Kustomize and cdk8s.
 
-Start at `__main__.py`. `fleet.py` prepares NovaCron's input, and `exclusive_fields.py` that of the other
-tools.
+Start at `__main__.py`. `fleet.py` prepares NovaCron's input, and `alternatives.py` that of the other tools.
 """
