@@ -43,7 +43,7 @@ def test_synth_succeeds_with_closed_or_full_standard_streams(repository, redirec
 
 @pytest.mark.slow
 def test_synth_completes_after_its_output_pipe_is_closed(repository, tmp_path):
-    fresh = Repository.copy(tmp_path, published=False)
+    fresh = Repository.copy(tmp_path, with_generated=False)
     result = shell(fresh, "{ $novacron synth 2>&1; echo $? > code; } | head -1")
 
     assert result.stdout == "build and validate (6)\n"
@@ -113,7 +113,7 @@ def test_doctor_rejects_a_jsii_node_that_is_not_nodejs(repository):
 
 
 def test_file_system_error_is_reported_without_a_traceback(tmp_path):
-    repository = Repository.copy(tmp_path, published=False)
+    repository = Repository.copy(tmp_path, with_generated=False)
     (tmp_path / ".novacron/lock").mkdir(parents=True)
     result = repository.novacron("synth")
 

@@ -98,7 +98,7 @@ def test_production_manifests_pass_in_an_empty_cluster_and_leave_it_unchanged(
 def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
     tmp_path: Path, cluster: ControlPlane
 ):
-    repository = Repository.copy(tmp_path, published=False, only="example")
+    repository = Repository.copy(tmp_path, with_generated=False, only="example")
     repository.change("fleet/example.yaml", "\nregions:\n", f"{SETTINGS}\nregions:\n")
     directory = tmp_path / "fleet/manifests/example"
     directory.mkdir(parents=True)

@@ -33,8 +33,8 @@ from dwcp_runtime.operator.pod_client import PodClient
 from dwcp_runtime.process.options import Address
 from tests import worker
 from tests.fakes.consensus_api import serving
+from tests.fakes.http_server import serve_app
 from tests.fakes.real_etcd import Etcd, etcd, start_etcd, tools
-from tests.fakes.region_services import serve_app
 from tests.fakes.regional_api import ADMIN, running_api
 
 __all__ = ["etcd", "start_etcd", "tools"]

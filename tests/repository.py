@@ -64,14 +64,14 @@ class Repository:
 
     @classmethod
     def copy(
-        cls, directory: Path, *, published: bool = True, only: str | None = None, source: Path = ROOT
+        cls, directory: Path, *, with_generated: bool = True, only: str | None = None, source: Path = ROOT
     ) -> Repository:
         """Copy this repository's fleet to `directory`.
 
         `generated/` and `argocd/` are copied only if `with_generated` is true. `only` names the one
         environment whose fleet file is kept.
         """
-        for name in ("fleet", "schemas", *(("generated", "argocd") if published else ())):
+        for name in ("fleet", "schemas", *(("generated", "argocd") if with_generated else ())):
             shutil.copytree(source / name, directory / name)
         for file in (directory / "fleet").glob("*.yaml"):
             if only and file.stem != only:

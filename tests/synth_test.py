@@ -22,7 +22,7 @@ def test_committed_manifests_are_reproduced_under_any_locale_umask_and_hash_seed
 ):
     old = os.umask(0o077)
     try:
-        empty = Repository.copy(tmp_path_factory.mktemp("empty"), published=False)
+        empty = Repository.copy(tmp_path_factory.mktemp("empty"), with_generated=False)
         result = empty.novacron("synth", PYTHONHASHSEED="77", TZ="Asia/Tokyo", LC_ALL="C", LANG="C")
     finally:
         os.umask(old)

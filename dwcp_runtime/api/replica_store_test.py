@@ -10,7 +10,8 @@ from aiohttp import web
 from charts_py.contract.access import http_paths
 from dwcp_runtime.api.replica_store import DownloadResponse
 from tests.fakes.api_metrics import scrape
-from tests.fakes.region_services import catch_all_app, node_agent, serve_app
+from tests.fakes.http_server import serve_app
+from tests.fakes.region_services import catch_all_app, node_agent
 from tests.fakes.regional_api import ADMIN, READER, running_api
 from tests.worker import port
 

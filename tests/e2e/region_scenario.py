@@ -174,7 +174,9 @@ def run_host_mode(suite: Suite, report: Report) -> None:
     with suite.supervisor.scope(), ExitStack() as stack:
 
         def start() -> ControlPlane:
-            lab = Repository.copy(suite.supervisor.directory / "host-mode", published=False, only="example")
+            lab = Repository.copy(
+                suite.supervisor.directory / "host-mode", with_generated=False, only="example"
+            )
             lab.change("fleet/example.yaml", "dwcp:\n", "dwcp:\n      networking: {hostNetwork: true}\n")
             lab.synth()
             (tree,) = read_regions(lab.root / "generated")

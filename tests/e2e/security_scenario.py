@@ -97,7 +97,7 @@ def run_security(suite: Suite, report: Report) -> None:
 
 
 def _start(suite: Suite, log: Path) -> Kubectl:
-    lab = Repository.copy(suite.supervisor.directory / "security-fleet", published=False, only="example")
+    lab = Repository.copy(suite.supervisor.directory / "security-fleet", with_generated=False, only="example")
     lab.change("fleet/example.yaml", "    dwcp:\n", SETTINGS)
     pins = ", ".join(f"{key}: {{digest: '{DIGEST[1:]}'}}" for key in ("api", "consensus", "dwcpNetwork"))
     images = f"images: {{registry: {ALLOWED_REGISTRY}, {pins}, operator: {{digest: '{DIGEST[1:]}'}}}}\n"

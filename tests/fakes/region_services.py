@@ -22,7 +22,7 @@ from dwcp_runtime.node_agent.transfer_stats import TransferStats
 from dwcp_runtime.node_agent.transfers import TransferManager
 from tests.fakes.agent_admin import PEERS
 from tests.fakes.consensus_agent import FakeAgent
-from tests.fakes.http_server import serve_app as serve_app
+from tests.fakes.http_server import serve_app
 from tests.fakes.transfer_engine import FakeEngine
 from tests.worker import port
 

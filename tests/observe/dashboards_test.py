@@ -26,9 +26,10 @@ from dwcp_runtime.consensus.conftest import LAB_METRICS_PORT
 from tests import worker
 from tests.dwcp.proxy import Proxy, proxied
 from tests.fakes.certified_lab import CertifiedLab
+from tests.fakes.http_server import serve_app
 from tests.fakes.key_client import put
 from tests.fakes.point_store import PointStore
-from tests.fakes.region_services import catch_all_app, serve_app
+from tests.fakes.region_services import catch_all_app
 from tests.lab import lab as small_region
 from tests.observe import cluster_metrics
 from tests.observe import region as real_region

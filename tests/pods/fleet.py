@@ -37,7 +37,7 @@ class ExampleFleet:
         """
         directory.mkdir()
         git = GitRepository(directory)
-        repository = Repository.copy(git.work, published=False, only=ENVIRONMENT, source=release)
+        repository = Repository.copy(git.work, with_generated=False, only=ENVIRONMENT, source=release)
         repository.change(
             FILE, "\nregions:\n", f"\nargocd: {{mode: per-cluster, repoURL: '{git.url}'}}\n\nregions:\n"
         )

@@ -13,7 +13,7 @@ import yaml
 
 from charts_py.contract.version import VERSION
 from charts_py.fleet.release import IMAGES
-from images.architecture import native as architecture_of_this_machine
+from images.architecture import native
 from images.build import ROLES, STATE_DIR
 from tests.e2e.kubectl import run
 from tests.harness.processes import Supervisor
@@ -100,9 +100,9 @@ def _environment(directory: Path, registry: Registry) -> dict[str, str]:
 
 def _build_and_check_out(runner: Runner) -> None:
     """Build the artifacts of the `build` job, and place them in a clone of the current commit."""
-    native = architecture_of_this_machine()
+    local = native()
     # Build the native architecture last, so that its images remain where other suites expect them.
-    for architecture in sorted(ARCHITECTURES, key=lambda each: native is not None and each == native.name):
+    for architecture in sorted(ARCHITECTURES, key=lambda each: local is not None and each == local.name):
         run(["make", "images", f"ARCH={architecture}"], cwd=CHECKOUT, seconds=BUILD_TIMEOUT_SECONDS)
         built = runner.directory / "built" / f"images-{architecture}"
         built.mkdir(parents=True)

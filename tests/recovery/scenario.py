@@ -144,7 +144,7 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> RecoveryContext:
 
 
 def _create_fleet(directory: Path, s3_url: str) -> tuple[Repository, RegionTree]:
-    lab = Repository.copy(directory, published=False, only="example")
+    lab = Repository.copy(directory, with_generated=False, only="example")
     primary, cross_region = (
         f"{{name: {bucket}, region: us-east-1, endpoint: '{s3_url}'}}"
         for bucket in (BUCKET, CROSS_REGION_BUCKET)

@@ -12,7 +12,8 @@ from dwcp_runtime.api.region.status_collector import ComponentAddresses, StatusC
 from dwcp_runtime.consensus_client.status import ClusterStatus
 from dwcp_runtime.process.options import Address
 from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
-from tests.fakes.region_services import catch_all_app, member, node_agent, serve_app
+from tests.fakes.http_server import serve_app
+from tests.fakes.region_services import catch_all_app, member, node_agent
 from tests.worker import port
 
 SHORT_TIMEOUT_SECONDS = 0.5
