@@ -26,6 +26,10 @@ class NoPointDueError(VmUnavailableError):
     """The VM is shut off and needs no recovery point from this host, which is not a problem."""
 
 
+class FinalPointCurrentError(NoPointDueError):
+    """The VM is shut off, and has not changed since its final recovery point."""
+
+
 class UnreadableWhileOffError(VmUnavailableError):
     """The VM is shut off, and one of its disks can be read only while it runs."""
 

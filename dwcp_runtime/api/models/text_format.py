@@ -286,7 +286,7 @@ def remarks(vm: Vm) -> Iterator[str]:
         yield f"encrypted on the source host but NOT encrypted here: {', '.join(encrypted)}"
     if vm.newest is not None and vm.newest.left_out:
         yield f"disks that are not replicated: {', '.join(vm.newest.left_out)}"
-    if vm.newest is not None and vm.newest.stopped and failover is None:
+    if vm.newest is not None and vm.newest.stopped and failover is None and not vm.why:
         yield "stopped on its host, so no further recovery point is due"
     if vm.retention is not None and not vm.retention.fits:
         yield vm.retention.summary

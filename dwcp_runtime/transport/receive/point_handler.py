@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Protocol
 
+from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.target_name import RECOVERY_POINTS_DIR, reserved_for_points_message
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -38,6 +39,9 @@ class PointHandler(Protocol):
 
     def on_no_space(self, directory: Path, name: str) -> None:
         """Clean up after the part failed for lack of space and its stage was closed. Blocks."""
+
+    def on_sync_report(self, directory: Path, report: SyncReport) -> None:
+        """Record the report if the VM belongs to the peer, and ignore it otherwise. Blocks."""
 
 
 def handler_for(request: Open, handler: PointHandler | None) -> PointHandler | None:

@@ -24,7 +24,7 @@ from dwcp_runtime.transport.connection.frame_connection import (
 )
 from dwcp_runtime.transport.first_error import as_dwcp_error
 from dwcp_runtime.transport.progress import Progress
-from dwcp_runtime.transport.query import renewal
+from dwcp_runtime.transport.query import renewal, sync_report
 from dwcp_runtime.transport.receive import point_parts
 from dwcp_runtime.transport.receive.budgets import DiskSpace, MemoryBudget
 from dwcp_runtime.transport.receive.file_system import disk_error
@@ -227,6 +227,13 @@ class Receiver:
                 only_points and self.on_renewal is not None and renewal.is_renewal_request(ask)
             ):
                 await self.on_renewal(connection, ask, peer)
+            case FrameArrived(frame=Ask() as ask) if (
+                Capability.SYNC_REPORTS in connection.agreement.capabilities
+                and (report := sync_report.parse(ask)) is not None
+            ):
+                if point_handler is not None:
+                    await asyncio.to_thread(point_handler.on_sync_report, self._shared.directory, report)
+                await connection.send(sync_report.acknowledgement())
             case FrameArrived(frame=frame) if only_points and not _is_recovery_point_frame(frame):
                 raise DwcpError(
                     ErrorCode.UNAUTHORISED,

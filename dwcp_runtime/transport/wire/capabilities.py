@@ -50,6 +50,8 @@ class Capability(IntFlag):
     """The sender may request a retention policy in the names of a recovery point's files. The receiver then
     prunes first, and reports how much space that retention needs.
     """
+    SYNC_REPORTS = 131072
+    """A host may report why it could not send a recovery point."""
 
 
 SINGLE_FILE: Final = (

@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from dwcp_runtime.process.synced_file import write_synced
-from dwcp_runtime.vms.errors import NoPointDueError
+from dwcp_runtime.vms.errors import FinalPointCurrentError, NoPointDueError
 from dwcp_runtime.vms.protect.state_directory import companion_file, migration_state_file, moved_marker
 
 
@@ -59,7 +59,9 @@ class FinalPoint:
         """Wrap the sync of a shut-off VM. Raises NoPointDueError if such a sync has succeeded before."""
         current = _LastSync(uuid=uuid, version=version)
         if self._read() == current and not self._force:
-            raise NoPointDueError("the VM is not running, and has not changed since its final recovery point")
+            raise FinalPointCurrentError(
+                "the VM is not running, and has not changed since its final recovery point"
+            )
         yield
         self._write(current)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,6 +20,7 @@ from dwcp_runtime.transport.connection.frame_connection import negotiate
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.first_error import as_dwcp_error, first_error
 from dwcp_runtime.transport.progress import Progress
+from dwcp_runtime.transport.query import sync_report
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.connections import ControlConnection, ControlConnectionCache
@@ -29,6 +31,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.vms.errors import RetryableError, VmError
 from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
+from dwcp_runtime.vms.protect.failure_report import report_for
 from dwcp_runtime.vms.protect.point_in_time import PointInTimeView, ReplicationSource
 from dwcp_runtime.vms.protect.state_directory import companion_file
 from dwcp_runtime.vms.protect.tracking_check import Mismatch, Position, compare_slices
@@ -58,6 +61,9 @@ MIN_DELAY_SECONDS: Final = 1.0
 
 REPORT_INTERVAL_SECONDS: Final = 3600.0
 """An error that persists is reported again after this long."""
+
+SYNC_REPORT_TIMEOUT_SECONDS: Final = 5.0
+"""How long reporting a failure to the receiver may delay the retry."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -267,6 +273,10 @@ class Protector:
     checked_blocks: int = 0
     """Blocks that the tracking check has covered. It shows progress while nothing is being sent."""
     _sender: PointSender | None = None
+    _receiver_takes_reports: bool = False
+    """Whether the current sync has reached a receiver that supports sync reports."""
+    _uuid: str | None = None
+    """The VM's UUID as of the last view, which may be that of an earlier process."""
 
     def progress(self) -> Progress | None:
         return self._sender.progress() if self._sender else None
@@ -288,6 +298,19 @@ class Protector:
 
     async def sync(self) -> SyncResult:
         """Create one recovery point. Raises one of `SYNC_ERRORS` on failure."""
+        self._receiver_takes_reports = False
+        try:
+            return await self._sync_or_raise_sync_error()
+        except SYNC_ERRORS as error:
+            report = report_for(error, vm=self.settings.vm, uuid=self._uuid)
+            if report is not None and self._receiver_takes_reports:
+                # If this report is lost, the next attempt sends another.
+                with suppress(DwcpError, OSError):
+                    async with asyncio.timeout(SYNC_REPORT_TIMEOUT_SECONDS):
+                        await sync_report.send(self.dial, self.request.offer, report)
+            raise
+
+    async def _sync_or_raise_sync_error(self) -> SyncResult:
         try:
             return await self._connect_and_sync()
         except DwcpError as error:
@@ -306,6 +329,7 @@ class Protector:
         try:
             # Connect first, so that the VM is not disturbed while the receiver is unavailable.
             capabilities = await self._connect(line)
+            self._receiver_takes_reports = Capability.SYNC_REPORTS in capabilities
             optional = capabilities & (Capability.UUID | Capability.RETENTION)
             request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
             return await self._sync_with_request(request, started_at)
@@ -314,10 +338,11 @@ class Protector:
 
     async def _sync_with_request(self, request: SendRequest, started_at: float) -> SyncResult:
         cache = await asyncio.to_thread(DigestCache.read, self.digest_path)
+        self._uuid = self._uuid or cache.uuid
         checkpoint_id = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
         async with self.source.view(checkpoint_id, since=cache.checkpoint_id) as view:
             # Another VM may have taken over the name.
-            cache = cache.for_vm(view.uuid)
+            cache, self._uuid = cache.for_vm(view.uuid), view.uuid
             self.callbacks.on_start(view, cache)
             known, position = await self._trusted_digests(view, cache)
             sender = self._sender = PointSender(view, self.settings, request, self.dial, known)

@@ -11,13 +11,22 @@ from typing import Final
 
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.process.synced_file import sync_directory
+from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
 from dwcp_runtime.transport.receive.resume import OpenedStage, StageFiles, open_descriptor, open_part
 from dwcp_runtime.transport.receive.staging import stage_path
 from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
-from dwcp_runtime.vms.recovery_points import admission, limits, reclaim, record, repair, state_files
+from dwcp_runtime.vms.recovery_points import (
+    admission,
+    failed_attempt,
+    limits,
+    reclaim,
+    record,
+    repair,
+    state_files,
+)
 from dwcp_runtime.vms.recovery_points.capacity import retention_cost
 from dwcp_runtime.vms.recovery_points.identity import IncomingVm, Owner
 from dwcp_runtime.vms.recovery_points.inheritance import inherit, write_digests
@@ -123,6 +132,10 @@ class RecoveryPointHandler:
     def on_no_space(self, directory: Path, name: str) -> None:
         with suppress(OSError):
             reclaim.recover_from_full_volume(directory, _parse_part(name).vm)
+
+    def on_sync_report(self, directory: Path, report: SyncReport) -> None:
+        with suppress(OSError, PointsError):
+            failed_attempt.record_report(directory, report, self.owner)
 
 
 def _parse_part(name: str) -> IncomingPart:

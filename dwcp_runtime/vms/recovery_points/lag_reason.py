@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from itertools import groupby, pairwise
 from typing import Final
 
+from dwcp_runtime.vms.recovery_points.failed_attempt import FailedAttempt
 from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle, preferred_handle
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
@@ -41,16 +42,24 @@ class SyncProgress:
 
 
 def overdue_at(stored_vm: StoredVm) -> datetime | None:
-    """Return when the latest recovery point becomes overdue, or None if no successor is expected."""
+    """Return when the latest recovery point becomes overdue, or None if no successor is expected.
+
+    A final recovery point needs a successor only once a sync has failed, and the time counts from then.
+    """
     newest = stored_vm.newest
-    if newest is None or newest.record.stopped:
+    if newest is None:
         return None
+    since = newest.as_of
+    if newest.record.stopped:
+        if (failed := _unresolved_failure(stored_vm)) is None:
+            return None
+        since = failed.first_at
     if newest.record.every_seconds is not None:
-        return newest.as_of + timedelta(seconds=OVERDUE_AFTER_INTERVALS * newest.record.every_seconds)
+        return since + timedelta(seconds=OVERDUE_AFTER_INTERVALS * newest.record.every_seconds)
     # Older ones are thinned out by the retention policy, so their spacing says nothing about the schedule.
     recent = [each for each in stored_vm.points if not each.diverged][-newest.record.keep :]
     allowed = inferred_deadline([each.as_of for each in recent])
-    return None if allowed is None else newest.as_of + allowed
+    return None if allowed is None else since + allowed
 
 
 def inferred_deadline(times: Sequence[datetime]) -> timedelta | None:
@@ -191,16 +200,21 @@ def _describe_damage(points: list[StoredPoint]) -> str | None:
     return f"{subject} damaged: {disk} in {last.path.name}: {message}"
 
 
+def _unresolved_failure(stored_vm: StoredVm) -> FailedAttempt | None:
+    """Return the last failed attempt, unless a recovery point has arrived since."""
+    failed = stored_vm.failed_attempt
+    if failed and (not stored_vm.points or stored_vm.points[-1].sealed.arrived < failed.at):
+        return failed
+    return None
+
+
 def _describe_failure(stored_vm: StoredVm, sync: SyncProgress | None, now: datetime) -> str | None:
     """Describe the last attempt if it failed and no recovery point has arrived since."""
-    failed = stored_vm.failed_attempt
-    if (
-        failed
-        and failed.at <= now
-        and (not stored_vm.points or stored_vm.points[-1].sealed.arrived < failed.at)
-    ):
-        return f"the last sync failed: {failed.error}"
-    if sync is not None and sync.error and not sync.running and failed is None:
+    failed = _unresolved_failure(stored_vm)
+    if failed and failed.at <= now:
+        place = f" on {failed.host}" if failed.host else ""
+        return f"the last sync failed{place}: {failed.error}"
+    if sync is not None and sync.error and not sync.running and stored_vm.failed_attempt is None:
         return f"the last sync failed: {sync.error}"
     return None
 

@@ -96,6 +96,15 @@ def assign_handle(store_dir: Path, incoming: IncomingVm, *, max_vms: int | None 
     return handle
 
 
+def find_handle(store_dir: Path, incoming: IncomingVm) -> str | None:
+    """Like `assign_handle`, but change nothing. Return None if the sender has no such VM here."""
+    encode_vm_name(incoming.name)
+    handle = _handle_cache.get((store_dir, incoming), incoming.name)
+    if is_exact_match(incoming, read(store_dir, handle)):
+        return handle
+    return match_handle(incoming, read_all(store_dir), lambda handle: _load_evidence(store_dir, handle))
+
+
 def _find_or_create(store_dir: Path, incoming: IncomingVm, max_vms: int | None) -> str:
     (store_dir / POINTS_DIR).mkdir(parents=True, exist_ok=True)
     with lock_store(store_dir):
