@@ -136,7 +136,7 @@ def command_gives_more_rights(view: ClusterView) -> Iterator[Problem]:
         for access in accesses:
             if access.namespace not in (pod.namespace, "") or not _mounts_token(view, pod):
                 continue
-            if extra := [grant for grant in _service_account_grants(view, pod) if grant not in access.grants]:
+            if extra := [grant for grant in _service_account_grants(view, pod) if not access.covers(grant)]:
                 message = (
                     f"ServiceAccount {pod.service_account} may {extra[0][1]}, and {access.subjects} can gain "
                     "that permission by running commands in these pods. Move the pods to their own "
@@ -157,8 +157,13 @@ class _ExecAccess:
 
     subjects: str
     namespace: str
-    grants: frozenset[_Grant]
-    """All privileges that the same role grants."""
+    grants: tuple[frozenset[_Grant], ...]
+    """The privileges that each of the subjects already has."""
+
+    def covers(self, grant: _Grant) -> bool:
+        """Return whether every subject has the privilege, either in its namespace or cluster-wide."""
+        _, description = grant
+        return all(grant in held or ("", description) in held for held in self.grants)
 
 
 def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
@@ -169,17 +174,30 @@ def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
     """
     for identity, binding in view.of_kinds(BINDINGS):
         subjects = [
-            text(subject, "name")
+            subject
             for subject in mappings(binding, "subjects")
             if subject.get("kind") in ("User", "Group") and not text(subject, "name").startswith("system:")
         ]
         granted = granted_privileges(_bound_role_rules(view, identity, binding)) if subjects else []
         if POD_EXEC in granted:
+            shared = frozenset((identity.namespace, privilege.description) for privilege in granted)
             yield _ExecAccess(
-                subjects=", ".join(subjects),
+                subjects=", ".join(text(subject, "name") for subject in subjects),
                 namespace=identity.namespace,
-                grants=frozenset((identity.namespace, privilege.description) for privilege in granted),
+                grants=tuple(shared.union(_subject_grants(view, subject)) for subject in subjects),
             )
+
+
+def _subject_grants(view: ClusterView, subject: Mapping[str, Any]) -> Iterator[_Grant]:
+    """Yield the privileges that any binding gives a user or group, unless resourceNames limits them."""
+    for identity, binding in view.of_kinds(BINDINGS):
+        if any(
+            all(text(other, key) == text(subject, key) for key in ("kind", "name"))
+            for other in mappings(binding, "subjects")
+        ):
+            rules = _bound_role_rules(view, identity, binding)
+            for privilege in granted_privileges(entry for entry in rules if not entry.get("resourceNames")):
+                yield identity.namespace, privilege.description
 
 
 def _service_account_grants(view: ClusterView, pod: PodTemplate) -> Iterator[_Grant]:
