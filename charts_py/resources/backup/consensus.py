@@ -15,6 +15,7 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
+from charts_py.contract.schema import quantity
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import pods
 from charts_py.resources.nodes import lost_node
@@ -25,8 +26,10 @@ VOLUME: Final = "snapshot"
 VELERO_VOLUMES_ANNOTATION: Final = "backup.velero.io/backup-volumes"
 """The pod annotation that lists the volumes that Velero copies file by file."""
 
-VOLUME_SIZE: Final = "6Gi"
-"""etcd stops accepting writes at 2 GiB, and the old snapshot is kept until the new one has been verified."""
+_VOLUME_SIZE_FACTOR: Final = 3
+"""The volume's size as a multiple of the etcd quota. The old snapshot is kept until the new one has been
+verified, and the rest is headroom, because a database can slightly exceed its quota.
+"""
 
 RESOURCES: Final = compute("50m", "128Mi", memory_limit="1Gi")
 
@@ -54,17 +57,27 @@ def manifests(region: Region) -> list[Manifest]:
     ]
 
 
+def _volume_size(region: Region) -> str:
+    """Return the size of the snapshot volume.
+
+    A quota below the default does not shrink the volume, because lowering it does not shrink the database.
+    """
+    quota = max(quantity.parse(region.consensus.store_limit), quantity.parse(commands.KEY_STORE_LIMIT))
+    return str(quota.times(_VOLUME_SIZE_FACTOR).rounded_up())
+
+
 def _pod(region: Region) -> dict[str, Any]:
     """Return a pod spec that needs neither its own ServiceAccount nor an existing certificate.
 
     A restore puts the pod into an empty namespace, where it cannot disturb anything, and it must start there.
     """
+    size = _volume_size(region)
     container = pods.container(
         names.CONSENSUS_BACKUP_CONTAINER,
         region.image("consensus"),
         args=list(commands.BACKUP_CONTAINER_ARGUMENTS),
         env=pods.downward_api_env(commands.POD_NAMESPACE_VARIABLE),
-        resources=pods.with_ephemeral_storage(RESOURCES, VOLUME_SIZE),
+        resources=pods.with_ephemeral_storage(RESOURCES, size),
         livenessProbe=_PROBE,
         readinessProbe=_PROBE,
         mounts=[{"name": VOLUME, "mountPath": commands.DATA_MOUNT}, pods.tls_mount(), pods.tmp_mount()],
@@ -74,7 +87,7 @@ def _pod(region: Region) -> dict[str, Any]:
         grace_seconds=10,
         tolerations=lost_node.tolerations(),
         volumes=[
-            {"name": VOLUME, "emptyDir": {"sizeLimit": VOLUME_SIZE}},
+            {"name": VOLUME, "emptyDir": {"sizeLimit": size}},
             pods.tls_volume(names.CONSENSUS, optional=True),
             pods.tmp_volume(),
         ],

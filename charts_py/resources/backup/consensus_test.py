@@ -1,3 +1,4 @@
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -26,3 +27,16 @@ def test_snapshot_pod_can_start_in_an_empty_namespace(template: dict[str, Any]) 
     assert [
         volume for volume in spec["volumes"] if "secret" in volume and not volume["secret"]["optional"]
     ] == []
+
+
+@pytest.mark.parametrize(
+    ("quota", "expected"),
+    [("2Gi", "6Gi"), ("8Gi", "24Gi"), ("8G", "24G"), ("2.1Gi", "6452Mi"), ("512Mi", "6Gi")],
+)
+def test_snapshot_volume_and_its_request_grow_with_the_etcd_quota(quota: str, expected: str) -> None:
+    region = replace(REGION, consensus=replace(REGION.consensus, store_limit=quota))
+    (deployment,) = consensus_backup.manifests(region)
+    spec = deployment["spec"]["template"]["spec"]
+    (volume,) = (each for each in spec["volumes"] if each["name"] == consensus_backup.VOLUME)
+    assert volume["emptyDir"] == {"sizeLimit": expected}
+    assert spec["containers"][0]["resources"]["requests"]["ephemeral-storage"] == expected
