@@ -14,8 +14,8 @@ from dataclasses import asdict
 from typing import Any
 
 from charts_py.commands import ROOT_OPTION, exit_codes
+from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import stderr_progress
-from charts_py.synth.run import Request, SynthResult
 from charts_py.synth.streams import print_output
 from charts_py.tree.finding import Finding
 

@@ -3,7 +3,8 @@
 
 Start with `run.py`, the entry point, and `synthesis.py`, which orders the steps. `tree.py` builds and
 validates the whole fleet, using `builder.py` for each region and `user_app.py` for the user's cdk8s app.
-`causes.py` and `attribution.py` trace findings back to source lines.
+`causes.py` and `attribution.py` trace findings back to source lines. `model.py` has the request and result
+types.
 
 A *unit* is one output directory: that of a region, or `argocd/`.
 """

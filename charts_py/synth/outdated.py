@@ -11,8 +11,9 @@ from charts_py.contract.program.user_error import UserError
 def outdated_warning(root: Path) -> str:
     """Return a warning if the generated manifests do not match the fleet files, otherwise an empty string."""
     # Imported here, because most runs never need the generator.
+    from charts_py.synth.model import Request
     from charts_py.synth.progress import Progress
-    from charts_py.synth.run import Request, run
+    from charts_py.synth.run import run
 
     today = datetime.datetime.now(tz=datetime.UTC).date()
     try:

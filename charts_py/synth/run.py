@@ -1,71 +1,11 @@
-"""The entry point of a synth run, with its request and result types."""
+"""The entry point of a synth run."""
 
 from __future__ import annotations
 
-import datetime
-from dataclasses import dataclass, field
-from pathlib import Path
-from typing import TYPE_CHECKING
-
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import STATE
+from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress
 from charts_py.tree.run_lock import run_lock
-
-if TYPE_CHECKING:
-    from charts_py.fleet.problem import Problem
-    from charts_py.tree.finding import Finding
-    from charts_py.tree.write_plan import Difference
-
-
-@dataclass(frozen=True, kw_only=True)
-class Request:
-    """The options of one synth run."""
-
-    root: Path
-    """The fleet repository, which contains `fleet/`, `schemas/`, `generated/` and `argocd/`."""
-    today: datetime.date
-    """The date that decides which waivers have expired."""
-    check_only: bool = False
-    """Write nothing, and report the files that are out of date."""
-    environment: str | None = None
-    """Write only this environment, even if others have errors. None writes all environments if all are
-    valid.
-    """
-
-    @property
-    def state_dir(self) -> Path:
-        """The directory for NovaCron's local state, which Git ignores."""
-        return self.root / STATE
-
-
-@dataclass(kw_only=True)
-class SynthResult:
-    """The result of a run. Paths are relative to the root, and the field names are the keys of the `--json`
-    output.
-    """
-
-    units: int = 0
-    built: int = 0
-    objects: int = 0
-    findings: list[Finding] = field(default_factory=list)
-    blocked: bool = False
-    """Whether the findings prevented all writes. Findings about environments other than the requested one do
-    not.
-    """
-    unusable: list[Problem] = field(default_factory=list)
-    """The problems in the fleet files of environments other than the requested one."""
-    differences: list[Difference] = field(default_factory=list)
-    """What a normal run would change. Only set with `check_only`."""
-    created: list[str] = field(default_factory=list)
-    updated: list[str] = field(default_factory=list)
-    deleted: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-    """Non-fatal problems, such as regions that cannot trust each other, updates that a cluster will reject,
-    and data that would be lost or become inaccessible.
-    """
-    foreign: list[str] = field(default_factory=list)
-    """Files in the output directories that NovaCron did not generate. They are left unchanged."""
 
 
 def run(request: Request, progress: Progress) -> SynthResult:

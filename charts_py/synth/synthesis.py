@@ -26,8 +26,8 @@ from charts_py.review.destinations import (
 from charts_py.review.git_tree import ChangedFile, read_file, working_tree
 from charts_py.synth.cache import record_up_to_date, write_cache_file
 from charts_py.synth.git_paths import path_in_git_repository, with_default_argocd_folder
+from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress
-from charts_py.synth.run import Request, SynthResult
 from charts_py.synth.tree import Tree, build_tree
 from charts_py.tree import generator_version
 from charts_py.tree.checks.severity import warning_lines
