@@ -4,8 +4,7 @@ import pytest
 
 from charts_py.cli import main
 from charts_py.tree.schemas import bundled
-from charts_py.tree.schemas.structural_test import crd_with_spec
-from charts_py.tree.schemas.update_test import Upstreams
+from tests.fakes.crd_schemas import Upstreams, crd_with_spec
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from charts_py.review.markup import cell, code, prose
 from charts_py.review.model import Report, Risk
 from charts_py.review.report_formats import summary, to_html, to_json
 from charts_py.review.review import review_files
-from charts_py.review.risks_test import lookup
+from tests.fakes.manifest_changes import lookup
 from tests.review.picture import rendered
 
 URL = "https://github.example/runs/1"

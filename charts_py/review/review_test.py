@@ -7,7 +7,7 @@ from charts_py.contract.risks import Severity
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.model import Effect
 from charts_py.review.review import review_files
-from charts_py.review.risks_test import (
+from tests.fakes.manifest_changes import (
     API,
     CONSENSUS,
     CONTAINER,

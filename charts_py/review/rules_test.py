@@ -7,7 +7,7 @@ from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.model import Effect
 from charts_py.review.review import review_files
-from charts_py.review.risks_test import CASES, lookup
+from tests.fakes.manifest_changes import CASES, lookup
 
 KINDS = {
     "apps/v1": "Deployment StatefulSet",

@@ -4,16 +4,9 @@ import pytest
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.settings.crds import DWCPFederationSpec, NovaCronClusterSpec, NovaCronRegionSpec
 from charts_py.contract.settings.environment import FleetFile
+from tests.fakes.crd_schemas import iter_schemas
 
 ROOT_CLASSES = [FleetFile, NovaCronClusterSpec, NovaCronRegionSpec, DWCPFederationSpec]
-
-
-def iter_schemas(schema):
-    yield schema
-    for child in schema.get("properties", {}).values():
-        yield from iter_schemas(child)
-    if "items" in schema:
-        yield from iter_schemas(schema["items"])
 
 
 @pytest.mark.parametrize("settings_class", ROOT_CLASSES)

@@ -1,9 +1,9 @@
 from collections.abc import Iterator
 from typing import Any
 
-from charts_py.contract.schema.json_schema_test import iter_schemas
 from charts_py.contract.settings.cluster_region import MAX_REGIONS
 from charts_py.resources.operator import crds
+from tests.fakes.crd_schemas import iter_schemas
 
 
 def crds_by_short_name():

@@ -8,7 +8,7 @@ from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.tree.schemas.catalog import Catalog, CoreSchemas, minor_version, reference
 from charts_py.tree.schemas.releases import read_lock
 from charts_py.tree.schemas.structural import GroupVersionKind, SchemaError, schemas_from_crd
-from charts_py.tree.schemas.structural_test import crd_with_spec
+from tests.fakes.crd_schemas import crd_with_spec
 
 REPOSITORY = Path(__file__).parents[3]
 SCHEMAS = REPOSITORY / "schemas"

@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from charts_py.tree.schemas.check import SchemaCheck
-from charts_py.tree.schemas.structural_test import crd_with_spec
+from tests.fakes.crd_schemas import crd_with_spec
 
 
 def config_map(name="settings", **fields):

@@ -6,29 +6,9 @@ from charts_py.tree.schemas.structural import (
     schemas_from_crd,
     to_strict_schema,
 )
+from tests.fakes.crd_schemas import crd
 
 WIDGET = GroupVersionKind.parse("example.com/v1 Widget")
-
-
-def crd(root, kind="Widget", **version):
-    plural = f"{kind.lower()}s"
-    served = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": root}}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{plural}.example.com"},
-        "spec": {
-            "group": "example.com",
-            "scope": "Namespaced",
-            "names": {"kind": kind, "plural": plural},
-            "versions": [{**served, **version}],
-        },
-    }
-
-
-def crd_with_spec(node, kind="Widget"):
-    """Return a CRD whose `spec` has the schema `node`."""
-    return crd({"type": "object", "properties": {"spec": node}}, kind)
 
 
 def translated(node):

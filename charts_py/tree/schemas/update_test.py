@@ -1,48 +1,13 @@
-import hashlib
 import json
 from pathlib import Path
 
 import pytest
-import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.tree.schemas.structural_test import crd_with_spec
-from charts_py.tree.schemas.update import compact_json, deduplicate, update
-from charts_py.tree.write_plan import INDEX_NAME
-
-
-class Upstreams:
-    """A schema directory with its lock file, and a mirror."""
-
-    def __init__(self, root):
-        self.schemas, self.mirror = root / "schemas", root / "mirror"
-        self.schemas.mkdir()
-        self.mirror.mkdir()
-
-    def release(self, *crds, kinds):
-        content = yaml.safe_dump_all(crds).encode()
-        (self.mirror / "widgets-1.0.yaml").write_bytes(content)
-        entry = {
-            "project": "widgets",
-            "release": "1.0",
-            "url": "https://example.com",
-            "files": ["a.yaml"],
-            "sha256": hashlib.sha256(content).hexdigest(),
-            "kinds": [f"example.com/v1 {kind}" for kind in kinds],
-        }
-        (self.schemas / "lock.yaml").write_text(yaml.safe_dump({"upstreams": [entry]}))
-
-    def update(self, **options):
-        return update(self.schemas, mirror=self.mirror, **options)
-
-    def files(self):
-        return {
-            path.relative_to(self.schemas).as_posix(): path.read_bytes()
-            for path in self.schemas.rglob("*")
-            if path.is_file() and path.name not in ("lock.yaml", INDEX_NAME)
-        }
+from charts_py.tree.schemas.update import compact_json, deduplicate
+from tests.fakes.crd_schemas import Upstreams, crd_with_spec
 
 
 @pytest.fixture
