@@ -120,7 +120,7 @@ def parse_checksum(checksums: str, file: str) -> str:
             and (len(columns) == 1 or columns[-1].lstrip("*").rpartition("/")[2] == file)
         ):
             return columns[0]
-    raise DownloadError(f"no sum is published for {file}")
+    raise DownloadError(f"no checksum is published for {file}")
 
 
 def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[str]) -> None:
@@ -139,9 +139,9 @@ def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[s
             actual = _download(url, Path(scratch, file))
         except (OSError, HTTPException) as error:
             reason = getattr(error, "reason", None) or error
-            raise DownloadError(f"{urlsplit(url).netloc} does not give {file}: {reason}") from error
+            raise DownloadError(f"cannot download {file} from {urlsplit(url).netloc}: {reason}") from error
         if actual != expected:
-            raise DownloadError(f"{file} is not what its project published: SHA-256 {actual}, not {expected}")
+            raise DownloadError(f"checksum mismatch for {file}: expected SHA-256 {expected}, got {actual}")
         staging_dir = Path(scratch, "binaries")
         staging_dir.mkdir()
         if release.archive_dir is None:
@@ -179,7 +179,7 @@ def _download(url: str, destination: Path) -> str:
             file.write(chunk)
             remaining -= len(chunk)
     if remaining > 0:
-        raise OSError(f"the answer was cut, {remaining} bytes are missing")
+        raise OSError(f"the download was interrupted with {remaining} bytes remaining")
     return digest.hexdigest()
 
 
@@ -192,7 +192,7 @@ def _unpack(archive: Path, archive_dir: str, names: Iterable[str], into: Path) -
                 assert member is not None
                 (into / name).write_bytes(member.read())
     except (KeyError, tarfile.TarError) as error:
-        raise DownloadError(f"{archive.name} does not have what it should: {error}") from error
+        raise DownloadError(f"cannot extract the binaries from {archive.name}: {error}") from error
 
 
 def fetch_all(names: Sequence[str], source: ReleaseSource, into: Path) -> list[str]:
@@ -214,7 +214,7 @@ def fetch_all(names: Sequence[str], source: ReleaseSource, into: Path) -> list[s
             return
         try:
             fetch(release, source, into, tools)
-            build.log(f"{', '.join(tools)}: {release_version(release)} fetched")
+            build.log(f"{', '.join(tools)}: {release_version(release)} downloaded")
         except DownloadError as error:
             with lock:
                 failed.extend(tools)
@@ -236,22 +236,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """
     parser = argparse.ArgumentParser(
         prog="python tools/official.py",
-        description="Fetch the binaries that projects publish into .novacron/bin. build.py makes the rest.",
+        description="Download official release binaries into .novacron/bin. build.py builds the other tools.",
         epilog="example: python tools/official.py pods && python tools/build.py pods",
     )
-    parser.add_argument("names", nargs="+", metavar="TOOL", help="tools or groups of build.py")
+    parser.add_argument("names", nargs="+", metavar="TOOL", help="tool or group names, as for build.py")
     parser.add_argument(
         "--mirror",
         default=os.environ.get("RELEASES_MIRROR"),
         metavar="URL",
-        help="a server that has the files below the names of the projects' hosts, such as "
+        help="base URL of a mirror that serves each file under its original host name, such as "
         "URL/dl.k8s.io/v1.37.2/bin/... (default: $RELEASES_MIRROR)",
     )
-    parser.add_argument("--into", type=Path, default=build.BIN, metavar="DIR", help="folder of the binaries")
+    parser.add_argument(
+        "--into", type=Path, default=build.BIN, metavar="DIR", help="directory to install the binaries in"
+    )
     options = parser.parse_args(arguments)
     architecture = ARCHITECTURES.get(platform.machine())
     if platform.system() != "Linux" or architecture is None:
-        build.log("nothing is published for this machine that the lab could use: it is built instead")
+        build.log("downloads need Linux on amd64 or arm64; build.py will build the tools from source")
         return 0
     try:
         failed = fetch_all(
@@ -260,10 +262,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except build.BuildError as error:
         parser.error(str(error))
     except KeyboardInterrupt:
-        print("interrupted; what was fetched stays, run it again to go on", file=sys.stderr)
+        print("interrupted; finished downloads are kept, so run it again to continue", file=sys.stderr)
         return 130
     if failed:
-        build.log(f"{', '.join(failed)}: built instead, which takes up to half an hour in all")
+        build.log(
+            f"{', '.join(failed)}: not downloaded. build.py will build from source, which can take 30 minutes"
+        )
     return 0
 
 

@@ -80,8 +80,8 @@ def test_download_with_a_wrong_checksum_is_rejected(fetch, mirror_dir, capsys):
     into = fetch()
     assert not (into / "kubelet").exists()
     output = capsys.readouterr().out
-    assert "kubelet is not what its project published" in output
-    assert "kubelet: built instead" in output
+    assert "checksum mismatch for kubelet" in output
+    assert "kubelet: not downloaded" in output
 
 
 def test_one_missing_release_does_not_block_the_other_downloads(fetch, mirror_dir, capsys):
@@ -90,7 +90,7 @@ def test_one_missing_release_does_not_block_the_other_downloads(fetch, mirror_di
     into = fetch()
     assert not (into / "runc").exists()
     assert (into / "kubectl").exists()
-    assert "runc: built instead" in capsys.readouterr().out
+    assert "runc: not downloaded" in capsys.readouterr().out
 
 
 def test_unreachable_server_is_not_retried_for_every_release(fetch, capsys):
@@ -98,4 +98,4 @@ def test_unreachable_server_is_not_retried_for_every_release(fetch, capsys):
     output = capsys.readouterr().out.splitlines()
     assert not any(path.is_file() for path in into.iterdir() if path.name != ".lock")
     assert len(output) <= official.MAX_PARALLEL_DOWNLOADS + 1
-    assert "built instead" in output[-1]
+    assert "not downloaded" in output[-1]

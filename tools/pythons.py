@@ -101,17 +101,17 @@ def main() -> int:
     for python in candidates(oldest_allowed((CHECKOUT / "pyproject.toml").read_text())):
         if version := version_of(python):
             installed.setdefault(version, python)
-    print(f"Python here: {', '.join(format_version(version) for version in sorted(installed))}", flush=True)
+    print(f"Installed Python versions: {', '.join(map(format_version, sorted(installed)))}", flush=True)
     image_version = parse_version(PYTHON)
     if image_version not in installed:
         print(
-            f"LEFT OUT: the runtime on Python {PYTHON}, which the images have and this machine lacks",
+            f"SKIPPED: runtime tests on Python {PYTHON}, which the images use, because it is not installed",
             flush=True,
         )
     plan = plan_runs(installed, current, image_version)
     if not plan:
         print(
-            f"{format_version(current)} is the only one, and `make test` runs on it: nothing more to do",
+            f"Nothing to run: only Python {format_version(current)} is installed, and `make test` covers it",
             flush=True,
         )
     failed = 0

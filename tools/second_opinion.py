@@ -46,7 +46,7 @@ def main(root: Path = ROOT) -> int:
         rejected |= errors
     for file, message in sorted(rejected.items()):
         print(f"{file}: {message}")
-    print(f"kubeconform: {checked} objects, {len(rejected)} refused")
+    print(f"kubeconform: {checked} objects, {len(rejected)} files rejected")
     return 1 if rejected else 0
 
 
@@ -72,11 +72,11 @@ def find_invalid_files(
             check=False,
         )
     if not result.stdout:
-        raise ValueError(f"kubeconform gave no report: {result.stderr}")
+        raise ValueError(f"kubeconform printed no report: {result.stderr}")
     report = json.loads(result.stdout)
     reported = report["summary"]["valid"] + len(report["resources"])
     if reported != len(objects) or report["summary"]["skipped"]:
-        raise ValueError(f"kubeconform answered for {reported} of {len(objects)} objects")
+        raise ValueError(f"kubeconform checked only {reported} of {len(objects)} objects")
     return {each["filename"]: each["msg"] for each in report["resources"]}
 
 
