@@ -21,8 +21,12 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import TOOLS
 from charts_py.fleet.read import read_fleet
-from charts_py.resources.prerequisites.network_policy_probe import NAMESPACE, OPTION, ProbeResult
-from charts_py.resources.prerequisites.network_policy_probe import to_prerequisite as policies_judged
+from charts_py.resources.prerequisites.network_policy_probe import (
+    NAMESPACE,
+    OPTION,
+    ProbeResult,
+    to_prerequisite,
+)
 from charts_py.resources.prerequisites.prerequisites import check_prerequisites, required_paths
 from charts_py.synth.streams import print_output
 from charts_py.tree.schemas import bundled
@@ -204,7 +208,7 @@ def _check_cluster(arguments: argparse.Namespace) -> int:
     results.append(
         network_policy_probe.run_probe(region, kubectl)
         if arguments.try_policies
-        else policies_judged(ProbeResult.NOT_TESTED)
+        else to_prerequisite(ProbeResult.NOT_TESTED)
     )
     if arguments.json:
         print_output(json.dumps([asdict(each) for each in results], indent=2))

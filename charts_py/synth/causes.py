@@ -13,8 +13,7 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.contract.settings.checks import CHECKS
-from charts_py.fleet.positions import KeyPath, Mark, Node
-from charts_py.fleet.positions import locate_setting as place
+from charts_py.fleet.positions import KeyPath, Mark, Node, locate_setting
 from charts_py.fleet.problem import format_path
 from charts_py.tree.checks.credential_patterns import has_credential
 from charts_py.tree.checks.rules.argocd import ARGOCD_CREDENTIAL
@@ -95,11 +94,11 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
     return ()
 
 
-def locate_setting(file: str, root: Node, region: int, setting_path: KeyPath) -> Cause:
+def setting_cause(file: str, root: Node, region: int, setting_path: KeyPath) -> Cause:
     """Return the location of a region's setting in a fleet file. `region` is the index in the list of
     regions.
     """
-    path, mark = place(root, region, setting_path)
+    path, mark = locate_setting(root, region, setting_path)
     return _make_cause(file, path, mark)
 
 
@@ -117,7 +116,7 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
                 setting_path = setting_for_field(finding.object, finding.field)
-                return locate_setting(file.source.file, file.root, settings.position, setting_path)
+                return setting_cause(file.source.file, file.root, settings.position, setting_path)
             return _waiver_cause(file, finding)
     return None
 
@@ -131,7 +130,7 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
     # Try the longest name first, so that region `eu` does not match the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
-            return locate_setting(file.source.file, file.root, region.position, ("addOns",))
+            return setting_cause(file.source.file, file.root, region.position, ("addOns",))
     return None
 
 

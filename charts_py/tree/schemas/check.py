@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import jsonschema_rs
-from jsonschema_rs import ValidationErrorKind as Wrong
+from jsonschema_rs import ValidationErrorKind
 from msgspec.json import encode
 
 from charts_py.contract.kinds import is_built_in, is_sops_ciphertext, is_sops_encrypted
@@ -241,22 +241,26 @@ def _with_supported_patterns(node: Any) -> Any:
 def _error_message(error: jsonschema_rs.ValidationError) -> str:
     value, kind = error.instance, error.kind
     match kind:
-        case Wrong.Type(types=types):
+        case ValidationErrorKind.Type(types=types):
             return f"got {_describe_value(value)}, expected {' or '.join(types)}"
-        case Wrong.Enum(options=options):
+        case ValidationErrorKind.Enum(options=options):
             allowed = ", ".join(repr(option) for option in options if option != "")
             return f"got {_describe_value(value)}, must be one of {allowed}"
-        case Wrong.AdditionalProperties(unexpected=fields):
+        case ValidationErrorKind.AdditionalProperties(unexpected=fields):
             return f"unknown fields: {', '.join(map(repr, fields))}; not in the schema"
-        case Wrong.Required(property=field):
+        case ValidationErrorKind.Required(property=field):
             return f"missing field {field!r}"
-        case Wrong.Pattern(pattern=pattern):
+        case ValidationErrorKind.Pattern(pattern=pattern):
             return f"{value!r} does not match pattern {pattern!r}"
-        case Wrong.Format(format=name):
+        case ValidationErrorKind.Format(format=name):
             return f"{value!r} is not a valid {name}"
-        case Wrong.MaxProperties() | Wrong.OneOfMultipleValid() if isinstance(value, Mapping):
+        case ValidationErrorKind.MaxProperties() | ValidationErrorKind.OneOfMultipleValid() if isinstance(
+            value, Mapping
+        ):
             return _exclusive_fields_message(value) or error.message
-        case Wrong.OneOfNotValid(context=branches) | Wrong.AnyOf(context=branches):
+        case (
+            ValidationErrorKind.OneOfNotValid(context=branches) | ValidationErrorKind.AnyOf(context=branches)
+        ):
             return _alternatives_message(branches)
         case _ if hasattr(kind, "limit"):
             return f"{kind.name}: got {_describe_value(value)}, but the limit is {kind.limit}"
@@ -289,7 +293,9 @@ def _mutually_exclusive_message(fields: set[str] | frozenset[str]) -> str:
 
 def _alternatives_message(branches: Sequence[Sequence[jsonschema_rs.ValidationError]]) -> str:
     errors = [error for branch in branches for error in branch]
-    missing = {error.kind.property for error in errors if isinstance(error.kind, Wrong.Required)}
+    missing = {
+        error.kind.property for error in errors if isinstance(error.kind, ValidationErrorKind.Required)
+    }
     if errors and len(missing) == len(errors):
         return f"needs one of {', '.join(sorted(missing))}"
     return f"matches none of the allowed forms: {'; '.join(dict.fromkeys(_messages_with_fields(errors)))}"
