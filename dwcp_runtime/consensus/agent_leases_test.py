@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from dwcp_runtime.consensus.agent_recovery_test import create_plan, submit_plan, wait_for_log_end
 from dwcp_runtime.consensus_client import ABSENT, ConsensusClient
+from tests.fakes.consensus_recovery import create_plan, submit_plan, wait_for_log_end
 
 
 @pytest.mark.long(seconds=40)

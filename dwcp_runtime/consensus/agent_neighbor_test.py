@@ -2,8 +2,8 @@
 
 import pytest
 
-from dwcp_runtime.consensus.agent_recovery_test import create_plan, submit_plan
 from dwcp_runtime.consensus.conftest import Lab, killing_agents_on_exit
+from tests.fakes.consensus_recovery import create_plan, submit_plan
 from tests.fakes.key_client import get, put
 
 

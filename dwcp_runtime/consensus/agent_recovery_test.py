@@ -11,28 +11,12 @@ import trustme
 from dwcp_runtime.consensus.conftest import Lab
 from dwcp_runtime.consensus.recovery import pending_recovery
 from tests.fakes.certified_lab import CertifiedLab
+from tests.fakes.consensus_recovery import create_plan, submit_plan, wait_for_log_end
 from tests.fakes.key_client import get, put
-
-
-def create_plan(lab, ordinal, *args):
-    """Create and save a recovery plan on one member. Return its path and the command's output."""
-    path = lab.root / f"plan{ordinal}.json"
-    result = lab.run("recover", *lab.member_args(ordinal), *args, "--save", str(path))
-    assert result.returncode == 0, result.stderr
-    return path, result.stdout
-
-
-def submit_plan(lab, ordinal, path):
-    result = lab.run("recover", *lab.member_args(ordinal), "--execute", str(path))
-    assert result.returncode == 0, result.stderr
 
 
 def grant_epoch(lab):
     return json.loads((lab.root / "grant").read_text())["epoch"]
-
-
-def wait_for_log_end(lab, ordinal):
-    lab.wait(ordinal, lambda status: status.get("log_end") is not None)
 
 
 def kill_two_and_plan(lab, *, at):

@@ -5,7 +5,7 @@ import urllib.request
 
 import pytest
 
-from dwcp_runtime.consensus.agent_recovery_test import create_plan, submit_plan
+from tests.fakes.consensus_recovery import create_plan, submit_plan
 from tests.fakes.key_client import put
 
 

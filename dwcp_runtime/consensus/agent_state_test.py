@@ -7,11 +7,11 @@ from dwcp_runtime.consensus.agent_state import AgentState
 from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.etcd.formats.database import DatabaseMember
 from dwcp_runtime.consensus.member.startup import NotReady
-from dwcp_runtime.consensus.observe_test import LOCAL_STATUS
 from dwcp_runtime.consensus.status import health
 from dwcp_runtime.consensus.status.cluster_status import cluster_from_disk
 from dwcp_runtime.consensus_client.status import ConditionStatus, Phase, Role
 from tests.fakes import consensus_statuses
+from tests.fakes.consensus_observer import LOCAL_STATUS
 from tests.fakes.consensus_views import observation
 
 

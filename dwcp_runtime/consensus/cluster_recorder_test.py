@@ -7,8 +7,8 @@ from dwcp_runtime.consensus.cluster_recorder import ClusterRecorder
 from dwcp_runtime.consensus.decisions.bootstrap import Cluster, DiscoveredClusters, GrantState
 from dwcp_runtime.consensus.decisions.view import Timings
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
-from dwcp_runtime.consensus.observe_test import LOCAL_STATUS, observing
 from tests.fakes.clock import Clock
+from tests.fakes.consensus_observer import LOCAL_STATUS, observing
 from tests.fakes.local_member import address, open_member, options_of
 
 RUNNING = Timings(heartbeat_ms=150, election_ms=1500)

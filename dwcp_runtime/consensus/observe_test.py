@@ -1,37 +1,20 @@
 import asyncio
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 
 import pytest
 from msgspec import structs
 
 from dwcp_runtime.consensus.conftest import add_voter
-from dwcp_runtime.consensus.decisions.peer_map import parse
 from dwcp_runtime.consensus.decisions.view import Joiner
-from dwcp_runtime.consensus.etcd.client import EtcdClient, no_tls
+from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import AddedMember
 from dwcp_runtime.consensus.member.options import DEFAULT_QUOTA_BYTES
-from dwcp_runtime.consensus.observe import Observer
 from dwcp_runtime.consensus.status import cluster_status
-from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Quorum, TimingStatus
+from dwcp_runtime.consensus_client.status import Quorum
 from tests.fakes.clock import Clock
-
-LOCAL_STATUS = ClusterStatus(
-    name="lab-0",
-    phase=Phase.RUNNING,
-    timings_running=TimingStatus(heartbeat_ms=100, election_ms=1000),
-    round_trips={"lab-1": 0.1},
-    commit_seconds=0.01,
-)
-PEERS = parse("lab-{i}=127.0.0.{i+1}")
-
-
-@asynccontextmanager
-async def observing(url, **options):
-    observer = Observer(url, PEERS, contexts=no_tls, **options)
-    yield observer
-    await observer.close()
+from tests.fakes.consensus_observer import LOCAL_STATUS, observing
 
 
 @pytest.fixture

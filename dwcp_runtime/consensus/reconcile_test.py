@@ -20,12 +20,12 @@ from dwcp_runtime.consensus.etcd.client import EtcdClient, no_tls
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.member.options import MemberOptions
 from dwcp_runtime.consensus.observe import Observer
-from dwcp_runtime.consensus.observe_test import LOCAL_STATUS
 from dwcp_runtime.consensus.reconcile import Reconciler
 from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.consensus_client.status import EtcdId, Phase
 from tests import worker
 from tests.fakes.clock import Clock
+from tests.fakes.consensus_observer import LOCAL_STATUS
 from tests.fakes.local_member import open_member
 
 PEERS = parse("lab-{i}=127.0.0.{i+1}")

@@ -1,5 +1,5 @@
 import asyncio
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -20,17 +20,8 @@ from dwcp_runtime.consensus_client import (
     UnknownOutcomeError,
 )
 from dwcp_runtime.consensus_client import client as clients
-from tests.fakes.consensus_api import serving
+from tests.fakes.consensus_api import connected_client, serving
 from tests.fakes.consensus_statuses import NO_QUORUM
-
-
-@asynccontextmanager
-async def connected_client(etcd, members: int = 1, **options):
-    """Yield a client and its API servers, which are all backed by one etcd."""
-    async with AsyncExitStack() as stack:
-        served = [await stack.enter_async_context(serving(etcd.client_url)) for _ in range(members)]
-        client = ConsensusClient([item.base for item in served], **options)
-        yield await stack.enter_async_context(client), served
 
 
 def scripted_member(*responses: bytes):

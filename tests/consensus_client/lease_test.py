@@ -6,7 +6,7 @@ from msgspec import structs
 from dwcp_runtime.consensus.api import key_encoding
 from dwcp_runtime.consensus_client import ConflictError, LeaseEndedError, Put, UnknownOutcomeError
 from dwcp_runtime.consensus_client import lease as leases
-from tests.consensus_client.client_test import connected_client
+from tests.fakes.consensus_api import connected_client
 from tests.fakes.consensus_statuses import HEALTHY, NO_QUORUM
 
 

@@ -3,7 +3,7 @@
 import asyncio
 import json
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 
 import aiohttp
@@ -11,6 +11,7 @@ from yarl import URL
 
 from dwcp_runtime.consensus.api.routes import HttpApi
 from dwcp_runtime.consensus.etcd.client import EtcdClient
+from dwcp_runtime.consensus_client import ConsensusClient
 from dwcp_runtime.consensus_client.status import ClusterStatus
 from tests.fakes.consensus_agent import FakeAgent
 
@@ -66,3 +67,12 @@ async def serving(url: str, *, timeout: float = 5.0, **options: float) -> AsyncI
                 yield ConsensusApiHarness(session, server, *ports, agent)
         finally:
             await server.close()
+
+
+@asynccontextmanager
+async def connected_client(etcd, members: int = 1, **options):
+    """Yield a client and its API servers, which are all backed by one etcd."""
+    async with AsyncExitStack() as stack:
+        served = [await stack.enter_async_context(serving(etcd.client_url)) for _ in range(members)]
+        client = ConsensusClient([item.base for item in served], **options)
+        yield await stack.enter_async_context(client), served

@@ -8,8 +8,8 @@ import pytest
 
 from dwcp_runtime.consensus.api import feed, key_encoding
 from dwcp_runtime.consensus.api.feed import FeedPool
-from dwcp_runtime.consensus.api.watch_test import open_watch, read_lines
 from dwcp_runtime.consensus.etcd.client import EtcdClient
+from tests.fakes.consensus_watch import open_watch, read_lines
 
 
 class CountingClient(EtcdClient):

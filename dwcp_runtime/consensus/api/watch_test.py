@@ -8,38 +8,16 @@ import pytest
 from msgspec import structs
 
 from dwcp_runtime.consensus.api import key_encoding, watch
-from dwcp_runtime.consensus.api.feed import FeedPool
 from dwcp_runtime.consensus.conftest import FAST_ELECTION_ARGS
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.formats.messages import delete_op, put_op
 from dwcp_runtime.consensus.status.health import QUORUM
 from dwcp_runtime.consensus_client.status import Condition, ConditionStatus
+from tests.fakes.consensus_watch import open_watch, read_lines
 
 QUORUM_LOST = Condition(
     type=QUORUM, status=ConditionStatus.FALSE, reason="MajorityLost", message="1 of 3 voters answer"
 )
-
-
-def open_watch(client, prefix, revision, feeds=None, **options):
-    start, end = key_encoding.prefix_range(prefix)
-    defaults = {"trouble": lambda: None, "ending": asyncio.Event()}
-    return watch.watch_chunks(
-        client, feeds or FeedPool(client), start, end, revision, **{**defaults, **options}
-    )
-
-
-async def read_lines(stream, count, *, changes=False):
-    """Return the first `count` lines. With `changes`, skip progress lines."""
-    lines, buffer = [], b""
-    async with aclosing(stream):
-        async for chunk in stream:
-            buffer += chunk
-            if chunk.endswith(b"\n"):
-                line, buffer = json.loads(buffer), b""
-                lines += [line] if line.get("events") != [] or not changes else []
-            if len(lines) == count:
-                break
-    return lines
 
 
 async def watch_lines(client, prefix, revision, count, **options):

@@ -1,27 +1,17 @@
 from dataclasses import replace
-from pathlib import Path
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dwcp_runtime.consensus.member import snapshot_files
 from dwcp_runtime.consensus.member.snapshot_files import (
     MAX_AGE_SECONDS,
     MAX_SNAPSHOTS,
-    StoredSnapshot,
     expired,
     list_snapshots,
     oldest_first,
     unfinished,
 )
-from dwcp_runtime.consensus_client.status import SnapshotStatus
-
-
-def snapshot(taken_at, directory=Path("/none"), *, revision=None):
-    revision = taken_at if revision is None else revision
-    name = snapshot_files.file_name("lab-0", taken_at=taken_at, revision=revision)
-    status = SnapshotStatus(name=name, taken_at=taken_at, revision=revision, size_bytes=1, sha256="00")
-    return StoredSnapshot(status=status, path=directory / name, epoch=1, member="lab-0")
+from tests.fakes.consensus_recovery import snapshot
 
 
 @given(st.lists(st.integers(0, 2 * MAX_AGE_SECONDS), min_size=1, max_size=60, unique=True))

@@ -10,20 +10,14 @@ from dataclasses import replace
 import pytest
 
 from dwcp_runtime.consensus.decisions import recovery_plan
-from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan, Survivor
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.member.cluster_discovery import ClusterFinder
 from dwcp_runtime.consensus.member.data_dir import DataDirError
 from dwcp_runtime.consensus.recovery import pending_recovery
 from dwcp_runtime.consensus.recovery.pending_recovery import PLAN_FILE, REJECTED_PLAN_FILE, RecoveryError
 from dwcp_runtime.consensus.recovery.recover import Recovery
+from tests.fakes.consensus_recovery import make_plan
 from tests.fakes.local_member import open_member, options_of
-
-
-def make_plan(data, **changes):
-    fields = {"kind": "data-dir", "name": "lab-0", "path": str(data.etcd), "intact": True, "epoch": 1}
-    source = Survivor(**{**fields, "revision": 1, **changes})
-    return RecoveryPlan(source=source, epoch=2, may_lose="", fenced=(), steps=())
 
 
 @asynccontextmanager

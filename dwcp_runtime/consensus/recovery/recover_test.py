@@ -17,12 +17,11 @@ from dwcp_runtime.consensus.etcd.tools import find_tools
 from dwcp_runtime.consensus.member.bootstrap_lock import FileGrant
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.member.local_member import LocalMember
-from dwcp_runtime.consensus.member.snapshot_files_test import snapshot
 from dwcp_runtime.consensus.recovery import pending_recovery, standalone_etcd
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
-from dwcp_runtime.consensus.recovery.pending_recovery_test import make_plan
 from dwcp_runtime.consensus.recovery.recover import Recovery
 from dwcp_runtime.consensus.recovery.survivors import find_survivors
+from tests.fakes.consensus_recovery import make_plan, snapshot
 from tests.fakes.local_member import options_of
 
 HOLDER = "recovery-of-the-test"
