@@ -155,6 +155,6 @@ async def transfer_leadership(view: View | None, etcd: EtcdClient) -> None:
     try:
         async with asyncio.timeout(TRANSFER_TIMEOUT_SECONDS):
             await etcd.move_leader(new_leader.id)
-        logs.event(_log, "leadership-transferred", log=new_leader.name)
+        logs.event(_log, "leadership-transferred", to=new_leader.name)
     except (EtcdError, TimeoutError) as error:
         logs.event(_log, "leadership-transfer-failed", level=logging.WARNING, error=str(error))
