@@ -116,6 +116,26 @@ class TestLegacyDataWithoutMark:
         recovered = replace(THEIRS, admitted={FIRST_MEMBER_ID: "disk-a"}, matches_peers=False)
         assert isinstance(decide(LEGACY, UNUSED, recovered), SetAside)
 
+    @pytest.mark.parametrize(
+        ("disk_mark", "cluster_mark", "disk_epoch", "cluster_epoch", "expected"),
+        [
+            (None, None, 1, 2, ClusterMatch.OWN),
+            (None, None, None, 2, ClusterMatch.OWN),
+            (None, None, None, 1, ClusterMatch.UNCLEAR),
+            (None, None, 2, 2, ClusterMatch.UNCLEAR),
+            (None, None, 3, 2, ClusterMatch.UNCLEAR),
+            ("ours", None, 1, 2, ClusterMatch.UNCLEAR),
+            (None, "theirs", 1, 2, ClusterMatch.UNCLEAR),
+        ],
+    )
+    def test_matches_another_cluster_id_only_at_a_later_epoch_and_if_neither_has_a_mark(
+        self, disk_mark, cluster_mark, disk_epoch, cluster_epoch, expected
+    ):
+        """A recovery by an older agent changes the cluster ID and raises the epoch, but writes no mark."""
+        disk = replace(OURS, mark=disk_mark, epoch=disk_epoch)
+        cluster = replace(THEIRS, mark=cluster_mark, epoch=cluster_epoch)
+        assert match_cluster(cluster, disk, UNUSED) is expected
+
     def test_waits_when_the_cluster_cannot_be_identified(self):
         decision = decide(LEGACY, UNUSED, THEIRS)
         assert isinstance(decision, Wait)

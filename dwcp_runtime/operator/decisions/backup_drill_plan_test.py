@@ -45,6 +45,31 @@ def test_drill_restores_only_the_snapshot_pod_into_the_drill_namespace():
     assert "existingResourcePolicy" not in spec
 
 
+def test_restore_built_by_the_drill_is_recognized():
+    assert backup_drill_plan.is_drill_restore(backup_drill_plan.restore_manifest(SOURCE, wait_seconds=60))
+
+
+DRILL_HOOK = {"name": "rehearsal", "includedNamespaces": ["novacron-drill"]}
+
+
+@pytest.mark.parametrize(
+    "hooks",
+    [
+        None,
+        {},
+        {"resources": [{**DRILL_HOOK, "name": "migrate"}]},
+        {"resources": [{**DRILL_HOOK, "includedNamespaces": ["shop"]}]},
+        {"resources": [{"name": "rehearsal"}]},
+        {"resources": [DRILL_HOOK, {"name": "migrate"}]},
+    ],
+    ids=["null hooks", "no hooks", "other name", "other namespace", "all namespaces", "extra hook"],
+)
+def test_user_restore_with_the_same_name_is_not_mistaken_for_the_drill(hooks):
+    restore = backup_drill_plan.restore_manifest(SOURCE, wait_seconds=60)
+    restore["spec"]["hooks"] = hooks
+    assert not backup_drill_plan.is_drill_restore(restore)
+
+
 @pytest.mark.parametrize(
     ("phase", "status", "message"),
     [
