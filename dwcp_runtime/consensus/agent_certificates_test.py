@@ -173,9 +173,9 @@ def test_cluster_recovers_when_ca_and_certificates_are_replaced_together(cluster
     assert get(cluster, 2, "a") == b"2"
 
 
-def restarted(group, ordinal, pids):
+def restarted(cluster, ordinal, pids):
     try:
-        return group.etcd_pid(ordinal) not in pids
+        return cluster.etcd_pid(ordinal) not in pids
     except FileNotFoundError:
         return False
 

@@ -188,7 +188,7 @@ async def test_empty_disk_waits_if_cluster_was_bootstrapped_from_another_disk(pa
 async def test_member_does_not_start_with_an_older_copy_of_its_own_data(member, tmp_path):
     data, copy = member.data / "etcd", tmp_path / "copy"
     async with serving(member) as ((agent,), running):
-        await until(lambda: agent.member.data.state().wait_for_voters, running)
+        await until(lambda: agent.member.data.state().voters, running)
         shutil.copytree(data, copy)
         await agent.etcd.put(b"a", b"1")
     shutil.rmtree(data)

@@ -19,7 +19,7 @@ from dwcp_runtime.consensus_client import (
     RefusedError,
     UnknownOutcomeError,
 )
-from dwcp_runtime.consensus_client import client as clients
+from dwcp_runtime.consensus_client import client as client_module
 from tests.fakes.consensus_api import connected_client, serving
 from tests.fakes.consensus_statuses import NO_QUORUM
 
@@ -209,7 +209,7 @@ async def test_watch_resumes_on_the_next_member_without_missing_changes(etcd):
 
 
 async def test_watch_reports_stall_and_recovery_with_tell_silence(etcd, monkeypatch, caplog):
-    monkeypatch.setattr(clients, "WATCH_IDLE_TIMEOUT_SECONDS", 0.3)
+    monkeypatch.setattr(client_module, "WATCH_IDLE_TIMEOUT_SECONDS", 0.3)
     async with connected_client(etcd, members=2) as (client, served):
         start_revision = await client.put("a", b"1")
         watch = client.watch("", after=start_revision, tell_silence=True)
@@ -228,7 +228,7 @@ async def test_watch_reports_stall_and_recovery_with_tell_silence(etcd, monkeypa
 
 
 async def test_watch_without_tell_silence_yields_only_key_changes(etcd, monkeypatch):
-    monkeypatch.setattr(clients, "WATCH_IDLE_TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr(client_module, "WATCH_IDLE_TIMEOUT_SECONDS", 0.05)
     async with connected_client(etcd) as (client, served):
         start_revision = await client.put("a", b"1")
         await served[0].set_status(NO_QUORUM)

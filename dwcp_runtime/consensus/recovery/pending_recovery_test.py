@@ -43,7 +43,7 @@ def executed(monkeypatch):
 
     async def record_grant(recovery, plan, *, holder):
         names.append(holder)
-        await recovery._member.grant.record_grant(holder=holder, epoch=plan.epoch)
+        await recovery._member.grant.record(holder=holder, epoch=plan.epoch)
 
     monkeypatch.setattr(Recovery, "rebuild_cluster", record_grant)
     return names

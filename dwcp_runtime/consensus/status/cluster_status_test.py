@@ -9,8 +9,8 @@ from dwcp_runtime.consensus.etcd.formats.database import DatabaseMember
 from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.consensus.status.cluster_status import cluster_from_disk
 from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Quorum, Role, TimingStatus
+from tests.fakes import consensus_statuses
 from tests.fakes.consensus_statuses import ANY_STATUS
-from tests.fakes.consensus_statuses import cluster_status as told
 from tests.fakes.consensus_views import INDEX, down, learner, observation, view, voter
 
 
@@ -39,7 +39,9 @@ def test_quorum_requires_a_leader_and_a_majority_of_voters():
 
 LEADER, LEARNER = 101, 100
 LEARNER_STATUS = structs.replace(observation(LEADER).status, learner=True)
-LEADER_REPORT = told(LEADER, 102, 103, learners=[LEARNER], cluster_id=LEARNER_STATUS.cluster_id, term=3)
+LEADER_REPORT = consensus_statuses.cluster_status(
+    LEADER, 102, 103, learners=[LEARNER], cluster_id=LEARNER_STATUS.cluster_id, term=3
+)
 LEADER_REPORT = replace(LEADER_REPORT, leader=LEADER_REPORT.name)
 FOLLOWER_REPORT = replace(LEADER_REPORT, name="c-2", role=Role.FOLLOWER)
 

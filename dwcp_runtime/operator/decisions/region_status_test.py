@@ -267,9 +267,9 @@ def test_watch_error_reports_not_observed_and_keeps_the_last_status():
 def test_region_stays_ready_while_the_autoscaler_scales_the_api():
     before = build_status(REGION, HEALTHY, NOW)
 
-    def scaled(replicas, **state):
+    def scaled(desired, **state):
         deployment = with_status(API, **state)
-        deployment["spec"]["replicas"] = replicas
+        deployment["spec"]["replicas"] = desired
         return replace(HEALTHY, deployment=deployment)
 
     requested = scaled(5)
