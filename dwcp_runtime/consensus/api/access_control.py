@@ -135,7 +135,7 @@ class AccessControl:
     permissions: PermissionPolicy | None = None
     """The permissions of each certificate, or None if certificates are not used."""
     names: Collection[str] = ()
-    """The member's host names; see `host_header.is_own`. Names may be added later."""
+    """The member's host names; see `host_header.is_allowed`. Names may be added later."""
 
     def caller(self, certificate: Mapping[str, Any] | None) -> Caller:
         """Return the caller of an accepted request. `certificate` is from `SSLObject.getpeercert`."""
