@@ -1,4 +1,8 @@
-"""Trace each verdict back to the fleet lines, manifest lines and app lines that contributed to it."""
+"""Trace each verdict of `novacron diff` back to the fleet, manifest and app lines that contributed to it.
+
+A verdict is the effect and risks of the change to one object. If several fleet edits could have caused it,
+`diff_replay.py` replays them: it generates the objects again to find the edits that matter.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Turn changed files into verdicts. The same change in several clusters is one verdict."""
+"""Turn changed files into verdicts: the effect and risks of the change to each object.
+
+The same change in several clusters is one verdict.
+"""
 
 from __future__ import annotations
 

@@ -64,7 +64,7 @@ class Reconciler:
                     "this member is a learner; it will be promoted when it has caught up and the number of "
                     "voters can stay odd",
                 )
-                # A learner keeps reporting a leader that has died, so its leader is no evidence of a quorum.
+                # A learner keeps reporting a leader that has died, so its report does not prove a quorum.
                 return await self._should_restart(observation) or await self.recorder.is_outdated(
                     has_leader=False
                 )

@@ -199,7 +199,7 @@ class TransferManager:
     async def interrupt(self, *, timeout: float) -> int:
         """Stop all running transfers so that they can resume later. Return the number of outgoing ones.
 
-        Incoming senders are told to retry later. Transfers that do not stop within `timeout` seconds are not
+        Incoming senders are asked to retry later. Transfers that do not stop within `timeout` seconds are not
         awaited.
         """
         if timeout > 0:

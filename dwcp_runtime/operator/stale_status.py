@@ -70,7 +70,7 @@ async def _poll_lease(server: ApiServer, paths: Sequence[str]) -> None:
                 )
                 last_change = last_change if renew_time == previous_renew_time else clock()
             except KubeError:
-                # A failed request is no evidence that the operator is down.
+                # A failed request does not prove that the operator is down.
                 last_change = clock()
             for path in paths if clock() - last_change >= OPERATOR_DOWN_AFTER_SECONDS else ():
                 with suppress(KubeError):

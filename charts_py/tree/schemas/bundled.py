@@ -13,5 +13,6 @@ from charts_py.contract.repository import SCHEMAS as _SCHEMAS
 _PACKAGE: Final = Path(__file__).parents[2]
 _BUNDLED: Final = _PACKAGE / "bundled"
 INSTALLED: Final = _BUNDLED.is_dir()
+"""Whether NovaCron runs from an installed package instead of a source checkout."""
 
 SCHEMAS: Final = _BUNDLED / "schemas" if INSTALLED else _PACKAGE.parent / _SCHEMAS

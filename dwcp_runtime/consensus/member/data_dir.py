@@ -2,7 +2,7 @@
 
 Every write is synced to disk before the call returns. The directory contains:
 
-- `disk.json`: the disk's ID (its instance), and the cluster and member that its data belongs to.
+- `disk.json`: the disk's unique ID (`instance`), and the cluster and member that its data belongs to.
 - `etcd/`: etcd's data.
 - `etcd.pid`: the ID of the etcd process that uses the data.
 - `grpc.sock`: etcd's gRPC socket, if TLS is enabled.
@@ -35,7 +35,7 @@ ETCD: Final = "etcd"
 SNAPSHOTS: Final = "snapshots"
 _STATE_FILE: Final = "disk.json"
 _RUNS_FILE: Final = "member/runs"
-"""Stored in etcd's directory, so that it is copied or moved together with the log."""
+"""A counter of etcd's starts and exits. It is in etcd's directory, so it is copied or moved with the log."""
 _SET_ASIDE_DIR: Final = "set-aside"
 _LOCK_FILE: Final = "agent.lock"
 

@@ -1,4 +1,4 @@
-"""Build, identify and decode the Secrets that the operator creates."""
+"""Build, identify and decode the Secrets that the operator creates, and read when it last changed them."""
 
 from __future__ import annotations
 

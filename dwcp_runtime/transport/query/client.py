@@ -1,4 +1,4 @@
-"""The client side of queries: asks a receiver to list or remove files, and collects its responses."""
+"""Ask a receiver to list or remove files, and collect its responses."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MAX_QUERY_BYTES: Final = 48 * 1024
 """Maximum size of the names in one query."""
 
 _DIGEST_BYTES: Final = 20
-"""Size of a tree's digest as a quoted JSON string."""
+"""Size of a directory tree's digest as a quoted JSON string."""
 
 
 @dataclass(kw_only=True)

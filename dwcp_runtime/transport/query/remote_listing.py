@@ -141,7 +141,6 @@ def remove(root: Path, names: Sequence[str], refusals: Refusals, *, deep: bool) 
                 raise FileNotFoundError
             return 1
         if stat.S_ISDIR(status.st_mode) and not deep:
-            # Released clients match on this text to suggest `-r`.
             # Released clients match this exact text to suggest `-r`.
             raise PathRefusedError("it is a folder")
         return remover.remove(places, place, status)

@@ -122,7 +122,7 @@ class AttributeSetter:
         """Return the attributes that `create_file` produces. Only one file per mode is inspected."""
         initial = self._initial_by_mode.get(mode)
         if initial is None:
-            status = os.stat(file)  # noqa: PTH116 - a descriptor is no Path
+            status = os.stat(file)  # noqa: PTH116 - this is a file descriptor
             has_extended = extended_attributes.has_any(file)
             initial = _InitialAttributes(
                 stat.S_IMODE(status.st_mode), status.st_uid, status.st_gid, has_extended

@@ -103,7 +103,7 @@ def sync_file_system(path: Path) -> None:
 
 
 def set_mode(file: int | str, mode: int) -> None:
-    os.chmod(file, mode)  # noqa: PTH101 - a descriptor is no Path
+    os.chmod(file, mode)  # noqa: PTH101 - this is a file descriptor
 
 
 def set_owner_and_mode(

@@ -149,7 +149,7 @@ class ImageIndexer:
                 except TimeoutError:
                     tidy = partial(inventory.prune, on_progress=self._raise_if_closed)
                     await loop.run_in_executor(None, tidy)
-                    # Start timing only now: tidying may have waited for hours, which must not delay the next
+                    # Start timing only now: pruning may have waited for hours, which must not delay the next
                     # scan.
                     begin = loop.time()
                     search = partial(

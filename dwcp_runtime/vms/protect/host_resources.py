@@ -29,6 +29,7 @@ _ARENA_MAX: Final = -8
 """M_ARENA_MAX of mallopt(3)."""
 
 OUTPUT_LINGER_SECONDS: Final = 2
+"""How long `print_command` keeps its output open, so that the guest agent can read the lines."""
 
 _WATCHDOG_SCRIPT: Final = 'read -r done || exec "$@"'
 """Runs its arguments if standard input closes without a line, which means that the parent has died."""
@@ -96,7 +97,7 @@ def reserve_space(files: Iterable[tuple[Path, int]]) -> bool:
 
 
 def print_command(lines: Iterable[str]) -> Sequence[str]:
-    """Return a command that prints the lines and keeps its output open until they have been read."""
+    """Return a command that prints the lines, and then keeps its output open briefly for the reader."""
     return ["/bin/sh", "-c", f'printf "%s\\n" "$@"; sleep {OUTPUT_LINGER_SECONDS}', "dwcp-last-will", *lines]
 
 

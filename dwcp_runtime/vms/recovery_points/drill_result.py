@@ -30,7 +30,9 @@ class DrillRecord:
     by: str
     """The name of the API token that reported the result."""
     machines: int
+    """The number of VMs that were tested."""
     answered: int
+    """The number of VMs that booted."""
     seconds: float
     """Time from the start of the drill until the last VM had booted."""
     held: datetime | None = None

@@ -57,7 +57,7 @@ def recover_from_full_volume(store_dir: Path, vm: str) -> None:
     """
     with suppress(OSError):
         usage = volume_usage(store_dir)
-        # The disks of an initial sync would have to cross the WAN again, so they stay if they harm nobody.
+        # An initial sync would have to cross the WAN again, so keep its data if the volume has free space.
         if list_points(store_dir, vm) or usage.free < _MIN_FREE_SHARE * usage.total:
             _remove_partial_data(store_dir, vm)
     for other in list_handles(store_dir):

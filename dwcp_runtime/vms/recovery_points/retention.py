@@ -136,7 +136,7 @@ def effective_policy(store_dir: Path) -> History:
 
 
 def has_reflinks(store_dir: Path) -> bool:
-    """Whether files in the replica store in `folder` can share blocks. Raises OSError."""
+    """Return whether files in `store_dir` can share blocks. Raises OSError."""
     if store_dir not in _reflinks:
         _reflinks[store_dir] = supports_reflinks(store_dir / POINTS_DIR)
     return _reflinks[store_dir]

@@ -1,7 +1,7 @@
 """Shell commands that create and start a VM on Proxmox VE, and that can be repeated after any interruption.
 
-`qm create` refuses nothing but a VM ID that is in use, so the script marks its VM in the description and
-looks for that mark first. The mark ends with the VM ID, because a clone inherits the description.
+`qm create` detects a duplicate only by its VM ID, so the script marks its VM in the description and looks
+for that mark first. The mark ends with the VM ID, because a clone inherits the description.
 """
 
 from __future__ import annotations
