@@ -327,7 +327,7 @@ CASES = {
         ),
     ),
     "NovaCronConsensusFoundedAnew": (
-        fires("nobody has acknowledged it", {REINITIALIZED: "0x10 1x30"}),
+        fires("it has not been acknowledged", {REINITIALIZED: "0x10 1x30"}),
         does_not_fire("it is still the same cluster", {REINITIALIZED: "0x40"}),
     ),
     "NovaCronConsensusMemberAway": (
@@ -502,7 +502,7 @@ CASES = {
             lag("0x40", "600x40", "1x40", "0x40") | following(*["0x40"] * 4),
         ),
         does_not_fire(
-            "nobody has written to the region that this one follows",
+            "the region that this one follows has had no writes",
             lag("0+60x40", "0+60x40")
             | receives("0x40", "1x40")
             | replays("1x40", "1x40")

@@ -6,7 +6,7 @@ import pytest
 
 from bench.dwcp import workspace
 
-pytestmark = pytest.mark.skipif(not workspace.TMPFS.is_dir(), reason="no tmpfs on this machine")
+pytestmark = pytest.mark.skipif(not workspace.TMPFS.is_dir(), reason="this computer has no tmpfs")
 
 
 def _page_reporting_order() -> str | None:

@@ -106,11 +106,11 @@ class ScaleBenchmark:
 
     async def _register_regions(self) -> None:
         now, directory = time.time(), self._supervisor.directory
-        ca = certificate_issuer.create_ca("bench", "played", now)
+        ca = certificate_issuer.create_ca("bench", "simulated", now)
         pair = certificate_issuer.issue_certificate(ca, ["127.0.0.1"], now)
-        (directory / "played.pem").write_bytes(pair.certificate + pair.key)
+        (directory / "simulated.pem").write_bytes(pair.certificate + pair.key)
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        context.load_cert_chain(directory / "played.pem")
+        context.load_cert_chain(directory / "simulated.pem")
         address = await self._fake_regions.serve(context)
         for name in self._names:
             secret = registration_manifest(name, f"{address}/{name}", "t", ca.certificate.decode())

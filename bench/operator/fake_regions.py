@@ -121,7 +121,7 @@ def _is_in_collection(path: str, collection: str) -> bool:
 
 
 def _ready_status(generation: int, version: str) -> dict[str, Any]:
-    condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "played"}
+    condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "simulated"}
     return {
         "observedGeneration": generation,
         "version": version,

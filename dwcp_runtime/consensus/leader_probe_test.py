@@ -34,7 +34,7 @@ async def test_unresponsive_leader_is_detected_after_the_timeout_and_recovers_on
     assert await probe.is_responsive()
     clock.now += 60
     member.responsive = False
-    assert await probe.is_responsive(), "nobody asked meanwhile"
+    assert await probe.is_responsive(), "no probe was sent in the meantime"
     clock.now += RESPONSE_TIMEOUT_SECONDS - 0.1
     assert await probe.is_responsive()
     clock.now += 0.1

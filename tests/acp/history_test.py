@@ -50,7 +50,7 @@ LINEARIZABLE = {
         op("cas", 5, 6, value="c", expect=5),
         get(7, 8, "b", 6),
     ],
-    "a swap may fail for a revision that nobody has seen yet": [
+    "a swap may fail for a revision that no client has seen yet": [
         put(1, 2, "a", 5),
         unknown(put(3, 4, "b", 0)),
         op("cas", 5, 6, value="c", expect=5),

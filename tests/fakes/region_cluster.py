@@ -77,7 +77,7 @@ class FakeRegionCluster:
     @asynccontextmanager
     async def served(self, directory: Path) -> AsyncIterator[dict[str, str]]:
         """Serve HTTPS on a free port, and yield the data of a Secret that gives access to it."""
-        ca = certificate_issuer.create_ca("played", "played", time.time())
+        ca = certificate_issuer.create_ca("simulated", "simulated", time.time())
         leaf = certificate_issuer.issue_certificate(ca, ["127.0.0.1"], time.time())
         pair = directory / f"{id(self)}.pem"
         pair.write_bytes(leaf.certificate + leaf.key)
@@ -169,7 +169,7 @@ class FakeRegionCluster:
 
 def _ready_status(region: dict[str, Any]) -> dict[str, Any]:
     """Return the status that the region's own operator would write."""
-    condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "played"}
+    condition = {"type": "Ready", "status": "True", "reason": "AllReady", "message": "simulated"}
     return {
         "observedGeneration": region["metadata"]["generation"],
         "version": region["spec"]["version"],

@@ -90,4 +90,6 @@ async def test_random_actions_of_one_hub_never_change_objects_of_the_other(tmp_p
             await scenario.set_up(hub)
         await asyncio.gather(*map(scenario.run_hub, hubs))
         assert not scenario.violations(), scenario.history
-        assert {actor for cluster, _ in clusters for actor, _, _ in cluster.changes}, "nobody had a region"
+        assert {actor for cluster, _ in clusters for actor, _, _ in cluster.changes}, (
+            "no hub changed a region"
+        )

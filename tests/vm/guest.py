@@ -182,7 +182,7 @@ def make_disk(path: Path, *, mebibytes: int = 16, random: int = 0) -> None:
 
 def read_counter(disk: Path) -> Sequence[tuple[int, int]]:
     """Return the (number, Unix time) pairs that the guest wrote to a raw disk, without modifying the disk."""
-    copy = disk.with_name(f"{disk.name}.mended")
+    copy = disk.with_name(f"{disk.name}.repaired")
     shutil.copy(disk, copy)
     # Replay the journal, as a boot after a power failure would.
     _run("e2fsck", "-p", copy, codes=(0, 1))

@@ -226,7 +226,7 @@ def lists_only_complete_points(site: Site) -> None:
     with (store_layout.vm_directory(site.received_dir, site.name) / damaged / disk_file("vda")).open(
         "r+b"
     ) as disk:
-        disk.write(b"not what the machine had written")
+        disk.write(b"not the data that the VM wrote")
     _assert_listed(site, region, intact)
 
 

@@ -96,7 +96,7 @@ async def test_started_recovery_resumes_under_its_name_without_querying_peers(me
     assert (await member.grant.read()).holder == name
 
     async def fail_if_called(*_):
-        return pytest.fail("nobody is asked")
+        return pytest.fail("the recovery must not query its peers")
 
     monkeypatch.setattr(ClusterFinder, "find", fail_if_called)
     await Recovery(member).execute()

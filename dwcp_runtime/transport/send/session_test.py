@@ -42,7 +42,7 @@ SLOW = {"level": 0, "rate_limit": 8_000_000, "streams": (2, 2), "congestion": "r
     [
         # A permanent error ends the transfer immediately, regardless of the retry timeout.
         (DwcpError(ErrorCode.UNAUTHORISED, "this certificate has expired"), 60.0),
-        (DwcpError(ErrorCode.CLOSED, "nobody listens there"), 0.3),
+        (DwcpError(ErrorCode.CLOSED, "the connection was refused"), 0.3),
     ],
 )
 @pytest.mark.parametrize("started", [False, True])

@@ -65,7 +65,7 @@ async def test_modified_block_of_the_base_is_sent_again(ends, tmp_path):
     vm = PointSource(ends, tmp_path)
     await vm.sync()
     with vm.stored_disk.open("r+b") as file:
-        file.write(b"a person started the machine from it")
+        file.write(b"written by a VM booted from the disk")
     assert (await vm.sync()).resumed == (BLOCKS - 1) * MIN_BLOCK + 5
 
 

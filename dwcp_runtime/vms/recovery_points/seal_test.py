@@ -63,7 +63,7 @@ def test_digests_of_another_disk_create_no_point(store):
 
 
 def test_leftovers_of_an_earlier_attempt_are_removed(store):
-    store.stage(disks={"gone": b"a disk that the machine has no longer"})
+    store.stage(disks={"gone": b"a disk that the VM no longer has"})
     assert not list(store.seal().glob("gone*"))
 
 
@@ -77,7 +77,7 @@ def test_record_is_stored_unchanged_with_unknown_fields(store):
 def test_different_point_with_the_same_timestamp_is_refused(store):
     point_dir = store.seal()
     with pytest.raises(PointsError, match="clock of host-1 was set back, or two VMs"):
-        store.seal(disks={"vda": b"of another machine"})
+        store.seal(disks={"vda": b"data of another VM"})
     assert (point_dir / "vdb.raw").read_bytes() == b"data"
 
 

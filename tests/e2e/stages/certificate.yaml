@@ -21,7 +21,7 @@ spec:
       - type: Ready
         status: "True"
         reason: Ready
-        message: played
+        message: simulated
         observedGeneration: {{ .metadata.generation }}
         lastTransitionTime: {{ Now | Quote }}
 ---
@@ -46,5 +46,5 @@ spec:
       - type: Ready
         status: "True"
         reason: Ready
-        message: played
+        message: simulated
         lastTransitionTime: {{ Now | Quote }}

@@ -18,7 +18,7 @@ spec:
       - type: Ready
         status: "True"
         reason: AllReady
-        message: played
+        message: simulated
         observedGeneration: {{ .metadata.generation }}
         lastTransitionTime: {{ .metadata.creationTimestamp | Quote }}
 ---
@@ -41,6 +41,6 @@ spec:
       - type: Ready
         status: "True"
         reason: AllReady
-        message: played
+        message: simulated
         observedGeneration: {{ .metadata.generation }}
         lastTransitionTime: {{ .metadata.creationTimestamp | Quote }}
