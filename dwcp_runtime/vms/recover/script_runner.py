@@ -44,7 +44,9 @@ class ScriptResult:
 
 
 async def run(commands: str, *, lock: int | None = None, until: Literal["looked", "defined"]) -> ScriptResult:
-    """Run a start script up to the stage `until`: see `start.start_script`.
+    """Run a start script up to the stage `until`.
+
+    With `looked`, it only checks the prerequisites. With `defined`, it sets the VM up but leaves it off.
 
     `lock` is the descriptor of the VM's lock. The script inherits it, so the lock is held until the script
     has exited, even if this process is killed.
