@@ -125,11 +125,11 @@ class TimingResult:
     @property
     def paragraphs(self) -> list[str]:
         summary = (
-            f"{MEMBERS} agents over a line of {RTT_MS:g} ms, {MEMBERS - 1} at one end. After "
-            f"{self.settled_s:.0f} s all ran a heartbeat of {self.heartbeat_ms} ms and an election timeout "
-            f"of {self.election_ms} ms, and the term had stood still for a while. In the "
-            f"{self.watched_s:.0f} s after that, with a few puts a second at each member, "
-            f"{self.elections} elections that nobody had asked for."
+            f"{MEMBERS} agents ran over a link with {RTT_MS:g} ms RTT, {MEMBERS - 1} of them at one end. "
+            f"After {self.settled_s:.0f} s, all used a heartbeat of {self.heartbeat_ms} ms and an election "
+            f"timeout of {self.election_ms} ms, and the term was stable. In the next {self.watched_s:.0f} "
+            f"s, with a few puts per second at each member, there were {self.elections} spurious "
+            "elections."
         )
         if not self.failovers:
             return [summary]
@@ -341,15 +341,16 @@ async def _background_puts(cluster: Cluster, interval_s: float) -> AsyncIterator
 
 
 _KILL_METHOD: Final = """\
-Each time the agent and the etcd of the leader are killed at once, at the end where two members are, so
-that those that are left are a round trip apart. The time runs from the kill to the first acknowledgement, at
-either of them, of a put that was started after it; puts start every 40 ms and wait for none before them."""
+Each trial kills the leader's agent and etcd together, at the end that has two members, so that the
+survivors are one round trip apart. The time runs from the kill until either survivor acknowledges a put
+that started after the kill. A put starts every 40 ms, without waiting for earlier puts."""
 
 _SLOW_FAILOVER_NOTES: Final = """\
-etcd's members wait at random between one and two election timeouts (T) before they ask for pre-votes; then
-pre-vote, vote, the new leader's first entry and the first put take a round trip each. There are two ways to
-be late. Two that ask within half a round trip of each other split the votes and wait anew, which takes more
-than 2T together: about one kill in T / RTT, whatever the heartbeat. And all that are left may wait nearly 2T.
-With etcd's own raft in simulated time (`make simulate-elections`) 83 % of such kills end within 2T, and 79 to
-84 % with heartbeats of 0.5 to 1.5 round trips and T of ten. Twice this T makes it 94 % and the median 1.8
-times as long; survivors near each other make it 99 %."""
+etcd members wait for a random time between one and two election timeouts (T) before they request
+pre-votes. Then the pre-vote, the vote, the new leader's first entry and the first put each take a round
+trip. A failover can be slow for two reasons. If two members start within half a round trip of each other,
+they split the vote and wait again, which takes more than 2T in total. That happens in about one of T /
+RTT kills, regardless of the heartbeat. Also, all survivors may wait for nearly 2T. With etcd's own Raft
+in simulated time (`make simulate-elections`), 83% of such failovers finish within 2T, and 79 to 84% with
+heartbeats of 0.5 to 1.5 round trips and a T of ten heartbeats. Doubling T raises that to 94%, but makes
+the median 1.8 times as long. If the survivors are near each other, it is 99%."""

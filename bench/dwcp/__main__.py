@@ -49,7 +49,7 @@ PARTS: Final = {
     "image": Part("second versions of an image", delta_transfer.measure_deltas, needs_wan=True),
     "qcow2": Part("a qcow2 image", workloads.qcow2, needs_wan=True),
     "loopback": Part("loopback", workloads.loopback, needs_wan=False),
-    "folder": Part("a folder", workloads.small_directory, needs_wan=False),
+    "folder": Part("a directory", workloads.small_directory, needs_wan=False),
     "many": Part("many small files", workloads.many_files, needs_wan=False),
     "nightly": Part("a nightly job", workloads.nightly, needs_wan=False),
     "encoder": Part("the choice of levels", workloads.encoder, needs_wan=True),
@@ -121,7 +121,7 @@ def _open_workspace(options: argparse.Namespace, wan: str) -> Iterator[tuple[Wor
         parent.mkdir(parents=True, exist_ok=True)
         disk_dir = Path(tempfile.mkdtemp(prefix="dwcp-bench-", dir=parent))
         stack.callback(shutil.rmtree, disk_dir, ignore_errors=True)
-        directory, storage_note = disk_dir, "All files lie in one folder of this machine."
+        directory, storage_note = disk_dir, "All files are in one local directory."
         if not options.folder and TMPFS.is_dir():
             directory, storage_note = stack.enter_context(tmpfs_directory())
         write_certificates(disk_dir / "secrets")

@@ -81,8 +81,8 @@ def measure_deltas(workspace: Workspace) -> Iterator[Section]:
     images = disk_images.build(workspace.cache_dir, quick=workspace.quick)
     results = []
     for title, second, others in (
-        ("files added on a living disk", images.updated, (*DELTA_TOOLS, *FULL_COPY_TOOLS)),
-        ("file system built anew", images.rebuilt, DELTA_TOOLS),
+        ("files added to a disk in use", images.updated, (*DELTA_TOOLS, *FULL_COPY_TOOLS)),
+        ("file system rebuilt", images.rebuilt, DELTA_TOOLS),
     ):
         results.append(_measure(workspace, title, images.first, second, others))
         yield section(results)

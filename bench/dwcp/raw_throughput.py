@@ -176,11 +176,12 @@ def _dwcp_congestion_control(outcome: Attempt) -> str | None:
 
 def section(measured: Sequence[LinkResult], emulator: Sequence[Flow], seconds: float) -> Section:
     about = (
-        "Mbit/s of the file's content by wall time of the sending command (iperf3: by its receiver's clock, "
-        f"without connecting), median of all runs. The file takes {seconds:g} s at the line's rate "
-        "and doesn't compress. `share` is ours of the limit, the stream count with which iperf3 was "
-        "fastest; in brackets by our own clock, without starting Python. Where one run of each leaves it "
-        f"within {CLOSE_MARGIN:.0%} of the goal, both run {EXTRA_RUNS} times more in turns."
+        "Throughput is in Mbit/s of file content over the wall time of the sending command, as the median "
+        "of all runs. iperf3 uses its receiver's clock, which excludes connecting. The file is "
+        f"incompressible and takes {seconds:g} s at the link's rate. `share` is dwcp's throughput relative "
+        "to the limit, which is iperf3's with its best stream count. The value in parentheses uses "
+        "dwcp's own clock, which excludes Python's startup. If the first result is within "
+        f"{CLOSE_MARGIN:.0%} of the goal, both tools run {EXTRA_RUNS} more times, taking turns."
     )
     emulator_rates = ", ".join(f"-P {flow.streams} {megabits(flow.rate)} Mbit/s" for flow in emulator)
     first_columns = (

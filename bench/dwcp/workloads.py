@@ -110,9 +110,9 @@ def loopback_section(size: int, runs: Sequence[Runs]) -> Section:
         paragraphs=[
             f"{size / 1e9:.2f} GB that don't compress, from memory to memory.",
             markdown(columns, rows),
-            "`no protocol` is a program for this table alone: one end reads, hashes and sends, the other "
-            "receives, hashes and writes, on all cores; it compares nothing and can take up nothing. A "
-            "transfer that verifies what arrives has all that to do, too.",
+            "`no protocol` is a minimal program for this comparison. One end reads, hashes and sends, and "
+            "the other receives, hashes and writes, on all cores. It compares no hashes and cannot "
+            "resume. Any transfer that verifies its data must do at least this work.",
             format_failures(runs),
         ],
         verdicts=[
@@ -147,7 +147,7 @@ def small_directory(workspace: Workspace) -> Iterator[Section]:
     )
     shutil.rmtree(source)
     about = f"Each has {_SMALL_FILE_BYTES} bytes that don't compress."
-    yield _transfer_section(f"A folder of {_SMALL_FILES:,} files (no line)", about, runs)
+    yield _transfer_section(f"A directory of {_SMALL_FILES:,} files (no line)", about, runs)
 
 
 def _write_tree(root: Path, *, files: int, size: int) -> None:
@@ -265,7 +265,8 @@ def encoder_section(results: Sequence[EncoderResult]) -> Section:
             details = f"{adaptive.wall_s:.2f} s; raw {raw.wall_s:.2f} s"
             verdicts.append(Verdict(goal, adaptive.wall_s <= raw.wall_s * (1 + NOISE), details))
     about = (
-        "dwcp (TLS), from memory to memory, in turns: as it is, and with `--level 0`. Text becomes a third."
+        "dwcp (TLS), from memory to memory, alternating between the default and `--level 0`. The text "
+        "compresses to a third."
     )
     return Section(
         title="The choice of levels beside sending raw",

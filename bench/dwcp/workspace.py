@@ -44,8 +44,10 @@ def tmpfs_directory() -> Iterator[tuple[Path, str]]:
     try:
         with _disable_page_reporting() as reporting_disabled:
             pages = "large" if huge_pages else "small"
-            host = "stays with this machine" if reporting_disabled else "may go back to a host meanwhile"
-            yield directory, f"Files lie in a tmpfs with {pages} pages; memory that is free {host}."
+            host = (
+                "is not returned to a hypervisor" if reporting_disabled else "may be returned to a hypervisor"
+            )
+            yield directory, f"Files are in a tmpfs with {pages} pages; memory that is free {host}."
     finally:
         if huge_pages:
             # Unmount lazily, because a killed tool may still have a file open.

@@ -24,9 +24,9 @@ from tests.vm.qemu_vm import start
 from tests.vm.site import CHECKOUT_ENV, Region, Site, count_at_boot
 from tests.vm.site_failover_scenarios import Datacenter, create_vms, recover
 
-BOOT_TIME_TITLE: Final = "From the command to the first answer"
-FAILBACK_TITLE: Final = "The way home"
-SITE_FAILOVER_TITLE: Final = "From nothing to all up"
+BOOT_TIME_TITLE: Final = "Time from the failover command to boot"
+FAILBACK_TITLE: Final = "Failback"
+SITE_FAILOVER_TITLE: Final = "Failover of a whole site"
 
 DOWNLOAD_TIMEOUT_SECONDS: Final = {20: 600, 200: 120}
 """The timeout for downloading the raw disk, by disk size in GiB."""
@@ -143,9 +143,10 @@ def boot_time_section(thin: BootTimes, raw: BootTimes, runs: int) -> Section:
                 )
             rows.append((f"{gibibytes} GiB", method, *times))
     about = (
-        f"Each machine has one disk with {DATA_MIB} MiB of data. By the region's commands: medians of {runs} "
-        "new copies. There is no line between region and host: that helps the raw disk most. Each disk is "
-        "fetched, checked by its SHA-256, and started under an emulating QEMU."
+        f"Each VM has one disk with {DATA_MIB} MiB of data. The results for the region's commands are "
+        f"medians of {runs} new recovery points. There is no WAN link between the region and the host, "
+        "which favors the raw disk. Each disk is downloaded, verified with its SHA-256 and booted in QEMU "
+        "with emulation."
     )
     table = markdown(("disk", "by", "disk here and checked", "first answer"), rows)
     return Section(title=BOOT_TIME_TITLE, verdicts=verdicts, paragraphs=[about, table])
@@ -184,11 +185,12 @@ def failback_section(results: Mapping[str, Sequence[ProtectOutput]]) -> Section:
         for label, output in (("the first one", first), ("home, from elsewhere", failback)):
             rows.append((load, label, f"{output['sent'] / 1e6:.3g} MB", f"{output['seconds']:.1f} s"))
     about = (
-        f"A machine with {DATA_MIB} MiB of data ran elsewhere for {RUNTIME_S} s, and its home had the copies "
-        "from before. The new host knows nothing of them, so it reads the whole disk, once. It sends what "
-        "differs: the database has written as much at random, which can't be made smaller."
+        f"A VM with {DATA_MIB} MiB of data ran at the target site for {RUNTIME_S} s, and its original "
+        "region still had the earlier recovery points. The new host has no record of them, so it reads "
+        "the whole disk once and sends the differences. For the database, these are its own "
+        "writes, which are random and incompressible."
     )
-    table = markdown(("machine", "copy", "sent", "took"), rows)
+    table = markdown(("workload", "copy", "sent", "took"), rows)
     return Section(title=FAILBACK_TITLE, verdicts=verdicts, paragraphs=[about, table])
 
 
@@ -216,11 +218,11 @@ def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
         for vm in vms:
             region.request(f"/v1/vms/{vm.name}/takeover", method="DELETE")
     together, sequential = times
-    goal = f"{VM_COUNT} machines are up sooner than by hand"
+    goal = f"{VM_COUNT} VMs boot sooner than with a manual failover"
     about = (
-        f"{VM_COUNT} small machines of libvirt, from the command until the last one says that it is up. By "
-        "hand: the region's commands for each, without the time that a person takes in between. The starts "
-        "of emulated machines take nearly all of it, and share the cores."
+        f"{VM_COUNT} small libvirt VMs, timed from the command until the last VM reports that it has "
+        "booted. The manual method runs the region's commands for each VM, with no pauses between them. "
+        "Booting the emulated VMs, which share the cores, takes nearly all of the time."
     )
     rows = [("`dwcp recover`", f"{together:.0f} s"), ("by hand, one after the other", f"{sequential:.0f} s")]
     yield Section(

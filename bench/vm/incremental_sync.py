@@ -15,7 +15,7 @@ from bench.vm.replicators import DwcpReplicator, Host, SyncResult, Virtnbdbackup
 from tests.harness.processes import Supervisor
 from tests.vm import guest
 
-TITLE: Final = "One more copy of a running machine"
+TITLE: Final = "Incremental sync of a running VM"
 IDLE: Final = "idle"
 LOADS: Final = {IDLE: "", "a busy database": "pages=64"}
 """The guest's kernel arguments for each workload."""
@@ -66,11 +66,19 @@ def section(results: Results, problems: Sequence[str] = ()) -> Section:
             wire, seconds, age, cpu = (median(map(metric, syncs)) for metric in _METRICS.values())
             cells = (f"{wire / 1e6:.3g}", f"{seconds:.2f}", f"{age:.2f} s", f"{cpu:.2f}")
             rows.append((load, name, str(len(syncs)), *cells))
-    columns = ("machine", "copied by", "copies", "MB on the line", "seconds", "age on arrival", "CPU seconds")
+    columns = (
+        "workload",
+        "copied by",
+        "copies",
+        "MB on the line",
+        "seconds",
+        "age on arrival",
+        "CPU seconds",
+    )
     about = (
-        "Medians. The age counts from the instant of the disks. CPU seconds are those of all programs at "
-        "the host that copy, without the machine and its QEMU. dwcp encrypts what it sends. rsync speaks "
-        "its own protocol here, which doesn't."
+        "The results are medians. The age is the replication lag, counted from the disks' snapshot. CPU "
+        "seconds include all replication programs on the source host, but not the VM and its QEMU. dwcp "
+        "encrypts its traffic. rsync uses its own protocol here, which is unencrypted."
     )
     return Section(
         title=TITLE,
