@@ -1,4 +1,6 @@
+import logging
 from dataclasses import replace
+from unittest.mock import create_autospec
 
 import pytest
 from msgspec import structs
@@ -14,9 +16,10 @@ from dwcp_runtime.consensus.decisions.view import (
     TakeSnapshot,
     Timings,
 )
+from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import RejectedError
 from dwcp_runtime.consensus.etcd.formats.messages import MemberEntry
-from dwcp_runtime.consensus.execute import execute, stale_reason, successor
+from dwcp_runtime.consensus.execute import execute, stale_reason, successor, transfer_leadership
 from tests.fakes.consensus_views import learner, observation, view, voter
 
 TIMINGS = Timings(heartbeat_ms=150, election_ms=1500)
@@ -86,3 +89,12 @@ def test_no_successor_for_a_follower_a_single_voter_or_a_missing_view():
     assert successor(view(voter(0), voter(1), leader=1, me=100)) is None
     assert successor(view(voter(0), learner(1))) is None
     assert successor(None) is None
+
+
+async def test_leadership_transfer_is_logged_with_the_name_of_the_successor(caplog):
+    caplog.set_level(logging.INFO, logger="dwcp")
+    etcd = create_autospec(EtcdClient, instance=True)
+    await transfer_leadership(view(voter(0), voter(1)), etcd)
+    etcd.move_leader.assert_awaited_once_with(voter(1).id)
+    (record,) = caplog.records
+    assert (record.getMessage(), record.dwcp_fields) == ("leadership-transferred", {"to": "c-1"})
