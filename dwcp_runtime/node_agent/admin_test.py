@@ -112,7 +112,7 @@ async def test_transfer_can_be_started_fetched_listed_and_cancelled(server, tmp_
     key = await server.start()
     assert server.headers["Location"] == f"/transfers/{key}"
     (sent,) = server.engine.sent
-    assert (sent.order.path, sent.order.endpoint) == (tmp_path / "disk.img", "two:8888")
+    assert (sent.request.path, sent.request.endpoint) == (tmp_path / "disk.img", "two:8888")
     status, entry = await server.request("GET", f"/transfers/{key}")
     assert (status, entry["id"], entry["state"], entry["ratio"]) == (200, key, "running", 0.0)
     assert await server.request("GET", "/transfers") == (200, {"transfers": [entry]})

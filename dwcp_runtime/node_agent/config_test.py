@@ -38,6 +38,8 @@ def test_every_generated_config_parses():
 
 def test_every_agent_setting_is_used_by_the_runtime():
     sources = [path for path in RUNTIME.rglob("*.py") if not path.name.endswith("_test.py")]
+    # The transport never sees the settings, and its GET frame has fields with the same names.
+    sources = [path for path in sources if not path.is_relative_to(RUNTIME / "transport")]
     code = "\n".join(path.read_text(encoding="utf-8") for path in sources)
     settings = {each.name for group in (AgentConfig, Amst, Hde, Networking) for each in fields(group)}
     unread = {name for name in settings if not re.search(rf"\.{name}\b", code)}

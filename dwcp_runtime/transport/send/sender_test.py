@@ -233,7 +233,7 @@ async def test_pages_missing_from_the_baseline_are_referenced_in_other_images(tm
 async def test_cancel_stops_reading_the_baseline(tmp_path, ends, block_calls, cancel_task):
     reads, resume = block_calls(file_blocks, "read_into")
     old = image(tmp_path / "old.img", 4 * page_index.ROOT_BLOCK_BYTES)
-    sender = ends.trace_context(image(tmp_path / "disk.img", SIZE), baseline=old)
+    sender = ends.sender(image(tmp_path / "disk.img", SIZE), baseline=old)
     running = asyncio.ensure_future(sender.run())
     await until(lambda: bool(reads))
     (running if cancel_task else sender).cancel()
@@ -330,7 +330,7 @@ async def test_outdated_blocks_are_not_published_while_their_replacements_are_in
 
 
 async def test_file_modified_during_transfer_is_not_published_and_retry_sends_only_changes(source, ends):
-    sender = ends.trace_context(source, **SLOW)
+    sender = ends.sender(source, **SLOW)
     running = await start_transfer(sender)
     with source.open("r+b") as file:
         file.write(b"changed")
@@ -346,7 +346,7 @@ async def test_file_modified_during_transfer_is_not_published_and_retry_sends_on
 
 
 async def test_block_reread_after_the_final_source_check_does_not_change_the_root(source, ends, monkeypatch):
-    sender, check = ends.trace_context(source), FileSource.check_unchanged
+    sender, check = ends.sender(source), FileSource.check_unchanged
 
     def check_then_reread(self, sent, block_size):
         check(self, sent, block_size)
@@ -359,7 +359,7 @@ async def test_block_reread_after_the_final_source_check_does_not_change_the_roo
 
 
 async def test_blocks_lost_by_the_receiver_are_resent(tmp_path, source, ends):
-    running = await start_transfer(ends.trace_context(source, **SLOW), SIZE // 4)
+    running = await start_transfer(ends.sender(source, **SLOW), SIZE // 4)
     ends.close_control_connections()
     await until(lambda: bool(ends.ended))
     shutil.rmtree(tmp_path / "there" / ".dwcp" / "incoming")
@@ -374,7 +374,7 @@ async def test_restarted_transfer_is_retried_as_long_as_it_makes_progress(source
     rewrite(source, b"another content")
     # The published file matches except for its first block, so the receiver discards all its blocks and
     # starts over.
-    sender = ends.trace_context(source, retry_timeout=0.5, **SLOW)
+    sender = ends.sender(source, retry_timeout=0.5, **SLOW)
     running = await start_transfer(sender, SIZE * 0.9)
     await until(lambda: SIZE * 0.5 < sender.progress().durable < SIZE * 0.9)
     ends.close_control_connections()
@@ -385,7 +385,7 @@ async def test_restarted_transfer_is_retried_as_long_as_it_makes_progress(source
 async def test_second_transfer_to_the_same_name_waits_for_the_first(tmp_path, ends):
     first = image(tmp_path / "first.img", SIZE)
     second = image(tmp_path / "second.img", SIZE, seed=2)
-    sender = ends.trace_context(first, "disk.img", **SLOW)
+    sender = ends.sender(first, "disk.img", **SLOW)
     running = await start_transfer(sender)
     waiting = asyncio.ensure_future(ends.send(second, "disk.img"))
     assert succeeded(await running)
@@ -395,7 +395,7 @@ async def test_second_transfer_to_the_same_name_waits_for_the_first(tmp_path, en
 
 
 async def test_draining_receiver_finishes_running_transfers_and_rejects_new_ones(source, ends):
-    running = await start_transfer(ends.trace_context(source, **SLOW))
+    running = await start_transfer(ends.sender(source, **SLOW))
     ends.receiver.drain()
     assert (await ends.send(source, "other.img", retry_timeout=0.0)).code == "draining"
     await ends.receiver.wait_idle()
@@ -404,7 +404,7 @@ async def test_draining_receiver_finishes_running_transfers_and_rejects_new_ones
 
 
 async def test_sender_reports_draining_when_the_receiver_is_slow_to_flush_its_disk(source, ends, monkeypatch):
-    running = await start_transfer(ends.trace_context(source, retry_timeout=0.0, **SLOW))
+    running = await start_transfer(ends.sender(source, retry_timeout=0.0, **SLOW))
     close = Staging.close
 
     def slow_close(staging):
