@@ -195,7 +195,7 @@ def test_seal_is_atomic_when_power_fails_at_any_step(store, monkeypatch, failed_
         point_record, digests = store.stage(1, vm, keep=1)
         steps = 0
         with monkeypatch.context() as patched:
-            for name in ("write_synced", "sync_folder", "remove_directory"):
+            for name in ("write_synced", "sync_directory", "remove_directory"):
                 patched.setattr(sealing, name, fail_at(step, getattr(sealing, name)))
             patched.setattr("pathlib.Path.rename", fail_at(step, Path.rename))
             patched.setattr("shutil.rmtree", fail_at(step, sealing.shutil.rmtree))
