@@ -11,6 +11,7 @@ from urllib.parse import quote
 import pytest
 
 from dwcp_runtime.vms.start.ownership import work_directory
+from tests.fakes.bit_rot import flip_bit
 from tests.fakes.failover_script_host import (
     LOG_CALL,
     QEMU,
@@ -109,6 +110,17 @@ async def test_instant_recovery_refuses_to_start(tmp_path, host, api, store, rea
         if reason == "the recovery point is damaged"
         else "start the VM directly"
     ) in stderr
+
+
+async def test_instant_recovery_reports_damage_behind_a_cached_checksum(tmp_path, host, api, store):
+    point = store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
+    script = await fetch_script(api, "web-1", f"for=libvirt&atOnce=1&folder={tmp_path}/disks")
+    await api.request(f"/v1/vms/web-1/points/{point.name}/SHA256SUMS-qcow2.txt", token=ADMIN.token)
+    flip_bit(point / "vda.raw")
+    code, stderr = await host.run(script)
+    assert (code, f"{point.name} is damaged: " in stderr, "The VM is running" in stderr) == (1, True, True)
+    vm = (await api.request("/v1/vms/web-1"))[2]
+    assert (vm["damaged_points"], vm["takeover"]["by"]) == (1, "ann")
 
 
 async def test_uefi_variables_are_restored_once_and_not_overwritten(host, api, store):

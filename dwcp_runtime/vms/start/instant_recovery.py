@@ -19,6 +19,15 @@ from dwcp_runtime.vms.start.start_script import RemotePoint, comment
 _READ_AHEAD_BYTES: Final = 3_670_016
 """Over a high-latency link, this copies a disk several times faster than QEMU's default."""
 
+_STARTED_FROM_DAMAGE: Final = (
+    "The VM is running, but its disks may contain this damage. Check its data, or fail over from another "
+    "recovery point."
+)
+
+_NOT_VERIFIED: Final = (
+    "warning: the disks have been copied, but the recovery point could not be verified again"
+)
+
 _URL_PARTS: Final = ("SCHEME", "HOST", "PORT")
 
 
@@ -121,4 +130,19 @@ def pull_disks(point: RemotePoint, uuid: str) -> list[str]:
             f'  virsh blockpull --wait {uuid} "$PWD/{file}" || sleep 5',
             "done",
         ]
-    return [*lines, f"virsh secret-undefine {_uuid(point)} > /dev/null"]
+    return [*lines, f"virsh secret-undefine {_uuid(point)} > /dev/null", *_reread_point()]
+
+
+def _reread_point() -> list[str]:
+    """The VM writes to the local disks, so only the replica store can check what was streamed."""
+    return [
+        *comment(
+            "The first check may have used cached checksums. Have the replica store read its data again."
+        ),
+        'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt?reread=true") ||',
+        f'  echo "{_NOT_VERIFIED}" >&2',
+        """if echo "$sums" | grep ' is damaged: ' >&2; then""",
+        f'  echo "{_STARTED_FROM_DAMAGE}" >&2',
+        "  exit 1",
+        "fi",
+    ]
