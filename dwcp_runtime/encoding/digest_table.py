@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import struct
 import threading
 from collections.abc import Iterable, Iterator
@@ -30,6 +31,13 @@ _PACKED_HEADER: Final = struct.Struct(">I?")
 @lru_cache(maxsize=16)
 def _uniform(digest: bytes) -> bytes:
     return digest * CHUNK_BLOCKS
+
+
+@lru_cache(maxsize=16)
+def _run_pattern(digest: bytes) -> re.Pattern[bytes]:
+    """Matches a run of `digest` as group 1, or a run of other digests, so that matches stay aligned."""
+    literal = re.escape(digest)
+    return re.compile(b"((?:%b)+)|(?:(?!%b).{%d})+" % (literal, literal, DIGEST_BYTES), re.DOTALL)
 
 
 def _is_uniform(chunk: bytes) -> bool:
@@ -128,7 +136,12 @@ class DigestTable:
             if chunk == uniform:
                 yield start, end
             elif digest in chunk:
-                yield from ((index, index + 1) for index in range(start, end) if self.get(index) == digest)
+                spans = [match.span() for match in _run_pattern(digest).finditer(chunk) if match.lastindex]
+                for base in range(start, end, CHUNK_BLOCKS):
+                    for begin, stop in spans:
+                        # The last chunk's padding can match too.
+                        if (first := base + begin // DIGEST_BYTES) < end:
+                            yield first, min(end, base + stop // DIGEST_BYTES)
 
     def _groups(self) -> Iterator[tuple[bytes, int]]:
         return ((chunk, len(list(equal))) for chunk, equal in groupby(self._chunks))

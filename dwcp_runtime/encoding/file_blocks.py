@@ -154,7 +154,27 @@ def read_blocks(
 
 def file_digests(path: Path, block_size: int) -> bytes:
     """Return the concatenated digests of all blocks of a file. Raises OSError if it cannot be read."""
-    return b"".join(block.digest for block in read_blocks(path, block_size))
+    file = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        return b"".join(_digest_runs(file, block_size))
+    finally:
+        os.close(file)
+
+
+def _digest_runs(file: int, block_size: int) -> Iterator[bytes]:
+    """Yield the digest of each block with data, and the digests of each hole in one piece."""
+    size, buffer = os.fstat(file).st_size, page_buffer(block_size)
+    index, blocks, may_be_hole = 0, -(-size // block_size), True
+    while index < blocks:
+        # The last block is always read, because it may be short, and to detect a truncation.
+        stored = min(next_data_block(file, index, size, block_size), blocks - 1) if may_be_hole else index
+        yield zero_digest(block_size) * (stored - index)
+        content = buffer[: min(block_size, size - stored * block_size)]
+        if not read_into(file, stored * block_size, content):
+            raise SourceChangedError(errno.EIO, "the file was truncated while it was being read")
+        may_be_hole = is_zero(content)
+        yield zero_digest(len(content)) if may_be_hole else digest(content)
+        index = stored + 1
 
 
 def file_root(file: int, *, on_progress: Callable[[int], None] = lambda done: None) -> bytes | None:

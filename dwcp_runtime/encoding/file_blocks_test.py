@@ -36,6 +36,9 @@ def test_holes_are_exactly_the_blocks_that_were_never_written(directory, size, w
             file.write(b"x")
     skipped = {number for first, count in holes_of(path) for number in range(first, first + count)}
     assert skipped == set(range(-(-size // BLOCK))) - {at // BLOCK for at in writes}
+    content = path.read_bytes()
+    expected = b"".join(digest(content[at : at + BLOCK]) for at in range(0, size, BLOCK))
+    assert file_blocks.file_digests(path, BLOCK) == expected
 
 
 @pytest.mark.parametrize("unsupported", [os.SEEK_DATA, os.SEEK_HOLE])

@@ -6,11 +6,13 @@ threads use it concurrently, and one lock guards its counters.
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from dwcp_runtime.encoding.block_digest import zero_digest
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
 from dwcp_runtime.transport.buffer_pool import GARBAGE_TRACKER
 from dwcp_runtime.transport.receive.journal import Record
@@ -22,6 +24,8 @@ the map.
 """
 
 _MAX_BYTES_PER_BLOCK: Final = 18
+
+_DURABLE_RUN: Final = re.compile(b"\x01+")
 
 
 class BlockMap:
@@ -60,7 +64,19 @@ class BlockMap:
         """Return the index and digest of each durable block, based on a snapshot of the durable flags."""
         return self._entries(bytes(self._durable))
 
-    def _entries(self, durable_flags: bytes) -> Iterator[tuple[int, bytes]]:
+    def durable_with_zero_runs(self) -> tuple[list[Run], Iterator[tuple[int, bytes]]]:
+        """Like `durable`, but return the full-sized blocks of zeros separately, as runs."""
+        flags = bytearray(self._durable)
+        runs = [
+            (match.start(), match.end() - match.start())
+            for start, count in self._digests.runs_with(zero_digest(self.block_size))
+            for match in _DURABLE_RUN.finditer(flags, start, start + count)
+        ]
+        for start, count in runs:
+            flags[start : start + count] = bytes(count)
+        return runs, self._entries(flags)
+
+    def _entries(self, durable_flags: bytes | bytearray) -> Iterator[tuple[int, bytes]]:
         index = durable_flags.find(1)
         while index >= 0:
             yield index, self._digests.get(index)

@@ -22,6 +22,7 @@ from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.lifetime import Lifetime
 from dwcp_runtime.transport.progress import BlockTally, Progress, State
+from dwcp_runtime.transport.receive import point_parts
 from dwcp_runtime.transport.receive.block_sink import BlockSink, StoreResult
 from dwcp_runtime.transport.receive.budgets import BufferQuota, DiskSpace
 from dwcp_runtime.transport.receive.image_indexer import ImageIndexer
@@ -35,6 +36,7 @@ from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
 from dwcp_runtime.transport.wire.limits import MAX_ENTRIES, MAX_OUTCOMES
+from dwcp_runtime.transport.wire.runs import Run
 
 SYNC_THRESHOLD_BYTES: Final = 64 << 20
 """Sync early once this many bytes have been written."""
@@ -188,8 +190,11 @@ class IncomingTransfer:
     async def _send_opened(self, staging: Staging) -> BlockIntake:
         """Prepare to store blocks, then send OPENED and the HAVE frames."""
         have, entries = staging.block_map.durable_blocks, staging.block_map.durable()
+        zero_runs: list[Run] = []
         if staging.has_baseline:
             have, entries = 0, iter(())
+        elif have and self._lists_zero_runs:
+            zero_runs, entries = await self._work.run(staging.block_map.durable_with_zero_runs)
         pages = self._pages = KnownPages(staging, self._shared.images.inventory)
         await self._work.run(pages.open_baseline, self._offered_baseline)
         sink = BlockSink(staging, baseline=pages.baseline)
@@ -212,9 +217,17 @@ class IncomingTransfer:
             )
         )
         self._resumed_bytes = staging.block_map.durable_bytes
+        for first in range(0, len(zero_runs), MAX_ENTRIES):
+            await self._connection.send(frames.HaveZeros(runs=zero_runs[first : first + MAX_ENTRIES]))
         while batch := list(islice(entries, MAX_ENTRIES)):
             await self._connection.send(frames.Have(entries=batch))
         return intake
+
+    @property
+    def _lists_zero_runs(self) -> bool:
+        """A VM's disk starts as the previous one, so all its blocks are listed, and most may be holes."""
+        is_supported = Capability.ZERO_RUNS in self._connection.agreement.capabilities
+        return is_supported and point_parts.is_part(self._connection, self._request)
 
     async def _read_control_frames(self, staging: Staging, intake: BlockIntake) -> None:
         """Handle frames from the control connection until cancelled."""

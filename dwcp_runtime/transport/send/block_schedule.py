@@ -22,6 +22,7 @@ from dwcp_runtime.transport.wire.runs import Run
 
 _PENDING, _TAKEN, _SENT, _DURABLE = range(4)
 _PENDING_RUN: Final = re.compile(b"\0+")
+_UNSENT_RUN: Final = re.compile(b"\0+")
 _NOT_DURABLE_RUN: Final = re.compile(b"[^\3]+")
 
 _ALL_PENDING: Final = bytes(_DURABLE if state == _DURABLE else _PENDING for state in range(256))
@@ -131,6 +132,11 @@ class BlockSchedule:
 
     def was_sent(self, index: int) -> bool:
         return bool(self._ever_sent[index])
+
+    def never_sent(self, start: int, count: int) -> list[Run]:
+        """Return the parts of a run that no stream has sent."""
+        spans = (match.span() for match in _UNSENT_RUN.finditer(self._ever_sent, start, start + count))
+        return [(first, end - first) for first, end in spans]
 
     @_synchronized
     def take(self) -> int | None:

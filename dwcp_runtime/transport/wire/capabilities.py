@@ -52,6 +52,8 @@ class Capability(IntFlag):
     """
     SYNC_REPORTS = 131072
     """A host may report why it could not send a recovery point."""
+    ZERO_RUNS = 262144
+    """The receiver may list the all-zero blocks that it has as runs, instead of one digest for each."""
 
 
 SINGLE_FILE: Final = (

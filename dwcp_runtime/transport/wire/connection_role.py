@@ -70,6 +70,7 @@ ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
     | _types(
         frames.Opened,
         frames.Have,
+        frames.HaveZeros,
         frames.Answer,
         frames.Durable,
         frames.Resend,

@@ -279,7 +279,7 @@ class Opened(Frame):
     streams: int
     """The number of data connections allowed."""
     have: int = 0
-    """The number of blocks that the following HAVE frames list."""
+    """The number of blocks that the following HAVE and HAVE_ZEROS frames list."""
     inventory_pages: int = 0
     """The number of pages that a QUERY can match."""
     baseline_known: bool = False
@@ -299,6 +299,17 @@ class Have(Frame):
     def __post_init__(self) -> None:
         _check_range("number of entries", len(self.entries), 1, limits.MAX_ENTRIES)
         _check_range("index", max(self.entries)[0], 0, limits.MAX_INDEX - 1)
+
+
+@frame(0x43, trailing=rows_field("runs", "QQ"), needs=Capability.ZERO_RUNS)
+class HaveZeros(Frame):
+    """Receiver: like HAVE, for runs (start, count) of full-sized blocks that are all zeros."""
+
+    runs: Sequence[tuple[int, int]]
+
+    def __post_init__(self) -> None:
+        _check_range("number of runs", len(self.runs), 1, limits.MAX_ENTRIES)
+        _check_runs(*self.runs)
 
 
 @frame(0x1E, trailing=rows_field("runs", "QQ", 0), needs=Capability.POINTS)
