@@ -52,7 +52,9 @@ async def assert_still_works(receiver, image, tls):
     result = await send(source, receiver.port, "after.img", tls=tls)
     assert result.code == 0, result
     assert (receiver.directory / "after.img").read_bytes() == source.read_bytes()
-    assert not any("Traceback" in line or "Error(" in line for line in receiver.stderr), receiver.stderr
+    assert not any("Traceback" in line or "Error(" in line for line in receiver.error_lines), (
+        receiver.error_lines
+    )
 
 
 @pytest.mark.long(seconds=12)
