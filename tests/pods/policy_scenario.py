@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import cdk8s
-
 from charts_py import Manifests, RegionApp, load_region, render
 from charts_py.contract import names
 from charts_py.contract.access import ports
@@ -73,6 +71,9 @@ def _check_refused(region: DeployedRegion) -> None:
 def _check_allowed(region: DeployedRegion) -> None:
     allowed, unlisted = _client(region, ALLOWED), _client(region, UNLISTED)
     app = RegionApp(load_region(f"{ENVIRONMENT}/{REGION}", region.fleet.repository.root))
+    # Importing cdk8s starts Node.js, so it must follow `charts_py`, which selects the bundled version.
+    import cdk8s
+
     chart = cdk8s.Chart(app, "shop")
     app.core.consensus.allow_from(Manifests(chart, ALLOWED, [allowed]))
     policies = [each for _, each in render(chart) if each["kind"] == "NetworkPolicy"]
