@@ -21,7 +21,8 @@ def start_enforcer(supervisor: Supervisor, node: Node, cluster: ControlPlane) ->
     `kubectl port-forward`, so their connections are exempt. Their DWCP connections are not: those stand for
     hosts and other regions, which only the gateway's policy may admit.
     """
-    from_tests = ("-s", BRIDGE_ADDRESS, "-p", "tcp", "!", "--dport", str(ports.DWCP_TRANSPORT.number))
+    # kube-proxy gives a client's connection to a Service the address of the node that forwards it.
+    from_tests = ("-s", f"{BRIDGE_ADDRESS}/24", "-p", "tcp", "!", "--dport", str(ports.DWCP_TRANSPORT.number))
     iptables = (*node.enter, "iptables", "--wait")
     run(
         [
