@@ -49,29 +49,29 @@ def write_sparse(file: int, data: memoryview, offset: int) -> None:
         write_all(file, data[begin:end], offset + begin)
 
 
-def write_changed_pages(file: int, data: memoryview, file_offset: int) -> None:
+def write_changed_pages(file: int, data: memoryview, offset: int) -> None:
     """Write only the pages of `data` that differ from the file's, and deallocate those that became zeros.
 
     In a cloned file, the other pages keep sharing their disk space with the original.
     """
     old = _old_content.view(len(data))
     try:
-        is_readable = os.preadv(file, [old], file_offset) == len(data)
+        is_readable = os.preadv(file, [old], offset) == len(data)
     except OSError:
         # Overwriting is the repair for an unreadable sector.
         is_readable = False
     if not is_readable:
-        write_all(file, data, file_offset)
+        write_all(file, data, offset)
         return
     zeros = bytes(PAGE)
 
-    def compare(offset: int) -> tuple[bool, bool]:
-        page = data[offset : offset + PAGE].tobytes()
-        return page != old[offset : offset + PAGE].tobytes(), page == zeros
+    def compare(page_offset: int) -> tuple[bool, bool]:
+        page = data[page_offset : page_offset + PAGE].tobytes()
+        return page != old[page_offset : page_offset + PAGE].tobytes(), page == zeros
 
     for (has_changed, is_zero), pages in groupby(range(0, len(data), PAGE), compare):
         offsets = list(pages)
-        run, start = data[offsets[0] : offsets[-1] + PAGE], file_offset + offsets[0]
+        run, start = data[offsets[0] : offsets[-1] + PAGE], offset + offsets[0]
         if has_changed and not (is_zero and punch_hole(file, start, len(run))):
             write_all(file, run, start)
 
