@@ -109,6 +109,7 @@ def _read_members(
     # Bind these to locals to save lookups, because there may be millions of files.
     pack, is_file, read, time = _MEMBER.pack, stat.S_IFREG, extended_attributes.read, clamp_file_time
     add, record = members.append, records.append
+    user, group, owner = -1, -1, b""
     for member in listed:
         name = member.name
         path = prefix + name
@@ -130,6 +131,9 @@ def _read_members(
             continue
         extended = read(path)
         add((name, status, extended))
+        if status.st_uid != user or status.st_gid != group:
+            user, group = status.st_uid, status.st_gid
+            owner = label(user, group)
         encoded = name.encode("utf-8", "surrogateescape")
         record(
             b"%b\0%b\0%b\0%b\0%b"
@@ -137,7 +141,7 @@ def _read_members(
                 pack(len(encoded), mode, size, time(status.st_mtime_ns), status.st_rdev),
                 encoded,
                 link_target,
-                label(status.st_uid, status.st_gid),
+                owner,
                 extended,
             )
         )

@@ -10,8 +10,7 @@ from dwcp_runtime.transport.target_name import RECOVERY_POINTS_DIR
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.transport.wire.frame_decoder import FrameArrived
-from dwcp_runtime.transport.wire.frames import Changes, Open, Ping, Pong
+from dwcp_runtime.transport.wire.frames import Changes, Open
 
 
 def is_part(connection: FrameConnection, request: Open) -> bool:
@@ -36,30 +35,3 @@ async def begin(connection: FrameConnection, request: Open) -> BaselineChanges |
             ErrorCode.TIMEOUT, f"no CHANGES frame arrived within {HANDSHAKE_TIMEOUT_SECONDS:g} s"
         ) from error
     return BaselineChanges(root=request.baseline, runs=changes.runs)
-
-
-async def wait_for_next(connection: FrameConnection) -> Open | None:
-    """Return the OPEN of the next part, or None if none arrives."""
-    try:
-        async with asyncio.timeout(HANDSHAKE_TIMEOUT_SECONDS):
-            while (event := await connection.receive()) is not None:
-                match event:
-                    case FrameArrived(frame=Open() as request) if is_part(connection, request):
-                        return request
-                    case FrameArrived(frame=Ping(nonce=nonce)):
-                        await connection.send(Pong(nonce=nonce))
-                    case FrameArrived(frame=frame) if not isinstance(frame, Open):
-                        # This frame was in flight when the previous part completed.
-                        pass
-                    case _:
-                        raise DwcpError(
-                            ErrorCode.MALFORMED,
-                            "only the parts of a recovery point can reuse a control connection",
-                        )
-    except TimeoutError:
-        pass
-    except DwcpError as error:
-        # Losing an idle connection loses no data.
-        if error.code is not ErrorCode.CLOSED:
-            raise
-    return None

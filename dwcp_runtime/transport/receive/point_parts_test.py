@@ -5,7 +5,8 @@ import pytest
 from dwcp_runtime.encoding.block_digest import digest, root
 from dwcp_runtime.transport.connection.channel import PlainChannel
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
-from dwcp_runtime.transport.receive.point_parts import wait_for_next
+from dwcp_runtime.transport.receive.connection_reuse import wait_for_next
+from dwcp_runtime.transport.receive.point_parts import is_part
 from dwcp_runtime.transport.wire.capabilities import ALL, Agreement
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
 from dwcp_runtime.transport.wire.errors import DwcpError
@@ -114,5 +115,5 @@ async def test_connection_lost_between_two_parts_is_not_an_error():
     connection = FrameConnection(PlainChannel(left), agreement, ConnectionRole.POINT_FROM_SENDER)
     right.sendall(encode(part("vda", 1))[:20])
     right.close()
-    assert await wait_for_next(connection) is None
+    assert await wait_for_next(connection, is_part) is None
     connection.channel.close()

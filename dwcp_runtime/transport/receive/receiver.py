@@ -27,6 +27,7 @@ from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query import renewal, sync_report
 from dwcp_runtime.transport.receive import point_parts
 from dwcp_runtime.transport.receive.budgets import DiskSpace, MemoryBudget
+from dwcp_runtime.transport.receive.connection_reuse import is_bundle_in_series, wait_for_next
 from dwcp_runtime.transport.receive.file_system import disk_error
 from dwcp_runtime.transport.receive.image_indexer import ImageIndexer
 from dwcp_runtime.transport.receive.incoming import IncomingTransfer, SharedResources
@@ -246,7 +247,14 @@ class Receiver:
                 while part is not None:
                     changes = await point_parts.begin(connection, part)
                     await self._run_transfer(connection, part, peer, point_handler, changes)
-                    part = await point_parts.wait_for_next(connection)
+                    part = await wait_for_next(connection, point_parts.is_part)
+            case FrameArrived(frame=Open() as request) if is_bundle_in_series(connection, request):
+                bundle: Open | None = request
+                while bundle is not None:
+                    # The decoder resets the role at every UNPACK.
+                    connection.decoder.set_role(ConnectionRole.BUNDLES_FROM_SENDER)
+                    await self._run_transfer(connection, bundle, peer, point_handler)
+                    bundle = None if self._draining else await wait_for_next(connection, is_bundle_in_series)
             case FrameArrived(frame=Open() as request):
                 await self._run_transfer(connection, request, peer, point_handler)
             case FrameArrived(stream=stream, frame=Attach() as attach):

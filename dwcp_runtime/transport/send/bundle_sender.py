@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from blake3 import blake3
 
@@ -15,12 +16,18 @@ from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, En
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.send.changes import Change, ChangeLog
 from dwcp_runtime.transport.send.combined_progress import CombinedProgress
+from dwcp_runtime.transport.send.connections import ControlConnectionCache
 from dwcp_runtime.transport.send.listing import LINKS, Listing, LocalEntry, SkippedEntry
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode, UnsupportedByPeerError
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, Outcome, StoreFlags
+
+SMALL_BUNDLE_BYTES: Final = 1 << 20
+"""A bundle of up to this size is sent on the control connection, because opening a data connection would take
+longer than sending the bundle.
+"""
 
 BundleItem = tuple[LocalEntry, bytes]
 """An entry to put in a bundle, and its content."""
@@ -53,6 +60,9 @@ class BundleSender:
         self.supports_links = True
         self.touched: set[bytes] = set()
         """Directories whose modification time has changed because a member changed."""
+        self.connections = ControlConnectionCache()
+        """Holds the control connection between bundles. The caller closes it after the last bundle."""
+        self._supports_reuse = True
         self._request = request
         self._listing = listing
         self._dry_run = dry_run
@@ -152,16 +162,22 @@ class BundleSender:
         # The stage is named after its bundle, so a retry finds it and other bundles use other stages.
         names_digest = blake3(b"\0".join([entry.name for entry, _ in entries])).hexdigest(length=4)
         with _bundle_file(entries, flags) as path:
+            size = path.stat().st_size
+            # Only data connections are paced.
+            is_limited = self._request.rate_limit or self._request.current_rate_limit()
             request = replace(
-                self._request.with_streams_for(path.stat().st_size),
+                self._request.with_streams_for(size),
                 path=path,
                 served_root=None,
                 name=f"{self._request.name} ({names_digest})",
                 is_bundle=True,
                 needs=needs | self._request.needs,
                 store_flags=NO_STORE_FLAGS,
+                connection_cache=self.connections,
+                use_control_connection=self._supports_reuse and size <= SMALL_BUNDLE_BYTES and not is_limited,
             )
             sender = await self.run(request, carries_content=carries_content)
+        self._supports_reuse &= sender.can_reuse_connection
         if sender.error is not None:
             raise sender.error
         outcomes: EntryOutcomes = []

@@ -56,7 +56,7 @@ class ControlConnection(FrameConnection):
 
 
 class ControlConnectionCache:
-    """Keeps at most one control connection open between the parts of a recovery point."""
+    """Keeps at most one control connection open between bundles, or between the parts of a recovery point."""
 
     def __init__(self) -> None:
         self._cached: ControlConnection | None = None
@@ -78,6 +78,12 @@ class ControlConnectionCache:
             cached.channel.close()
             return None
         return cached
+
+    def abort(self) -> None:
+        """Close the stored connection without waiting for the receiver."""
+        cached, self._cached = self._cached, None
+        if cached is not None:
+            cached.channel.close()
 
     async def close(self) -> None:
         """Close the stored connection after the last transfer."""

@@ -179,6 +179,13 @@ class MultiFileSender:
 
     async def _run(self) -> None:
         try:
+            await self._synchronize()
+            await self._bundles.connections.close()
+        finally:
+            self._bundles.connections.abort()
+
+    async def _synchronize(self) -> None:
+        try:
             await self._send_all(self._sources)
             if self._max_deletes is not None:
                 await self._remove(self._removal.limited(self._max_deletes))

@@ -85,12 +85,12 @@ class SendRequest:
     points.
     """
     connection_cache: ControlConnectionCache | None = None
-    """Provides a control connection to reuse, and takes it back afterwards. Used for the parts of recovery
-    points.
+    """Provides a control connection to reuse, and takes it back afterwards. Used for bundles and the parts
+    of recovery points.
     """
     use_control_connection: bool = False
     """Send the blocks on the control connection, because they are too few for a data connection. Used for the
-    parts of recovery points.
+    parts of recovery points, and for bundles if the receiver supports REUSE.
     """
     needs: Capability = NONE
     """Capabilities that the receiver must have, or nothing is sent. Checking them costs a round trip."""

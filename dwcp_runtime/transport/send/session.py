@@ -34,7 +34,7 @@ from dwcp_runtime.transport.send.resume_by_content import compare_existing_block
 from dwcp_runtime.transport.send.steering import SendSteering
 from dwcp_runtime.transport.send.stream_supervisor import StreamSupervisor
 from dwcp_runtime.transport.wire import frames
-from dwcp_runtime.transport.wire.capabilities import Capability
+from dwcp_runtime.transport.wire.capabilities import Agreement, Capability
 from dwcp_runtime.transport.wire.errors import (
     BundlesUnsupportedError,
     DwcpError,
@@ -97,6 +97,8 @@ class SendSession:
         """Set when the receiver has published the file."""
         self.outcomes: list[tuple[int, Outcome, bytes]] = []
         """The receiver's results for the entries of a bundle."""
+        self.can_reuse_connection = True
+        """False if the receiver accepts neither blocks nor another transfer on this control connection."""
         self._request = request
         self._source = source
         self._file = file
@@ -178,9 +180,8 @@ class SendSession:
                     await self._exchange(connection, opened)
                 except ExceptionGroup as group:
                     raise first_error(group) from None
-                if self._request.connection_cache is not None and self._request.connection_cache.put(
-                    connection
-                ):
+                cache = self._request.connection_cache
+                if cache is not None and self.can_reuse_connection and cache.put(connection):
                     self._channel = None
                 else:
                     await connection.channel.close_gracefully()
@@ -195,7 +196,9 @@ class SendSession:
             self._request.connection_cache is not None
             and (cached := self._request.connection_cache.take()) is not None
         ):
-            self._connection, self._channel = cached, cached.channel
+            self._channel = cached.channel
+            self._check_agreement(cached.agreement)
+            self._connection = cached
             self._steering.on_connected(cached.channel.sock)
             await self._open(cached)
             return cached
@@ -207,6 +210,15 @@ class SendSession:
         agreement = await negotiate(channel, self._request.offer, initiator=True, first=early_open)
         if early_open is None and Capability.BUNDLES not in agreement.capabilities:
             raise BundlesUnsupportedError(self._request.peer)
+        self._check_agreement(agreement)
+        self.can_reuse_connection = not self._request.is_bundle or Capability.REUSE in agreement.capabilities
+        connection = self._connection = ControlConnection(channel, agreement, name=self._request.peer)
+        if early_open is None:
+            await self._open(connection)
+        return connection
+
+    def _check_agreement(self, agreement: Agreement) -> None:
+        """Raise an error if the receiver lacks a required capability or needs smaller blocks."""
         if self._request.needs not in agreement.capabilities:
             raise UnsupportedByPeerError(
                 ErrorCode.VERSION,
@@ -214,12 +226,8 @@ class SendSession:
                 "it",
             )
         if agreement.max_block < self._file.block_size:
-            # OPEN was sent before the limit was known, and the receiver has rejected it.
+            # If OPEN was sent before the limit was known, the receiver has rejected it.
             raise BlockSizeTooLargeError(agreement.max_block)
-        connection = self._connection = ControlConnection(channel, agreement, name=self._request.peer)
-        if early_open is None:
-            await self._open(connection)
-        return connection
 
     async def _open(self, connection: ControlConnection) -> None:
         opening = encode(self._open_frame())
@@ -298,7 +306,7 @@ class SendSession:
                 start(self._read_pipe(self._source, feed))
             if self._known_pages is not None:
                 start(self._known_pages.run())
-            if self._request.use_control_connection:
+            if self._request.use_control_connection and self.can_reuse_connection:
                 start(self._send_on_control_connection(connection, feed))
             else:
                 start(self.streams.run(connection, opened, feed, start))

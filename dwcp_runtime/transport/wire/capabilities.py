@@ -54,6 +54,8 @@ class Capability(IntFlag):
     """A host may report why it could not send a recovery point."""
     ZERO_RUNS = 262144
     """The receiver may list the all-zero blocks that it has as runs, instead of one digest for each."""
+    REUSE = 524288
+    """Bundles may follow each other on one control connection, which may also carry their blocks."""
 
 
 SINGLE_FILE: Final = (

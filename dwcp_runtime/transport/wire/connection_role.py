@@ -18,6 +18,7 @@ class ConnectionRole(Enum):
     CONTROL_FROM_SENDER = "the control connection, from the sender"
     CONTROL_FROM_RECEIVER = "the control connection, from the receiver"
     POINT_FROM_SENDER = "the control connection of a recovery point, from the sender"
+    BUNDLES_FROM_SENDER = "the control connection of a series of bundles, from the sender"
     DATA_FROM_SENDER = "a data connection, from the sender"
     DATA_FROM_RECEIVER = "a data connection, from the receiver"
     REQUEST_FROM_SENDER = "the request connection, from the sender"
@@ -66,6 +67,7 @@ ALLOWED_FRAMES: Final[dict[ConnectionRole, frozenset[int]]] = {
     ConnectionRole.POINT_FROM_SENDER: _SENDER_CONTROL_FRAMES
     | _BLOCK_FRAMES
     | _types(frames.Open, frames.Changes, frames.Review),
+    ConnectionRole.BUNDLES_FROM_SENDER: _SENDER_CONTROL_FRAMES | _BLOCK_FRAMES | _types(frames.Unpack),
     ConnectionRole.CONTROL_FROM_RECEIVER: _COMMON_FRAMES
     | _types(
         frames.Opened,
