@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.contract.access import ports
 from charts_py.contract.version import VERSION
 from dwcp_runtime.api.auth.tokens import Role
 from tests.e2e.argo import start_argo
@@ -33,6 +34,17 @@ TIMEOUT_SECONDS: Final = 600
 
 DEPLOY_STEP = "the earlier release runs a region with three etcd members, and stores keys and recovery points"
 UPGRADE_STEP = f"the upgrade guide moves all pods to {VERSION}, and no acknowledged write is lost"
+
+_HOST_POLICY: Final = {
+    "apiVersion": "networking.k8s.io/v1",
+    "kind": "NetworkPolicy",
+    "metadata": {"name": "allow-hosts", "namespace": names.NAMESPACE},
+    "spec": {
+        "podSelector": {"matchLabels": {"app": names.DWCP}},
+        "ingress": [{"ports": [{"port": ports.DWCP_TRANSPORT.number}]}],
+    },
+}
+"""Release 3.0.0 generates no policy that admits hosts to a region without peers."""
 
 
 @dataclass(kw_only=True)
@@ -74,6 +86,7 @@ def _deploy_previous(cluster: Cluster, crds: CrdSet, report: Report, previous: P
     region = DeployedRegion(cluster=cluster, fleet=fleet, argo=argo, log=report.log)
     run([_program(previous, "novacron"), "synth", "--root", fleet.repository.root])
     deploy(region, fleet.git.push("Describe our region"), load_balancer=True)
+    cluster.kubectl.apply([_HOST_POLICY])
     consensus.wait_for_voters(region)
     consensus.put(region, "before-upgrade", b"stored")
     (version,) = re.findall(r"^version: (\S+)", (fleet.repository.root / FILE).read_text(), re.MULTILINE)
@@ -141,6 +154,7 @@ def _upgrade(upgrade: Upgrade) -> str:
         region.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", fleet.argocd_settings)
         region.wait_for_revision(revision, seconds=TIMEOUT_SECONDS)
         wait_for_version(region, VERSION)
+    region.kubectl("delete", "networkpolicy", "allow-hosts", "-n", names.NAMESPACE)
     return revision
 
 

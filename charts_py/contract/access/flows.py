@@ -181,7 +181,7 @@ FLOWS: Final[tuple[Flow, ...]] = (
         Flow(sender, "peer-regions", (ports.DWCP_TRANSPORT,), "transfers to other regions")
         for sender in AGENTS
     ),
-    Flow("peer-regions", DWCP, (ports.DWCP_TRANSPORT,), "transfers from other regions"),
+    Flow("peer-regions", DWCP, (ports.DWCP_TRANSPORT,), "transfers from other regions and from hosts"),
     Flow(
         POSTGRESQL,
         POSTGRESQL,

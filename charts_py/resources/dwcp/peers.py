@@ -12,15 +12,19 @@ from charts_py.contract.settings.dwcp import Host, Peer
 ANYWHERE: Final = ("0.0.0.0/0", "::/0")
 
 
+def senders(region: Region) -> tuple[Peer | Host, ...]:
+    """Return the peer regions and hosts that connect to the region's gateway."""
+    return (*region.peers, *region.store.hosts, *region.vm_hosts)
+
+
 def sender_cidrs(region: Region) -> list[str]:
     """Return the sorted CIDRs from which peer regions and hypervisor hosts connect.
 
     The list is empty if there are no senders, or if any sender has no CIDRs configured.
     """
-    senders: tuple[Peer | Host, ...] = (*region.peers, *region.store.hosts, *region.vm_hosts)
-    if not all(sender.cidrs for sender in senders):
+    if not all(sender.cidrs for sender in senders(region)):
         return []
-    return sorted({cidr for sender in senders for cidr in sender.cidrs})
+    return sorted({cidr for sender in senders(region) for cidr in sender.cidrs})
 
 
 def gateway_port(peer: Peer) -> int:

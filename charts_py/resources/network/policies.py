@@ -87,7 +87,9 @@ def _flow_applies(region: Region, flow: Flow, workloads: Collection[Workload]) -
         return False
     if "object-stores" in ends and not postgresql_archive.store_ports(region):
         return False
-    return not ("peer-regions" in ends and not region.peers)
+    if flow.source == "peer-regions":
+        return bool(peers.senders(region))
+    return flow.target != "peer-regions" or bool(region.peers)
 
 
 def _third_party_pods(region: Region) -> dict[ExternalPeer, tuple[str, str, str, dict[str, str]]]:

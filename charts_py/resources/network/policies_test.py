@@ -8,7 +8,7 @@ from charts_py.contract.access.flows import FLOWS, Workload
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import PodAdditions, Pods
 from charts_py.contract.settings.databases import Postgresql, Redis
-from charts_py.contract.settings.dwcp import Dwcp, Networking, Peer
+from charts_py.contract.settings.dwcp import Dwcp, Host, Networking, Peer
 from charts_py.contract.settings.platform import Backup, Bucket, Monitoring, ServiceMesh, Traces
 from charts_py.resources.network import policies as network_policies
 from tests.lab import lab
@@ -165,3 +165,14 @@ def test_in_cluster_proxy_is_allowed_by_namespace_selector():
 def test_invalid_proxy_url_adds_no_policy(value: str):
     region = replace(ARCHIVED, pods=Pods(env={"HTTPS_PROXY": value}))
     assert len(network_policies.manifests(region)) == len(network_policies.manifests(ARCHIVED))
+
+
+@pytest.mark.parametrize(("cidrs", "allowed"), [(("192.0.2.0/24",), {"192.0.2.0/24"}), ((), {"0.0.0.0/0"})])
+def test_hosts_reach_the_gateway_of_a_region_without_peers(cidrs, allowed):
+    def external_sources(region):
+        rules = policy("novacron-dwcp-network", region)["ingress"]
+        return {peer["ipBlock"]["cidr"] for rule in rules for peer in rule["from"] if "ipBlock" in peer}
+
+    with_host = replace(LAB, store=replace(LAB.store, hosts=(Host(name="kvm-1", cidrs=cidrs),)))
+    assert (LAB.peers, external_sources(LAB)) == ((), set())
+    assert external_sources(with_host) - {"::/0"} == allowed
