@@ -51,7 +51,7 @@ def manifests(region: Region) -> list[Manifest]:
     objects: list[Manifest] = []
     hosts = dns.api_hosts(region)
     if hosts:
-        objects += [_gateway(region, name, host) for name, host in hosts.items()]
+        objects += [_gateway(region, name, hosts) for name in hosts]
         objects.append(_virtual_service(region, hosts))
     new_version = api_rollout.new_version_service(region)
     objects += [
@@ -80,30 +80,35 @@ def max_ejection_percent(nodes: int) -> int:
     return (nodes - 1) // 2 * 100 // nodes
 
 
-def _gateway(region: Region, name: str, public_host: str) -> Manifest:
+def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
+    """Return the Gateway for one of `hosts`, which maps Gateway names to host names.
+
+    All hosts share a certificate and an address, so a browser reuses one HTTP/2 connection for them. An HTTPS
+    server responds with 404 to the hosts of another server, so a single server has all hosts. It belongs to
+    the Gateway that external-dns ignores, if there is one.
+    """
     # The `./` prefix lets only routes in this namespace bind to the host.
-    hosts = [f"./{public_host}"]
+    https = {
+        "port": {"number": 443, "name": "https", "protocol": "HTTPS"},
+        "tls": {
+            "mode": "SIMPLE",
+            "credentialName": region.service_mesh.gateway_secret,
+            "minProtocolVersion": "TLSV1_2",
+        },
+        "hosts": [f"./{host}" for host in hosts.values()],
+    }
+    redirect = {
+        "port": {"number": 80, "name": "http", "protocol": "HTTP"},
+        "tls": {"httpsRedirect": True},
+        "hosts": [f"./{hosts[name]}"],
+    }
+    terminates_tls = name == names.API_SHARED or names.API_SHARED not in hosts
     return _object(
         "Gateway",
         name,
         {
             "selector": {"istio": region.service_mesh.gateway},
-            "servers": [
-                {
-                    "port": {"number": 443, "name": "https", "protocol": "HTTPS"},
-                    "tls": {
-                        "mode": "SIMPLE",
-                        "credentialName": region.service_mesh.gateway_secret,
-                        "minProtocolVersion": "TLSV1_2",
-                    },
-                    "hosts": hosts,
-                },
-                {
-                    "port": {"number": 80, "name": "http", "protocol": "HTTP"},
-                    "tls": {"httpsRedirect": True},
-                    "hosts": hosts,
-                },
-            ],
+            "servers": [https, redirect] if terminates_tls else [redirect],
         },
         # external-dns would point the shared name at this region only.
         annotations=dns.IGNORE_ANNOTATIONS if name == names.API_SHARED else None,

@@ -7,9 +7,10 @@ import pytest
 from charts_py.contract import names
 from charts_py.contract.region import Region
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES, quorum
-from charts_py.contract.settings.platform import ServiceMesh
+from charts_py.contract.settings.platform import Dns, ServiceMesh, SharedName
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources.mesh import traffic as mesh_traffic
+from charts_py.resources.network import dns
 from tests.lab import lab
 
 INTERNAL = lab(service_mesh=ServiceMesh(enabled=True))
@@ -18,6 +19,25 @@ PUBLIC = replace(INTERNAL, api=Api(host="api.lab.example"))
 
 def specs(region: Region) -> dict[tuple[str, str], dict[str, Any]]:
     return {(obj["kind"], obj["metadata"]["name"]): obj["spec"] for obj in mesh_traffic.manifests(region)}
+
+
+@pytest.mark.parametrize("shared", [None, "api.example"])
+def test_one_https_server_has_all_hosts_and_external_dns_sees_only_the_regional_host(
+    shared: str | None,
+) -> None:
+    name = SharedName(host=shared, health_check="0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01") if shared else None
+    region = replace(PUBLIC, dns=Dns(provider="route53", shared=name))
+    gateways = [each for each in mesh_traffic.manifests(region) if each["kind"] == "Gateway"]
+    servers = [server for each in gateways for server in each["spec"]["servers"]]
+    hosts = [f"./{host}" for host in ("api.lab.example", shared) if host]
+    assert [each["hosts"] for each in servers if each["port"]["protocol"] == "HTTPS"] == [hosts]
+    assert [host for each in servers if each["tls"].get("httpsRedirect") for host in each["hosts"]] == hosts
+    (published,) = (
+        each
+        for each in gateways
+        if not dns.IGNORE_ANNOTATIONS.items() <= each["metadata"].get("annotations", {}).items()
+    )
+    assert {host for server in published["spec"]["servers"] for host in server["hosts"]} == {hosts[0]}
 
 
 def test_write_is_retried_only_if_it_never_reached_a_server() -> None:

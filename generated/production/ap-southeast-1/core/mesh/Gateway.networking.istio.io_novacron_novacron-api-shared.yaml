@@ -28,6 +28,7 @@ spec:
       credentialName: novacron-api-public-tls
       minProtocolVersion: TLSV1_2
     hosts:
+    - ./api.ap-southeast-1.novacron.example
     - ./api.novacron.example
   - port:
       number: 80

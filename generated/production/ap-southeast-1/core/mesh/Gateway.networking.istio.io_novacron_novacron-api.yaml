@@ -18,16 +18,6 @@ spec:
     istio: ingressgateway
   servers:
   - port:
-      number: 443
-      name: https
-      protocol: HTTPS
-    tls:
-      mode: SIMPLE
-      credentialName: novacron-api-public-tls
-      minProtocolVersion: TLSV1_2
-    hosts:
-    - ./api.ap-southeast-1.novacron.example
-  - port:
       number: 80
       name: http
       protocol: HTTP
