@@ -91,6 +91,9 @@ _KUBERNETES = {"version_package": "k8s.io/component-base/version"}
 _PROMETHEUS = "github.com/prometheus/prometheus"
 # Omit the service discovery clients for about thirty cloud providers, which are half of the build.
 _NO_SERVICE_DISCOVERY = {"tags": ("remove_all_sd",)}
+_ISTIO = "istio.io/istio"
+# The tags with which Istio builds istiod and istioctl.
+_ISTIO_TAGS = {"tags": ("vtprotobuf", "disable_pgv")}
 _VELERO = "github.com/vmware-tanzu/velero"
 _SECCOMP = ("gcc", "libc6-dev", "libseccomp-dev", "pkg-config")
 # Argo CD is a single binary that selects its component by the name under which it is invoked.
@@ -142,6 +145,9 @@ TOOLS_BY_NAME = {
         _tool("helm", "helm", "helm.sh/helm/v3"),
         _tool("registry", "registry", "github.com/distribution/distribution/v3"),
         _tool("cosign", "cosign", "github.com/sigstore/cosign/v3"),
+        _tool("istioctl", "istio", _ISTIO, main="/istioctl/cmd/istioctl", **_ISTIO_TAGS),
+        _tool("pilot-discovery", "istio", _ISTIO, main="/pilot/cmd/pilot-discovery", **_ISTIO_TAGS),
+        _tool("pilot-agent", "istio", _ISTIO, main="/pilot/cmd/pilot-agent", **_ISTIO_TAGS),
     )
 }
 
@@ -156,7 +162,10 @@ GROUPS = {
     "e2e": (*_CONTROL_PLANE, "etcd", "kwok", "redis-server", "argocd", "rollouts-controller", "helm"),
     "delivery": ("kubectl", "redis-server", "argocd"),
     "publishing": ("registry", "cosign"),
-    "long-tests": ("promtool", "prometheus", "kubectl", "helm"),
+    "long-tests": (
+        *("promtool", "prometheus", "kubectl", "kube-apiserver", "helm"),
+        *("istioctl", "pilot-discovery", "pilot-agent"),
+    ),
     "recovery": (
         *(*_CONTROL_PLANE, "etcd", "etcdutl", "kwok"),
         *("versitygw", "velero", "velero-plugin-for-aws"),

@@ -1,0 +1,64 @@
+"""istioctl and istiod accept the manifests of every region, and reject deliberately broken ones."""
+
+import pytest
+
+from charts_py.contract import names
+from tests.e2e.kubectl import CommandError
+from tests.harness.processes import Supervisor
+from tests.istio.mesh import GATEWAY, containers_of, find, generated_objects, regions, start_mesh
+
+WITH_MESH = [path for path, region in regions().items() if region.service_mesh.enabled]
+PRODUCTION = regions()["production/us-east-1"]
+
+
+@pytest.fixture
+def supervisor():
+    with Supervisor() as processes:
+        yield processes
+
+
+@pytest.mark.long(seconds=30)
+@pytest.mark.parametrize("path", regions())
+def test_istioctl_analyze_reports_no_warning_for_region(supervisor, path):
+    mesh = start_mesh(supervisor, regions()[path])
+    mesh.load(generated_objects(regions()[path]))
+    assert mesh.analyze() == []
+
+
+@pytest.mark.long(seconds=30)
+def test_istioctl_analyze_reports_route_to_unknown_service(supervisor):
+    objects = generated_objects(PRODUCTION)
+    find(objects, "VirtualService", names.API)["spec"]["http"][0]["route"][0]["destination"]["host"] = "typo"
+    mesh = start_mesh(supervisor, PRODUCTION)
+    mesh.load(objects)
+    assert [finding.split()[0] for finding in mesh.analyze()] == ["IST0101"]
+
+
+@pytest.mark.long(seconds=30)
+@pytest.mark.parametrize("path", WITH_MESH)
+def test_istiod_injects_sidecars_and_rejects_nothing_in_region(supervisor, path):
+    mesh = start_mesh(supervisor, regions()[path])
+    pods = mesh.load(generated_objects(regions()[path]))
+    with_proxy = {name for name, pod in pods.items() if "istio-proxy" in containers_of(pod)}
+    assert with_proxy == {GATEWAY, names.API, names.CONSENSUS, names.OPERATOR}
+    with mesh.simulated_proxies(pods.values()):
+        assert mesh.rejections() == []
+        assert regions()[path].api.host in mesh.proxy_configuration(f"{GATEWAY}.{names.ISTIO_NAMESPACE}")
+
+
+@pytest.mark.long(seconds=20)
+def test_istiod_rejects_invalid_retry_condition_that_the_crd_allows(supervisor):
+    objects = generated_objects(PRODUCTION)
+    find(objects, "VirtualService", names.API)["spec"]["http"][0]["retries"]["retryOn"] = "typo"
+    with pytest.raises(CommandError, match=r"validation\.istio\.io.* denied the request.*typo"):
+        start_mesh(supervisor, PRODUCTION).load(objects)
+
+
+@pytest.mark.long(seconds=30)
+def test_istiod_reports_two_gateways_for_one_host(supervisor):
+    objects = generated_objects(PRODUCTION)
+    gateway = find(objects, "Gateway", names.API_SHARED)
+    duplicate = {**gateway, "metadata": {**gateway["metadata"], "name": "duplicate"}}
+    mesh = start_mesh(supervisor, PRODUCTION)
+    with mesh.simulated_proxies(mesh.load([*objects, duplicate]).values()):
+        assert any(each.startswith("pilot_total_rejected_configs") for each in mesh.rejections())
