@@ -5,11 +5,11 @@ members = ["https://member-0:9090", "https://member-1:9090", "https://member-2:9
 async with ConsensusClient(members, tls=Path("/etc/novacron-tls")) as client:
     revision = await client.put("vm/42/owner", b"node-7", if_revision=ABSENT)
 ```
-
-Start reading at `client.py`. `entries.py` and `errors.py` define its results and errors, and `lease.py` its
-leases. `member_pool.py` chooses a member for each request, and `wire.py` encodes requests and parses
-responses. `status.py` defines the status document that the consensus agents serve.
 """
+
+# Start reading at `client.py`. `entries.py` and `errors.py` define its results and errors, and `lease.py` its
+# leases. `member_pool.py` chooses a member for each request, and `wire.py` encodes requests and parses
+# responses. `status.py` defines the status document that the consensus agents serve.
 
 from dwcp_runtime.consensus_client.client import ConsensusClient
 from dwcp_runtime.consensus_client.entries import (
