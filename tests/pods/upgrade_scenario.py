@@ -171,7 +171,7 @@ def _check_data(upgrade: Upgrade) -> None:
     points: list[dict[str, Any]] = json.loads(_get(upgrade, f"/v1/vms/{VM}"))["points"]
     check_equal("recovery points", sorted(upgrade.contents), sorted(each["point"] for each in points))
     for name, content in upgrade.contents.items():
-        disk = _get(upgrade, f"/v1/vms/{VM}/points/{name}/vda.raw")
+        disk = _get(upgrade, f"/v1/vms/{VM}/points/{name}/vda")
         check_equal(f"the disk of {name} is unchanged", True, disk == content)
 
 
