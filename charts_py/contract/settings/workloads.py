@@ -261,8 +261,9 @@ class Store:
         "point count.",
         default_factory=History,
     )
-    scrub: Scrub = setting(
-        "Background verification of the stored recovery points, which detects bit rot.", default_factory=Scrub
+    scrub: Scrub | None = optional(
+        "Background verification of the stored recovery points, which detects bit rot.",
+        "enabled, with the default budget and interval",
     )
     recovery: Recovery = setting(
         "Failover plan for the VMs replicated to this region: their start order, and how often a test "

@@ -19,7 +19,7 @@ from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import to_plain_data
-from charts_py.contract.settings.dwcp import AgentConfig, History, Host, Peer, Recovery, Scrub
+from charts_py.contract.settings.dwcp import AgentConfig, History, Host, Peer, Recovery
 from charts_py.contract.settings.workloads import AgentVolume
 from charts_py.resources import certificates, pods
 from charts_py.resources.dwcp import agent_pod, host_network, peers
@@ -65,7 +65,7 @@ def agent_config(region: Region) -> AgentConfig:
         hosts=tuple(host.name for host in (*region.store.hosts, *region.vm_hosts)) or None,
         together=_host_groups(region.store.hosts) or None,
         history=region.store.history if region.store.history != History() else None,
-        scrub=region.store.scrub if region.store.scrub != Scrub() else None,
+        scrub=region.store.scrub,
         recovery=region.store.recovery if region.store.recovery != Recovery() else None,
     )
 

@@ -63,9 +63,6 @@ spec:
     history:
       keepHourly: 0
       keepWeekly: 0
-    scrub:
-      mibPerSecond: 32
-      intervalDays: 7
     recovery:
       order: []
   dwcp:

@@ -537,9 +537,6 @@ spec:
                         maximum: 365
                         description: Days between two verifications of a VM's recovery points. Verification is overdue after three intervals.
                         default: 7
-                    default:
-                      mibPerSecond: 32
-                      intervalDays: 7
                   recovery:
                     type: object
                     description: 'Failover plan for the VMs replicated to this region: their start order, and how often a test failover is due.'
@@ -584,9 +581,6 @@ spec:
                   history:
                     keepHourly: 0
                     keepWeekly: 0
-                  scrub:
-                    mibPerSecond: 32
-                    intervalDays: 7
                   recovery:
                     order: []
               dwcp:
