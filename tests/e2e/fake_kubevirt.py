@@ -187,9 +187,11 @@ class FakeKubeVirt:
                 snapshot.get("status") or {},
             )
             name, path = snapshot["metadata"]["name"], self._path("volumesnapshots", snapshot, SNAPSHOTS)
+            if source in self.stuck:
+                continue
             if snapshot["spec"].get("volumeSnapshotClassName", self.default_snapshot_class) is None:
                 self._cluster.request(f"{path}/status", {"status": {"error": {"message": NO_DEFAULT_CLASS}}})
-            elif "creationTime" not in status and source not in self.stuck:
+            elif "creationTime" not in status:
                 shutil.copyfile(self._disk_file(source), self.directory / f"snapshot-{name}")
                 self.events.append(f"cut {source}")
                 now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
