@@ -331,6 +331,9 @@ def _create_neighbor_objects(cluster: ControlPlane) -> list[Object]:
 def _neighbor_objects(cluster: ControlPlane) -> list[Object]:
     objects = cluster.kubectl.items("persistentvolumeclaims,volumesnapshots", "-n", VM_NAMESPACE)
     neighbors = [each for each in objects if each["metadata"]["name"] == NEIGHBOR_NAME]
+    for each in neighbors:
+        # Kubernetes sets this when it binds the PVC, which can happen after the first reading.
+        each["spec"].pop("volumeName", None)
     return [
         {"kind": each["kind"], "uid": each["metadata"]["uid"], "spec": each["spec"]} for each in neighbors
     ]
