@@ -16,7 +16,7 @@ from typing import Final
 
 import xxhash
 
-from dwcp_runtime.transport import extended_attributes
+from dwcp_runtime.transport import attribute_probe, extended_attributes
 from dwcp_runtime.transport.wire.limits import MAX_DETAIL, clamp_file_time
 
 _MEMBER: Final = struct.Struct(">HIQqQ")
@@ -109,10 +109,10 @@ def _read_members(
     # Bind these to locals to save lookups, because there may be millions of files.
     pack, is_file, read, time = _MEMBER.pack, stat.S_IFREG, extended_attributes.read, clamp_file_time
     add, record = members.append, records.append
+    has_no_attributes = attribute_probe.for_directory(descriptor)
     user, group, owner = -1, -1, b""
     for member in listed:
         name = member.name
-        path = prefix + name
         link_target = b""
         try:
             status = member.stat(follow_symlinks=False)
@@ -127,14 +127,14 @@ def _read_members(
                     link_target = os.fsencode(os.readlink(name, dir_fd=descriptor))
                 size = len(link_target)
         except OSError as error:
-            on_unreadable(path, error)
+            on_unreadable(prefix + name, error)
             continue
-        extended = read(path)
+        encoded = name.encode("utf-8", "surrogateescape")
+        extended = b"" if has_no_attributes(encoded) else read(prefix + name)
         add((name, status, extended))
         if status.st_uid != user or status.st_gid != group:
             user, group = status.st_uid, status.st_gid
             owner = label(user, group)
-        encoded = name.encode("utf-8", "surrogateescape")
         record(
             b"%b\0%b\0%b\0%b\0%b"
             % (
