@@ -6,6 +6,7 @@ import json
 import ssl
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -30,6 +31,11 @@ class JsonServer:
     ) -> None:
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+
+            def handle(self) -> None:
+                # A client may disconnect at any time, for example when its cluster shuts down.
+                with suppress(ConnectionError, ssl.SSLEOFError):
+                    super().handle()
 
             def do_GET(self) -> None:
                 request_body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
