@@ -110,7 +110,7 @@ def _run(command: list[str], seconds: float) -> str:
     try:
         result = subprocess.run(command, capture_output=True, text=True, timeout=seconds * 5 + _GRACE_SECONDS)
     except subprocess.TimeoutExpired:
-        raise MeasureError(f"{command[0]} did not end in time") from None
+        raise MeasureError(f"{command[0]} did not exit in time") from None
     if result.returncode:
         raise MeasureError(f"{' '.join(command)}: {result.stderr.strip() or result.stdout.strip()}")
     return result.stdout

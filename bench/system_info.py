@@ -25,7 +25,7 @@ class RunInfo:
     def describe(self, *extra_lines: str, command: str = "", cores_for: str = "") -> str:
         """Return when and where the measurement ran, followed by `extra_lines`. `command` repeats the run."""
         today = datetime.datetime.now(tz=datetime.UTC).date().isoformat()
-        minutes = f"{(time.monotonic() - self._time) / 60:.0f} minutes"
+        minutes = f"{(time.monotonic() - self._time) / 60:.0f} min"
         cores = f"{os.cpu_count()} cores{cores_for and f' for {cores_for}'}"
         system = f"{processor()}, {cores}, {platform.system()} {platform.release()}"
         loads = f"load average {self._load:.1f} at the start and {load_average():.1f} at the end"

@@ -16,7 +16,7 @@ class Verdict:
 
     @property
     def label(self) -> str:
-        return {True: "reached", False: "LOST", None: "no figure"}[self.reached]
+        return {True: "reached", False: "MISSED", None: "no result"}[self.reached]
 
 
 def format_verdicts(verdicts: Sequence[Verdict], problems: Sequence[str] = ()) -> str:

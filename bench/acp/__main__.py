@@ -62,12 +62,14 @@ def _with_run_info(
     """Pair each section with a description of its run. `emulator` names the WAN emulator, if one is used."""
     etcd = run_command(BINARIES / "etcd", "--version").splitlines()[0]
     library_versions = versions(**{name: metadata.version(name) for name in ("aiohttp", "uvloop")})
-    setup = f"{etcd}, {library_versions} Line: {emulator or 'none'}."
+    setup = f"{etcd}, {library_versions} Link: {emulator or 'none'}."
     for section in measure():
         yield (
             section,
             run_info.describe(
-                setup, command=reproduce_command(sys.argv[1:]), cores_for="members, API, clients and line"
+                setup,
+                command=reproduce_command(sys.argv[1:]),
+                cores_for="members, the API, clients and the link",
             ),
         )
 

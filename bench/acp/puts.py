@@ -153,10 +153,10 @@ def verdicts(results: Sequence[PutResult]) -> Iterator[Verdict]:
                 if not each.reached(getattr(each, field))
             ]
             yield Verdict(
-                f"{link_label(rtt_ms)}: at least {MIN_SHARE:.0%} of the puts of {baseline}, in every cell",
+                f"{link_label(rtt_ms)}: at least {MIN_SHARE:.0%} of the puts of {baseline}, in every case",
                 not missed,
-                f"{len(matching) - len(missed)} of {len(matching)} cells"
-                + (f"; not with {', '.join(missed)}" * bool(missed)),
+                f"{len(matching) - len(missed)} of {len(matching)} cases"
+                + (f"; missed with {', '.join(missed)}" * bool(missed)),
             )
 
 
@@ -170,13 +170,21 @@ def section(results: Sequence[PutResult], problems: Sequence[str]) -> Section:
 
 
 _COLUMNS: Final = (
-    *("members", "clients", "ours, puts/s", "etcd's, puts/s", "gateway, puts/s", "of etcd's", "of gateway"),
-    *("ours p50", "p99", "etcd's p50", "p99", "gateway p50", "p99"),
+    *(
+        "members",
+        "clients",
+        "NovaCron, puts/s",
+        "etcd, puts/s",
+        "gateway, puts/s",
+        "share of etcd",
+        "share of gateway",
+    ),
+    *("NovaCron p50", "p99", "etcd p50", "p99", "gateway p50", "p99"),
 )
 
 
 def _row(result: PutResult) -> list[str]:
     methods = (result.ours, result.theirs, result.gateway)
-    shares = (f"{result.share(each):.0%}{'' if result.reached(each) else ' LOST'}" for each in methods[1:])
+    shares = (f"{result.share(each):.0%}{'' if result.reached(each) else ' MISSED'}" for each in methods[1:])
     latencies = (latency for each in methods for latency in median(each).latencies)
     return [str(result.size), str(result.clients), *map(load.format_rates, methods), *shares, *latencies]

@@ -122,7 +122,16 @@ def _run_through_api(api: str, workload: Workload, seconds: float) -> LoadResult
 
 
 def section(results: Sequence[WorkloadResult], problems: Sequence[str]) -> Section:
-    columns = ("what", "clients", "ours, each s", "etcd's, each s", "ours p50", "p99", "etcd's p50", "p99")
+    columns = (
+        "operation",
+        "clients",
+        "NovaCron, requests/s",
+        "etcd, requests/s",
+        "NovaCron p50",
+        "p99",
+        "etcd p50",
+        "p99",
+    )
     rows = [
         (
             *(
@@ -137,7 +146,7 @@ def section(results: Sequence[WorkloadResult], problems: Sequence[str]) -> Secti
     ]
     verdicts = [
         Verdict(
-            f"{each.workload.name}: at most {MAX_SLOWDOWN:g} times as long as by etcd's own client",
+            f"{each.workload.name}: at most {MAX_SLOWDOWN:g} times as long as with etcd's own client",
             *(each.slowdown <= MAX_SLOWDOWN, f"{each.slowdown:.1f} times"),
         )
         for each in results

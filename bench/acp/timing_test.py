@@ -22,14 +22,14 @@ def test_timing_goals_are_met_with_no_election_and_every_failover_in_time():
 
 
 def test_short_watch_gives_no_verdict_unless_an_election_occurs():
-    assert labels(timing(watched_s=60)) == ["no figure"] * 3
-    assert labels(timing(elections=1, watched_s=60))[0] == "LOST"
+    assert labels(timing(watched_s=60)) == ["no result"] * 3
+    assert labels(timing(elections=1, watched_s=60))[0] == "MISSED"
 
 
 @pytest.mark.parametrize("slow", [3.1, NEVER])
 def test_one_slow_failover_misses_the_worst_case_goal_and_half_miss_the_median(slow):
-    assert labels(timing(2.0, 2.2, slow))[1:] == ["reached", "LOST"]
-    assert labels(timing(2.0, slow))[1:] == ["LOST", "LOST"]
+    assert labels(timing(2.0, 2.2, slow))[1:] == ["reached", "MISSED"]
+    assert labels(timing(2.0, slow))[1:] == ["MISSED", "MISSED"]
 
 
 def test_failover_that_never_completes_is_reported_without_a_time():

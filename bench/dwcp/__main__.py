@@ -45,14 +45,14 @@ class Part(NamedTuple):
 
 
 PARTS: Final = {
-    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} lines", raw_throughput.measure_all_links, needs_wan=True),
+    "raw": Part(f"{len(MATRIX)} of {len(MATRIX)} links", raw_throughput.measure_all_links, needs_wan=True),
     "image": Part("second versions of an image", delta_transfer.measure_deltas, needs_wan=True),
     "qcow2": Part("a qcow2 image", workloads.qcow2, needs_wan=True),
     "loopback": Part("loopback", workloads.loopback, needs_wan=False),
     "folder": Part("a directory", workloads.small_directory, needs_wan=False),
     "many": Part("many small files", workloads.many_files, needs_wan=False),
     "nightly": Part("a nightly job", workloads.nightly, needs_wan=False),
-    "encoder": Part("the choice of levels", workloads.encoder, needs_wan=True),
+    "encoder": Part("adaptive compression", workloads.encoder, needs_wan=True),
     "memory": Part("memory", workloads.memory, needs_wan=False),
     "balancer": Part("a balancer", workloads.balancer, needs_wan=True),
 }

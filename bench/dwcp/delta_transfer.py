@@ -119,8 +119,8 @@ def _measure(
 
 def section(results: Sequence[DeltaResult]) -> Section:
     paragraphs = [
-        f"One run of each. Where another tool takes at most {CLOSE_RATIO - 1:.0%} longer than ours with "
-        f"the baseline, both run {EXTRA_RUNS} times more in turns."
+        f"One run of each. Where another tool takes at most {CLOSE_RATIO - 1:.0%} longer than dwcp with "
+        f"the baseline, both run {EXTRA_RUNS} more times, taking turns."
     ]
     for result in results:
         paragraphs += [

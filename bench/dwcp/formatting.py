@@ -12,7 +12,7 @@ from bench.verdict import Verdict
 
 NOISE: Final = 0.05
 """How much two medians of the same command can differ on an otherwise idle computer."""
-_COLUMNS: Final = ("runs", "on the line", "wall", "CPU, sender", "receiver", "peak, sender", "receiver")
+_COLUMNS: Final = ("runs", "sent", "wall", "CPU, sender", "receiver", "peak, sender", "receiver")
 
 
 def table(runs: Iterable[Runs], first_column: str = "tool") -> str:
@@ -110,7 +110,7 @@ def faster_than_all(goal: str, ours: Runs, others: Sequence[Runs]) -> Verdict:
     unmeasured = [runs.tool for runs in others if runs.wall_s is None and not _timed_out_after(runs, wall)]
     details = f"{wall:.2f} s; the fastest other, {fastest}, {known[fastest]:.2f} s"
     if unmeasured:
-        details += f"; no figure of {', '.join(unmeasured)}"
+        details += f"; no result for {', '.join(unmeasured)}"
     is_fastest = wall < known[fastest]
     return Verdict(goal, None if is_fastest and unmeasured else is_fastest, details)
 

@@ -205,7 +205,7 @@ def section(measured: Sequence[LinkResult], emulator: Sequence[Flow], seconds: f
         f"iperf3: {result.flow_problem}" for result in measured if result.flow_problem and not result.flows
     ]
     return Section(
-        title="Raw data over a line",
+        title="Incompressible data over a WAN link",
         paragraphs=[
             about,
             f"The emulator's own limit ({UNLIMITED}): iperf3 {emulator_rates}." if emulator_rates else "",
@@ -216,7 +216,7 @@ def section(measured: Sequence[LinkResult], emulator: Sequence[Flow], seconds: f
             format_failures(runs, *iperf3_errors),
         ],
         verdicts=list(_verdicts(measured)),
-        omitted=f"{len(MATRIX) - len(measured)} of {len(MATRIX)} lines"
+        omitted=f"{len(MATRIX) - len(measured)} of {len(MATRIX)} links"
         if len(measured) < len(MATRIX)
         else "",
     )
@@ -263,8 +263,8 @@ def _verdicts(measured: Sequence[LinkResult]) -> Iterator[Verdict]:
             reached = [each.reached for each in verdicts]
             lost = "; ".join(f"{each.goal} ({each.details})" for each in verdicts if not each.reached)
             yield Verdict(
-                f"raw data, loss {loss}: at least {matching[0].goal:.0%} of what iperf3 reaches with its "
-                "best stream count, on every line",
+                f"incompressible data, loss {loss}: at least {matching[0].goal:.0%} of what iperf3 reaches "
+                "with its best stream count, on every link",
                 False if False in reached else None if None in reached else True,
-                f"{reached.count(True)} of {len(matching)} lines" + (f"; not on {lost}" if lost else ""),
+                f"{reached.count(True)} of {len(matching)} links" + (f"; not on {lost}" if lost else ""),
             )

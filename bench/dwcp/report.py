@@ -44,7 +44,7 @@ def render(
         for line in old.get(_GOALS, "").splitlines()
         if not any(line.partition("**: ")[2].startswith(f"{verdict.goal}: ") for verdict in verdicts)
     ]
-    run_note = f"Measured by itself: {about.splitlines()[0]}" if previous else ""
+    run_note = f"Measured separately: {about.splitlines()[0]}" if previous else ""
     texts = {
         each.title: "\n\n".join(filter(None, [run_note, *each.paragraphs])) for each in measured.values()
     }
@@ -54,7 +54,7 @@ def render(
         measured[part].omitted if part in measured else description for part, description in parts.items()
     ]
     omitted = ", ".join(filter(None, missing))
-    run = "one run on one computer" + (f", of a part: {omitted} are not in it" if omitted else "")
+    run = "one run on one computer" + (f", which omits {omitted}" if omitted else "")
     title = "# Disk transfer between regions: dwcp compared with other tools"
     header = (
         [previous.partition("\n\n## ")[0]]
@@ -72,9 +72,9 @@ def describe_run(run_info: RunInfo, emulator: str, storage_note: str) -> str:
     }
     control = f"The kernel's own congestion control: {default_congestion_control()}."
     return run_info.describe(
-        f"Line: {wan_link.describe(emulator)}. {control} {storage_note}",
+        f"Link: {wan_link.describe(emulator)}. {control} {storage_note}",
         versions(**tool_versions),
-        cores_for="both ends and the line",
+        cores_for="both ends and the link",
     )
 
 
@@ -83,7 +83,7 @@ def _version(program: str) -> str:
     try:
         result = subprocess.run([program, option], capture_output=True, text=True, check=False)
     except OSError:
-        return "not found here"
+        return "not installed"
     output = result.stdout + result.stderr
     match = re.search(r"\d+(\.\d+)+\w*", output) or re.search(r"\d+", output)
     return match[0] if match else "?"
@@ -116,4 +116,4 @@ _NOTES: Final = f"""\
   casync, borg and restic have it in their repositories at both ends; rsync finds it at the destination
   path. Tools that send the whole image run for only one of the two cases.
 - A share of 100% or more means that iperf3, which also starts slowly, was slower in its own run.
-- Goals are evaluated on medians. "no figure" means that a required value was not measured."""
+- Goals are evaluated on medians. "no result" means that a required value was not measured."""

@@ -112,7 +112,7 @@ def test_delta_may_send_ten_percent_more_bytes_than_zstd_patch():
 
 
 def test_delta_must_beat_every_other_tool_and_a_timeout_counts_as_slower():
-    missing = "scp: not found here"
+    missing = "scp: not installed"
     for others, expected in (
         ((), True),
         ((4,), False),
@@ -121,7 +121,7 @@ def test_delta_must_beat_every_other_tool_and_a_timeout_counts_as_slower():
     ):
         assert delta_result(5, *others).verdicts[1].reached is expected
     assert "scp, 4.00 s" in delta_result(5, 4).verdicts[1].details
-    assert "no figure of scp" in delta_result(5, missing).verdicts[1].details
+    assert "no result for scp" in delta_result(5, missing).verdicts[1].details
 
 
 def test_dwcp_and_close_competitors_are_rerun_only_if_there_are_any():
@@ -160,7 +160,7 @@ def test_partial_report_lists_the_missing_parts():
         [link_result(0, 10, profile=profile) for profile in MATRIX[:4]], [], 7
     )
     text = render(NAMES, {"raw": partial_section}, [], "about")
-    assert "of a part: 20 of 24 lines, second versions of an image, a qcow2 image, loopback" in text
+    assert "which omits 20 of 24 links, second versions of an image, a qcow2 image, loopback" in text
 
 
 def nightly(ours):

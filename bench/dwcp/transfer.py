@@ -167,7 +167,7 @@ class Runs:
         if self.completed:
             return ""
         first = next(iter(self.outcomes), "not run")
-        return first if isinstance(first, str) else f"more than {first.wall_s:.0f} s, then ended"
+        return first if isinstance(first, str) else f"more than {first.wall_s:.0f} s (stopped)"
 
     def median(self, metric: Callable[[Transfer], float | None]) -> float | None:
         """Return the median of `metric` over the completed runs that have it, or None if there are none."""
@@ -190,7 +190,7 @@ class Runs:
 def run(tool: Tool, task: Task, *, limit_s: float) -> Attempt:
     """Run one transfer, then verify and remove the received file. Failures are returned as strings."""
     if missing := [program for program in tool.needs if shutil.which(program) is None]:
-        return f"{', '.join(missing)}: not found here"
+        return f"{', '.join(missing)}: not installed"
     directories = (task.scratch, task.target.parent)
     try:
         for directory in directories:
@@ -229,7 +229,7 @@ def _run(tool: Tool, task: Task, limit_s: float) -> Attempt:
             server.wait_for_children(_CHILDREN_TIMEOUT_SECONDS)
         receiver = server.stop(_GRACE_SECONDS if not sender.timed_out else 0.0)
     if not sender.timed_out and not same_content(task.source, task.target):
-        return "failed: what arrived is not what was sent"
+        return "failed: the received file differs from the source"
     return Transfer(
         size=total_size(task.source),
         sender=sender,
@@ -269,7 +269,7 @@ def start_server(
         if _LISTENING.search(log.read_bytes() + server.errors().encode()):
             return True
         if not server.running:
-            raise MeasureError(f"{command_line}: ended before it listened\n{server.errors()}")
+            raise MeasureError(f"{command_line}: exited before it listened\n{server.errors()}")
         return False
 
     try:

@@ -27,7 +27,7 @@ def test_successful_transfer_measures_both_ends(tmp_path: Path) -> None:
 
 def test_corrupted_or_missing_file_is_a_failure(tmp_path: Path) -> None:
     for client in ("echo c0ntent | tee {target}", "true"):
-        assert _run(client, tmp_path) == "failed: what arrived is not what was sent"
+        assert _run(client, tmp_path) == "failed: the received file differs from the source"
 
 
 def test_server_that_exits_at_startup_fails_with_its_error_message(tmp_path: Path) -> None:
@@ -44,4 +44,4 @@ def test_transfer_that_exceeds_the_time_limit_is_marked_as_timed_out(tmp_path: P
 
 def test_missing_program_is_reported_as_the_outcome(tmp_path: Path) -> None:
     name = "no-such-program"
-    assert _run("true", tmp_path, needs=[name]) == f"{name}: not found here"
+    assert _run("true", tmp_path, needs=[name]) == f"{name}: not installed"

@@ -163,7 +163,7 @@ def select_emulator(wan: str | None) -> str:
     if wan:
         return wan
     raise MeasureError(
-        "no line: this kernel has no netem, or this user may not use it (root may); "
+        "cannot emulate a link: this kernel has no netem, or you are not root; "
         "name a tool that stands in for it by --wan (make bench-dwcp WAN=...)"
     )
 
@@ -224,7 +224,9 @@ def _external_link(profile: LinkProfile, wan: str) -> Iterator[tuple[Endpoint, E
         names = process.stdout.readline().split()
         if len(names) != 4:
             process.stdin.close()
-            raise MeasureError(f"{shlex.join(command)} gave no line: {process.stderr.read().strip()}")
+            raise MeasureError(
+                f"{shlex.join(command)} did not create a link: {process.stderr.read().strip()}"
+            )
         try:
             yield tuple(Endpoint(address=names[2 + end], namespace=names[end]) for end in (0, 1))  # type: ignore[misc]
         finally:

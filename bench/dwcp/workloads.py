@@ -106,7 +106,7 @@ def loopback_section(size: int, runs: Sequence[Runs]) -> Section:
         "receiver",
     )
     return Section(
-        title="Loopback, no line",
+        title="Loopback",
         paragraphs=[
             f"{size / 1e9:.2f} GB that don't compress, from memory to memory.",
             markdown(columns, rows),
@@ -147,7 +147,7 @@ def small_directory(workspace: Workspace) -> Iterator[Section]:
     )
     shutil.rmtree(source)
     about = f"Each has {_SMALL_FILE_BYTES} bytes that don't compress."
-    yield _transfer_section(f"A directory of {_SMALL_FILES:,} files (no line)", about, runs)
+    yield _transfer_section(f"A directory of {_SMALL_FILES:,} files (loopback)", about, runs)
 
 
 def _write_tree(root: Path, *, files: int, size: int) -> None:
@@ -174,7 +174,7 @@ def many_files(workspace: Workspace) -> Iterator[Section]:
     shutil.rmtree(source)
     about = f"Each has {_NIGHTLY_BYTES} bytes, on a disk at both ends."
     verdict = faster_than_all("many small files: never slower than rsync", runs[0], runs[1:])
-    yield _transfer_section(f"A first copy of {_MANY_FILES:,} files (no line)", about, runs, verdict)
+    yield _transfer_section(f"Initial sync of {_MANY_FILES:,} files (loopback)", about, runs, verdict)
 
 
 _NIGHTLY_FILES: Final = 100_000
@@ -208,7 +208,7 @@ def nightly(workspace: Workspace) -> Iterator[Section]:
 def nightly_section(runs: Sequence[Runs]) -> Section:
     """Build the section for the nightly job. The first of `runs` is dwcp."""
     return _transfer_section(
-        f"A nightly job: {_CHANGED_FILES} of {_NIGHTLY_FILES:,} files changed (no line)",
+        f"A nightly job: {_CHANGED_FILES} of {_NIGHTLY_FILES:,} files changed (loopback)",
         f"Each has {_NIGHTLY_BYTES} bytes. The receiver has yesterday's tree with its times.",
         runs,
         faster_than_all("a nightly job: never slower than rsync and rclone", runs[0], runs[1:]),
@@ -247,7 +247,7 @@ def encoder(workspace: Workspace) -> Iterator[Section]:
 
 
 def encoder_section(results: Sequence[EncoderResult]) -> Section:
-    columns = ("content", "over", "MB", "wall", "on the line", "last level", "wall, raw", "on the line, raw")
+    columns = ("content", "over", "MB", "wall", "sent", "last level", "wall, level 0", "sent, level 0")
     rows, verdicts = [], []
     for link_name, content, size, adaptive, raw in results:
         cells = (
@@ -258,7 +258,7 @@ def encoder_section(results: Sequence[EncoderResult]) -> Section:
             format_wire_bytes(raw),
         )
         rows.append((content, link_name, f"{size / 1e6:.0f}", *cells))
-        goal = f"{content}, {link_name}: the choice of levels never slower than raw (within {NOISE:.0%})"
+        goal = f"{content}, {link_name}: adaptive compression is no slower than none (within {NOISE:.0%})"
         if adaptive.wall_s is None or raw.wall_s is None:
             verdicts.append(Verdict(goal, None, adaptive.problem or raw.problem))
         else:
@@ -269,7 +269,7 @@ def encoder_section(results: Sequence[EncoderResult]) -> Section:
         "compresses to a third."
     )
     return Section(
-        title="The choice of levels beside sending raw",
+        title="Adaptive compression compared with no compression",
         paragraphs=[
             about,
             markdown(columns, rows),
@@ -323,7 +323,7 @@ def memory_section(runs_by_size: Mapping[int, Runs]) -> Section:
 
 
 def _memory_growth_verdict(end: str, runs_by_size: Mapping[int, Runs]) -> Verdict:
-    goal = f"memory of the {end}: alike for the smallest and the largest file"
+    goal = f"memory of the {end}: the same for the smallest and the largest file"
     peak = [runs.median(lambda run: getattr(run, end).peak_bytes) for runs in runs_by_size.values()]
     small, large = peak[0], peak[-1]
     if small is None or large is None:
@@ -356,7 +356,7 @@ def balancer_section(size: int, runs: Sequence[Runs]) -> Section:
         verdicts.append(Verdict(f"{goal} connections reach", reached, details))
     about = (
         f"{size / 1e6:.0f} MB that don't compress ({IMAGE}), to one receiver, and to regions with so many "
-        "agents. The balancer picks one by chance for each connection. CPU and memory of the receiving end "
+        "agents. The balancer picks one at random for each connection. CPU and memory of the receiving end "
         "are those of all agents."
     )
     return _transfer_section("Behind a balancer", about, runs, *verdicts, first_column="receiver")

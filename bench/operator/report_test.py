@@ -12,11 +12,11 @@ def labels(results):
 
 def test_goal_has_a_verdict_only_if_its_region_count_was_measured():
     assert labels([scale_result(30), scale_result(300)]) == ["reached"] * 3
-    assert labels([scale_result(3)]) == ["no figure", "reached", "no figure"]
+    assert labels([scale_result(3)]) == ["no result", "reached", "no result"]
     assert labels([scale_result(30, edits_s=(0.2,)), scale_result(300, memory_bytes=90 << 20)]) == [
-        "LOST",
+        "MISSED",
         "reached",
-        "LOST",
+        "MISSED",
     ]
 
 

@@ -39,7 +39,7 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     install_cdk8s()
     tool_versions = {
         "Node": run_command(node_executable(), "--version").strip(),
-        "cdk8s (ours)": metadata.version("cdk8s"),
+        "cdk8s (Python)": metadata.version("cdk8s"),
         "helm": run_command(BINARIES / "helm", "version", "--short").strip(),
         "kubectl": run_command(BINARIES / "kubectl", "version", "--client").splitlines()[0],
     }
@@ -114,7 +114,7 @@ def format_runs(runs: Sequence[Run]) -> Sequence[str]:
     """Format the runs as table cells. A timeout gives a lower bound instead of a time."""
     wall_times = [run.wall_s for run in runs]
     timed_out = any(run.timed_out for run in runs)
-    wall = f"more than {max(wall_times):.0f} s, then ended" if timed_out else spread(wall_times)
+    wall = f"more than {max(wall_times):.0f} s (stopped)" if timed_out else spread(wall_times)
     cpu = median(run.cpu_s for run in runs)
     return str(len(runs)), wall, f"{cpu:.2f} s", f"{max(run.peak_bytes for run in runs) / 1e6:.0f} MB"
 

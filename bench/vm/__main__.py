@@ -78,7 +78,7 @@ def _with_run_info(
         ]
     with Supervisor() as supervisor:
         for section in measure(supervisor):
-            yield section, run_info.describe(*setup, cores_for="all of it")
+            yield section, run_info.describe(*setup, cores_for="all processes")
 
 
 _HEADER: Final = (

@@ -126,20 +126,20 @@ def _boot_from_raw_disk(site: Site, region: Region, gibibytes: int) -> BootTime:
 def boot_time_section(thin: BootTimes, raw: BootTimes, runs: int) -> Section:
     up = {gibibytes: result.booted or 0 for gibibytes, result in thin.items()}
     small, large = min(up), max(up)
-    goal, details = f"{large} GiB answer as soon as {small} GiB", f"{up[large]:.1f} s and {up[small]:.1f} s"
+    goal, details = f"{large} GiB boots as fast as {small} GiB", f"{up[large]:.1f} s and {up[small]:.1f} s"
     verdicts = [Verdict(goal, up[large] <= MAX_TIME_RATIO * up[small], details)]
     for gibibytes, result in raw.items():
         share = up[gibibytes] / (result.booted or result.downloaded)
-        goal = f"{gibibytes} GiB: under a tenth of the time by the raw disk"
+        goal = f"{gibibytes} GiB: under a tenth of the time with the raw disk"
         verdicts.append(Verdict(goal, share < MAX_SHARE, f"{'' if result.booted else 'under '}{share:.1%}"))
     rows = []
-    for method, boot_times in (("the region's commands", thin), ("the raw disk, whole", raw)):
+    for method, boot_times in (("the region's commands", thin), ("raw disk download", raw)):
         for gibibytes, result in boot_times.items():
             times = (f"{result.downloaded:.1f} s", f"{result.booted:.1f} s" if result.booted else "")
             if result.booted is None:
                 times = (
-                    f"given up after {result.downloaded:.0f} s",
-                    f"{result.fetched:.0%} of the disk was here by then",
+                    f"stopped after {result.downloaded:.0f} s",
+                    f"{result.fetched:.0%} of the disk was downloaded",
                 )
             rows.append((f"{gibibytes} GiB", method, *times))
     about = (
@@ -148,7 +148,7 @@ def boot_time_section(thin: BootTimes, raw: BootTimes, runs: int) -> Section:
         "which favors the raw disk. Each disk is downloaded, verified with its SHA-256 and booted in QEMU "
         "with emulation."
     )
-    table = markdown(("disk", "by", "disk here and checked", "first answer"), rows)
+    table = markdown(("disk", "method", "disk downloaded and verified", "VM responds"), rows)
     return Section(title=BOOT_TIME_TITLE, verdicts=verdicts, paragraphs=[about, table])
 
 
@@ -180,9 +180,9 @@ def failback_section(results: Mapping[str, Sequence[ProtectOutput]]) -> Section:
     verdicts, rows = [], []
     for load, (first, failback) in results.items():
         share = failback["sent"] / first["sent"]
-        goal = f"{load}: under a tenth of the bytes of a first copy"
+        goal = f"{load}: under a tenth of the bytes of an initial sync"
         verdicts.append(Verdict(goal, share < MAX_SHARE, f"{share:.3%}"))
-        for label, output in (("the first one", first), ("home, from elsewhere", failback)):
+        for label, output in (("initial sync", first), ("reprotect", failback)):
             rows.append((load, label, f"{output['sent'] / 1e6:.3g} MB", f"{output['seconds']:.1f} s"))
     about = (
         f"A VM with {DATA_MIB} MiB of data ran at the target site for {RUNTIME_S} s, and its original "
@@ -190,7 +190,7 @@ def failback_section(results: Mapping[str, Sequence[ProtectOutput]]) -> Section:
         "the whole disk once and sends the differences. For the database, these are its own "
         "writes, which are random and incompressible."
     )
-    table = markdown(("workload", "copy", "sent", "took"), rows)
+    table = markdown(("workload", "sync", "sent", "duration"), rows)
     return Section(title=FAILBACK_TITLE, verdicts=verdicts, paragraphs=[about, table])
 
 
@@ -224,11 +224,11 @@ def measure_site_failover(supervisor: Supervisor) -> Iterator[Section]:
         "booted. The manual method runs the region's commands for each VM, with no pauses between them. "
         "Booting the emulated VMs, which share the cores, takes nearly all of the time."
     )
-    rows = [("`dwcp recover`", f"{together:.0f} s"), ("by hand, one after the other", f"{sequential:.0f} s")]
+    rows = [("`dwcp recover`", f"{together:.0f} s"), ("manual, one VM at a time", f"{sequential:.0f} s")]
     yield Section(
         title=SITE_FAILOVER_TITLE,
         verdicts=[Verdict(goal, together < sequential, f"{together / sequential:.0%} of that time")],
-        paragraphs=[about, markdown(("started by", "all up"), rows)],
+        paragraphs=[about, markdown(("method", "all VMs booted"), rows)],
     )
 
 

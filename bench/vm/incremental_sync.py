@@ -20,7 +20,7 @@ IDLE: Final = "idle"
 LOADS: Final = {IDLE: "", "a busy database": "pages=64"}
 """The guest's kernel arguments for each workload."""
 
-AFTER_CRASH: Final = "idle, but QEMU was killed before"
+AFTER_CRASH: Final = "idle, after QEMU was killed"
 SYNC_INTERVAL_SECONDS: Final = 10.0
 MAX_LAG_SECONDS: Final = 2.0
 """The goal for the replication lag of an idle VM, measured when the recovery point arrives."""
@@ -28,7 +28,7 @@ MAX_LAG_SECONDS: Final = 2.0
 _METRICS: Final[Mapping[str, Callable[[SyncResult], float]]] = {
     "bytes": lambda each: each.wire,
     "time": lambda each: each.seconds,
-    "age": lambda each: each.age,
+    "lag": lambda each: each.age,
     "CPU": lambda each: each.cpu,
 }
 
@@ -68,15 +68,15 @@ def section(results: Results, problems: Sequence[str] = ()) -> Section:
             rows.append((load, name, str(len(syncs)), *cells))
     columns = (
         "workload",
-        "copied by",
-        "copies",
-        "MB on the line",
+        "tool",
+        "syncs",
+        "MB sent",
         "seconds",
-        "age on arrival",
+        "replication lag",
         "CPU seconds",
     )
     about = (
-        "The results are medians. The age is the replication lag, counted from the disks' snapshot. CPU "
+        "The results are medians. The replication lag is counted from the disks' snapshot. CPU "
         "seconds include all replication programs on the source host, but not the VM and its QEMU. dwcp "
         "encrypts its traffic. rsync uses its own protocol here, which is unencrypted."
     )
@@ -92,8 +92,8 @@ def _verdicts(results: Results) -> Iterator[Verdict]:
     for load, (ours, theirs) in ((load, by_tool.values()) for load, by_tool in results.items()):
         if load == IDLE:
             age = median(each.age for each in ours)
-            goal = f"{IDLE}: a copy is at most {MAX_LAG_SECONDS:g} s old on arrival"
+            goal = f"{IDLE}: the replication lag is at most {MAX_LAG_SECONDS:g} s"
             yield Verdict(goal, age <= MAX_LAG_SECONDS, f"{age:.2f} s")
         for name, metric in _METRICS.items():
             share = median(map(metric, ours)) / median(map(metric, theirs))
-            yield Verdict(f"{load}: no more {name}", share <= 1, f"{share:.0%} of the other way's")
+            yield Verdict(f"{load}: no more {name} than virtnbdbackup", share <= 1, f"{share:.0%}")

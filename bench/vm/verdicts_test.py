@@ -14,8 +14,10 @@ def labels(section):
 def test_metric_worse_than_the_other_tool_misses_its_goal():
     ours = [sync_result(cpu=0.6), sync_result(cpu=0.7), sync_result(cpu=9.0)]
     section = incremental_sync.section({"idle": {"a": ours, "b": [sync_result()]}})
-    assert [goal for goal, label in labels(section).items() if label == "LOST"] == ["idle: no more CPU"]
-    assert "- **LOST**: idle: no more CPU: 140% of" in section.text("then")
+    assert [goal for goal, label in labels(section).items() if label == "MISSED"] == [
+        "idle: no more CPU than virtnbdbackup"
+    ]
+    assert "- **MISSED**: idle: no more CPU than virtnbdbackup: 140%." in section.text("then")
 
 
 def test_two_second_lag_goal_applies_only_to_an_idle_vm():
@@ -30,14 +32,14 @@ def test_aborted_raw_download_counts_as_a_lower_bound():
     section = failover.boot_time_section(
         thin, {20: BootTime(80.0, 85.0), 200: BootTime(240.0, None, fetched=0.3)}, 3
     )
-    assert list(labels(section).values()) == ["LOST", "LOST", "reached"]
+    assert list(labels(section).values()) == ["MISSED", "MISSED", "reached"]
     assert "under 5.0%" in section.text("")
 
 
 def test_failback_bytes_are_compared_with_the_initial_sync():
     first = {"sent": 1000, "seconds": 1.0}
     results = {load: (first, first | {"sent": size}) for load, size in (("a", 99), ("b", 100))}
-    assert list(labels(failover.failback_section(results)).values()) == ["reached", "LOST"]
+    assert list(labels(failover.failback_section(results)).values()) == ["reached", "MISSED"]
 
 
 def test_large_disk_goals_are_lost_at_their_limits():
@@ -47,4 +49,4 @@ def test_large_disk_goals_are_lost_at_their_limits():
     }
     growing = large_disk.MemoryUse(sender=199_000_000, store=range(100_000_000, 130_000_000, 1_000_000))
     section = large_disk.section(costs, 1 << 29, growing)
-    assert list(labels(section).values()) == ["reached", "LOST", "LOST", "reached", "LOST"]
+    assert list(labels(section).values()) == ["reached", "MISSED", "MISSED", "reached", "MISSED"]

@@ -15,7 +15,7 @@ from tests.acp.trial import TrialResult
 
 PAGE: Final = Path(__file__).with_name("results.md")
 
-_HEAD: Final = ("under load", "new leader", "unavailable", "healthy", "answers", "unknown")
+_HEAD: Final = ("fault under load", "new leader", "unavailable", "healthy", "operations", "unknown")
 
 _INTRODUCTION: Final = """\
 # etcd downtime under injected faults
@@ -29,7 +29,7 @@ _NOTES: Final = """\
   that the trial did not remove the leader at a known time.
 - *Unavailable* is the longest period in which no client got a response.
 - *Healthy* is the time from the end of the fault until the cluster has fully recovered.
-- *Answers* counts client operations. *Unknown* counts operations that might or might not have taken effect.
+- *Operations* counts the clients' requests. *Unknown* counts those that might or might not have taken effect.
 - Each member picks a random election timeout between one and two times the cluster's, which is at least
   1000 ms."""
 

@@ -96,7 +96,7 @@ class FlowSearch:
                 raise
             server_process.stop(1.0)
         if timed_out:
-            raise MeasureError(f"more than {self._limit_s:.0f} s, then ended")
+            raise MeasureError(f"more than {self._limit_s:.0f} s (stopped)")
         return parse(output.read_text(), streams)
 
 
