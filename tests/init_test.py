@@ -54,6 +54,15 @@ def test_new_repository_synthesizes_without_manual_edits(repository):
     assert "regions" in json.loads((repository.root / "fleet" / schema_path).read_text())["properties"]
 
 
+def test_suggested_git_init_creates_the_branch_that_argocd_tracks(repository):
+    steps = [line.split() for line in novacron_output(repository, "init").splitlines()]
+    (arguments,) = (step[1:] for step in steps if step[:2] == ["git", "init"])
+    git(repository.root, *arguments)
+    schema = json.loads((repository.root / ".novacron/fleet.schema.json").read_text())
+    tracked = schema["properties"]["argocd"]["properties"]["revision"]["default"]
+    assert (repository.root / ".git/HEAD").read_text() == f"ref: refs/heads/{tracked}\n"
+
+
 def test_init_keeps_and_reports_existing_files(repository):
     (repository.root / "README.md").write_text("ours\n")
     (repository.root / ".gitignore").write_text("/.venv/\n")

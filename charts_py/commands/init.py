@@ -168,7 +168,8 @@ def _format_text(
     steps = [] if root == Path() else [f"cd {shlex.quote(str(root))}"]
     steps += ["novacron synth", "git add . && git commit"]
     if find_git_root(root) is None:
-        steps.insert(-1, "git init")
+        # Git's default branch is `master`, but the Argo CD Applications track `main`.
+        steps.insert(-1, "git init --initial-branch=main")
     return "\n".join([*lines, "", "Review the fleet file, then run:", *(f"  {step}" for step in steps)])
 
 
