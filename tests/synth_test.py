@@ -40,6 +40,16 @@ def test_directory_without_a_fleet_is_refused_and_left_unchanged(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+def test_synth_in_a_subdirectory_names_the_root_of_the_repository(tmp_path):
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "cdk8s.yaml").touch()
+
+    result = novacron(Repository(root=tmp_path / "fleet"), "synth")
+
+    assert result.returncode == 2
+    assert f"Run this command in {tmp_path}, or" in result.stderr
+
+
 HPA = "HorizontalPodAutoscaler.autoscaling novacron/novacron-api-hpa"
 
 

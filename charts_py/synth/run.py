@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress
@@ -18,10 +20,7 @@ def run(request: Request, progress: Progress) -> SynthResult:
         UserError: A fleet file is invalid, the manifests cannot be written, or a tool is missing or broken.
     """
     if not (request.root / "fleet").is_dir():
-        raise UserError(
-            f"{request.root.absolute()} has no fleet/ directory. Run this command in a fleet repository, "
-            "pass its path with --root, or create one with: novacron init"
-        )
+        raise UserError(_no_fleet_message(request.root.absolute()))
     from charts_py.charts.startup import starting_cdk8s
 
     with run_lock(request.state_dir / "lock", report=progress.log), starting_cdk8s() as wait_for_cdk8s:
@@ -29,3 +28,14 @@ def run(request: Request, progress: Progress) -> SynthResult:
         from charts_py.synth.synthesis import run_pipeline
 
         return run_pipeline(request, progress, wait_for_cdk8s)
+
+
+def _no_fleet_message(root: Path) -> str:
+    problem = f"{root} has no fleet/ directory."
+    for parent in root.parents:
+        if (parent / "cdk8s.yaml").is_file() and (parent / "fleet").is_dir():
+            return f"{problem} Run this command in {parent}, or pass that path with --root."
+    return (
+        f"{problem} Run this command in a fleet repository, pass its path with --root, or create one with: "
+        "novacron init"
+    )
