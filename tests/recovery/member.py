@@ -33,7 +33,7 @@ class Member:
     def agent(self, ordinal: int) -> str:
         return f"http://{self._network}.{ordinal + 1}:9090"
 
-    def keys(self, ordinal: int) -> tuple[str, None]:
+    def client_endpoint(self, ordinal: int) -> tuple[str, None]:
         return self.agent(ordinal), None
 
     def start(self) -> None:
