@@ -148,7 +148,7 @@ SCENARIOS = {
         lose_leader, "3|2 partition, the leader among the two, and healed", "cut", 8.0, 1
     ),
     "An unreachable leader is replaced and later rejoins": partial(
-        lose_leader, "the leader's line is unplugged and plugged in again", "unplug", 8.0, 0
+        lose_leader, "the leader's link is disconnected and reconnected", "unplug", 8.0, 0
     ),
     "A leader that was paused for 30 s wakes up as a follower": partial(
         lose_leader, "the leader is paused for 30 s", "pause", 30.0, 0

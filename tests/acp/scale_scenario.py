@@ -47,7 +47,7 @@ async def kill_during_membership_changes(testbed: Testbed) -> None:
             stop.set()
             await killer
 
-    await testbed.measure("each member that changes the group is killed at it", cluster, fault, within_s=120)
+    await testbed.measure("the leader is killed at each membership change", cluster, fault, within_s=120)
     missing = set(MEMBERSHIP_ACTIONS) - set(killed)
     assert not missing, f"these actions were never interrupted: {missing}; interrupted: {killed}"
 

@@ -35,7 +35,7 @@ async def increase_latency(testbed: Testbed) -> None:
                 ROLLOUT_TIMEOUT_SECONDS,
             )
 
-        await testbed.measure("timings roll over a line of 160 ms", cluster, fault)
+        await testbed.measure("timeouts adapt to a 160 ms link", cluster, fault)
         order = _restart_order(cluster)
         assert sorted(order) == list(range(VOTERS)), f"restarted: {order}"
         assert order[-1] == leader, f"member {leader} led, restarted: {order}"
