@@ -1,3 +1,4 @@
+import ctypes
 import os
 
 import pytest
@@ -7,6 +8,7 @@ from dwcp_runtime.transport.directory_digest import digest_directory
 
 # The second name is as long as `security.selinux`, and the third overflows the probe's buffer.
 ATTRIBUTES = {"short": "user.a", "same-length": "user.eleven_char", "long": "user." + "x" * 200}
+LISTXATTRAT = 465
 UNKNOWN_SYSTEM_CALL = 9999
 
 
@@ -24,13 +26,12 @@ def directory(tmp_path):
 
 
 def test_probe_reports_exactly_the_members_without_attributes(directory):
-    if tuple(map(int, os.uname().release.split("-")[0].split(".")[:2])) < (6, 13):
-        pytest.skip("listxattrat needs Linux 6.13")
     descriptor = os.open(directory, os.O_RDONLY)
     try:
+        # Ask the kernel directly, so that a broken probe fails this test instead of skipping it.
+        if ctypes.CDLL(None).syscall(LISTXATTRAT, descriptor, b".", 0, None, None) < 0:
+            pytest.skip("listxattrat needs Linux 6.13, and a seccomp profile that allows it")
         has_none = attribute_probe.for_directory(descriptor)
-        if not has_none(b"."):
-            pytest.skip("a seccomp filter blocks listxattrat")
         names = [os.fsencode(path.name) for path in directory.iterdir()]
         assert set(filter(has_none, [*names, b"missing"])) == {b"plain", b"na\xc3\xafve", b"\xff", b"link"}
     finally:
