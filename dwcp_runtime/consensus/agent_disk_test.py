@@ -70,7 +70,7 @@ async def until(condition, running):
         while not condition():
             done, _ = await asyncio.wait(running, timeout=0.02, return_when=asyncio.FIRST_COMPLETED)
             for task in done:
-                pytest.fail(f"the agent has ended: {task.result()}")
+                pytest.fail(f"the agent exited: {task.result()}")
 
 
 @pytest.fixture
@@ -133,6 +133,37 @@ async def test_disk_that_is_full_during_first_join_keeps_its_id(pair, tools, rep
         full = False
         await until(is_member(joining), running)
         assert disk_id(second) == before
+
+
+def interrupt_next_start(tools, replaceable_tools):
+    """Make etcd exit once, after it has created its write-ahead log and before it writes to that log.
+
+    etcd rejects an unknown token type at exactly that point.
+    """
+    marker = replaceable_tools / "interrupted"
+    replace_etcd(
+        replaceable_tools,
+        f'[ "$1" = --version ] || [ -e {marker} ] && exec "{tools}/etcd" "$@"\n'
+        f'"{tools}/etcd" "$@" --auth-token=unknown\n'
+        f"ls etcd/member/wal > {marker}",
+    )
+    return marker
+
+
+@pytest.mark.slow
+async def test_bootstrap_completes_after_etcd_exits_with_an_unused_log(member, tools, replaceable_tools):
+    log_files = interrupt_next_start(tools, replaceable_tools)
+    async with serving(replace(member, tools=replaceable_tools)) as ((agent,), running):
+        await until(is_member(agent), running)
+    assert ".wal" in log_files.read_text()
+
+
+@pytest.mark.slow
+async def test_join_completes_after_etcd_exits_with_an_unused_log(pair, tools, replaceable_tools):
+    log_files = interrupt_next_start(tools, replaceable_tools)
+    async with serving(*pair) as ((_, joining), running):
+        await until(is_member(joining), running)
+    assert ".wal" in log_files.read_text()
 
 
 def condition_message(agent, kind):

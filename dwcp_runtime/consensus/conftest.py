@@ -208,7 +208,7 @@ class Lab:
         while not condition(status := self.status(ordinal)):
             if time.monotonic() > deadline:
                 log = (self.root / f"log{ordinal}").read_text()[-3000:]
-                pytest.fail(f"lab-{ordinal} never came so far; it is {status}\n{log}")
+                pytest.fail(f"lab-{ordinal} did not reach the expected state; its status is {status}\n{log}")
             time.sleep(0.2)
         return status
 

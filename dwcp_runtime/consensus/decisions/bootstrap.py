@@ -49,6 +49,8 @@ class Disk(DiskState):
     """The recorded disk state, combined with what etcd's own files contain."""
 
     has_data: bool = False
+    log_unused: bool = False
+    """Whether etcd created its write-ahead log but never wrote a term, a vote or an entry to it."""
     log_cluster_id: int | None = None
     """The cluster ID in etcd's write-ahead log, which may have been copied there manually. None if
     unknown.
@@ -186,6 +188,16 @@ class SetAside:
 
 
 @dataclass(frozen=True, kw_only=True)
+class RemoveUnusedLog:
+    """Remove the log of an etcd that was stopped while it bootstrapped a cluster, and then decide again.
+
+    etcd ignores `--initial-cluster` once a log exists. With an unused log, it knows of no members, not even
+    itself, and would wait for a leader forever. A joining member keeps such a log, because the leader
+    sends it the members.
+    """
+
+
+@dataclass(frozen=True, kw_only=True)
 class Wait:
     """Change nothing and decide again later."""
 
@@ -195,7 +207,15 @@ class Wait:
 
 
 StartAction = (
-    AssignDiskId | TakeGrant | StartNewCluster | Restart | RequestJoin | StartAdmitted | SetAside | Wait
+    AssignDiskId
+    | TakeGrant
+    | StartNewCluster
+    | Restart
+    | RequestJoin
+    | StartAdmitted
+    | SetAside
+    | RemoveUnusedLog
+    | Wait
 )
 
 
@@ -203,12 +223,11 @@ def decide_start(name: str, disk: Disk, grant: Grant, discovered: DiscoveredClus
     """Return the next startup action for the member `name`."""
     ordinal, cluster, unclear = ordinal_of(name), discovered.own, discovered.unclear
     if disk.has_data:
-        foreign = foreign_data_reason(name, disk, cluster)
-        return (
-            _decide_with_foreign_data(foreign, cluster)
-            if foreign
-            else _decide_with_data(disk, grant, cluster, unclear)
-        )
+        if foreign := foreign_data_reason(name, disk, cluster):
+            return _decide_with_foreign_data(foreign, cluster)
+        if disk.log_unused and not disk.database_members and not disk.started:
+            return RemoveUnusedLog()
+        return _decide_with_data(disk, grant, cluster, unclear)
     if disk.instance is None:
         return AssignDiskId()
     if disk.started:

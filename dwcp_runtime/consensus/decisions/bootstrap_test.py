@@ -10,6 +10,7 @@ from dwcp_runtime.consensus.decisions.bootstrap import (
     Grant,
     GrantState,
     ListedMember,
+    RemoveUnusedLog,
     RequestJoin,
     Restart,
     SetAside,
@@ -174,6 +175,17 @@ def test_member_list_identifies_the_owner_of_a_copied_legacy_disk():
 def test_member_restarts_when_a_crash_left_the_log_run_count_ahead():
     assert start(replace(DATA, runs=4, log_runs=4), BOOTSTRAPPED) == Restart()
     assert start(replace(DATA, runs=4, log_runs=5), BOOTSTRAPPED) == Restart()
+
+
+def test_unused_log_is_removed_only_if_the_disk_owns_it_and_the_database_is_new():
+    unused = replace(DATA, log_unused=True)
+    assert start(unused, GIVEN) == RemoveUnusedLog()
+    assert start(replace(unused, database_members=frozenset({100})), GIVEN) == Restart(record_grant=True)
+    assert isinstance(start(replace(unused, log_cluster_id=8), GIVEN), Wait)
+
+
+def test_joining_member_restarts_with_an_unused_log():
+    assert start(replace(DATA, log_unused=True, started=True), BOOTSTRAPPED, CLUSTER) == Restart()
 
 
 def test_renamed_member_restarts_if_its_ordinal_is_unchanged():

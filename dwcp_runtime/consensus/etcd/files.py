@@ -47,6 +47,21 @@ def has_log(etcd_dir: Path) -> bool:
     return any((etcd_dir / "member" / "wal").glob("*.wal"))
 
 
+def unused_log(etcd_dir: Path) -> Path | None:
+    """Return the log's only segment if etcd created it but never wrote a term, a vote or an entry to it."""
+    try:
+        segments = last_segments(etcd_dir)
+        if len(segments) != 1:
+            return None
+        with segments[0].open("rb") as file:
+            # The head rules out almost every log, and the whole segment has 64 MB.
+            head = file.read(_HEAD_BYTES)
+            unused = write_ahead_log.is_unused(head) and write_ahead_log.is_unused(head + file.read())
+    except OSError:
+        return None
+    return segments[0] if unused else None
+
+
 def last_segments(etcd_dir: Path) -> list[Path]:
     """Return the newest log segments, oldest first."""
     return sorted((etcd_dir / "member" / "wal").glob("*.wal"))[-_MAX_SEGMENTS:]

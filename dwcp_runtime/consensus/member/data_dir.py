@@ -166,6 +166,17 @@ class DataDir:
         self.update(instance=instance)
         return instance
 
+    def remove_unused_log(self) -> None:
+        """Remove etcd's write-ahead log if nothing was ever written to it. The disk keeps its ID."""
+        segment = files.unused_log(self.etcd)
+        if segment is None:
+            return
+        try:
+            segment.unlink()
+            sync_directory(segment.parent)
+        except OSError as error:
+            raise DataDirError(f"{segment} cannot be removed: {_describe_error(error)}") from error
+
     def set_aside(self) -> Path | None:
         """Move etcd's data aside and reset the disk state. Return the data's new path, or None if there was
         none.
@@ -198,6 +209,7 @@ def inspect_disk(state: DiskState, etcd: Path) -> Disk:
     return Disk(
         **vars(state),
         has_data=files.has_log(etcd),
+        log_unused=files.unused_log(etcd) is not None,
         log_cluster_id=log.cluster_id if log is not None else None,
         log_member_id=log.member_id if log is not None else None,
         database_members=files.known_members(etcd),

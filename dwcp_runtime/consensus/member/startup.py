@@ -98,6 +98,9 @@ class Startup:
                     why=reason,
                     kept=str(moved_to) if moved_to else None,
                 )
+            case bootstrap.RemoveUnusedLog():
+                self._data.remove_unused_log()
+                logs.event(_log, "unused-log-removed", why="etcd was stopped during the bootstrap")
             case bootstrap.StartNewCluster(epoch=epoch, mark=mark):
                 logs.event(_log, "bootstrapping", epoch=epoch, group=mark)
                 ids = bootstrap_ids(self._peer_url, cluster_token(epoch, mark))

@@ -13,6 +13,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -30,8 +31,14 @@ ENTRY: Final = 2
 STATE: Final = 3
 """The record type of Raft's hard state: the term, the vote and the commit index."""
 
+CHECKSUM: Final = 4
+"""The record type that carries the checksum over from the previous segment."""
+
 SNAPSHOT: Final = 5
 """The record type of a snapshot, which replaces all earlier entries."""
+
+_NEW_LOG: Final = (CHECKSUM, METADATA, SNAPSHOT)
+"""The records that `Create` in server/storage/wal/wal.go writes. The snapshot has index 0."""
 
 _PADDED: Final = 0x80
 
@@ -90,6 +97,20 @@ def segment_owner(segment: bytes) -> LogOwner | None:
     if metadata is None or not metadata.cluster_id or not metadata.member_id:
         return None
     return LogOwner(cluster_id=metadata.cluster_id, member_id=metadata.member_id)
+
+
+def is_unused(segment: bytes) -> bool:
+    """Return whether a segment holds only the records with which etcd creates a log.
+
+    etcd preallocates a segment with zeros, so any other byte after those records was written later. A damaged
+    log therefore never counts as unused.
+    """
+    header = list(islice(valid_records(segment), len(_NEW_LOG)))
+    return (
+        tuple(record.kind for record in header) == _NEW_LOG
+        and _decode(_Snapshot, header[-1].data).index == 0
+        and segment.count(0, header[-1].end) == len(segment) - header[-1].end
+    )
 
 
 def find_end(segments: Iterable[bytes]) -> LogEnd:

@@ -11,6 +11,7 @@ from dwcp_runtime.consensus.etcd.formats.write_ahead_log import (
     ENTRY,
     LogEnd,
     find_end,
+    is_unused,
     mark_all_committed,
     records,
 )
@@ -58,6 +59,27 @@ def test_log_ends_before_a_partly_written_entry(data, payload):
     assert find_end([one + two + three]).index == 3
     written = data.draw(st.integers(0, len(three) - 8))
     assert find_end([one + two + three[:written] + bytes(len(three) - written + 64)]).index == 2
+
+
+NEW_LOG = (4, b""), (1, varint_fields(f1=100, f2=7)), (5, varint_fields(f1=0, f2=0))
+
+
+def test_log_with_only_its_initial_records_is_unused():
+    assert is_unused(b"".join(frames(*NEW_LOG)) + bytes(8192))
+
+
+@pytest.mark.parametrize(
+    "segment",
+    [
+        pytest.param(b"".join(frames(*NEW_LOG, entry(1, 1))), id="entry"),
+        pytest.param(b"".join(frames(*NEW_LOG, (3, varint_fields(f1=2, f2=100)))), id="vote"),
+        pytest.param(b"".join(frames(*NEW_LOG[:2], (5, varint_fields(f1=9, f2=1)))), id="snapshot"),
+        pytest.param(b"".join(frames(*NEW_LOG)) + bytes(8192) + b"x", id="data after a lost sector"),
+        pytest.param(b"", id="only zeros"),
+    ],
+)
+def test_log_that_was_written_to_or_damaged_is_not_unused(segment):
+    assert not is_unused(segment + bytes(8192))
 
 
 def test_torn_entry_in_the_middle_of_a_segment_ends_the_log():
