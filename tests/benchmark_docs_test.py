@@ -8,17 +8,14 @@ import pytest
 ROOT = Path(__file__).parent.parent
 PAGE = ROOT / "docs/reference/performance.md"
 FIGURE = re.compile(r"(\d[\d.,]*) (s|ms|MB|MiB|GB/s|Mbit/s|puts/s)\b")
-UNSTORED = "File transfer: additional cases"
-"""The only section without a results file."""
 
 
 def rows():
     """Yield the figures of each table row, and the results file that its section names."""
     for section in PAGE.read_text().split("\n## ")[1:]:
-        if not section.startswith(UNSTORED):
-            (results,) = re.findall(r"Full results: `(.+?)`", section)
-            for label, cells in re.findall(r"^\| (.+?) \| (.+)$(?!\n\|-)", section, re.MULTILINE):
-                yield pytest.param(cells, results, id=label)
+        (results,) = re.findall(r"Full results: `(.+?)`", section)
+        for label, cells in re.findall(r"^\| (.+?) \| (.+)$(?!\n\|-)", section, re.MULTILINE):
+            yield pytest.param(cells, results, id=label)
 
 
 @pytest.mark.parametrize(("cells", "file"), list(rows()))
