@@ -164,8 +164,8 @@ class HttpListener:
             # This includes ssl.SSLError for a missing or untrusted client certificate.
             sock.close()
         except asyncio.CancelledError:
+            # Return normally. A cancelled task would keep its traceback, which refers back to the task.
             sock.close()
-            raise
 
 
 def _admit(limiter: PendingConnectionLimiter[_Connection], connection: _Connection) -> bool:

@@ -190,8 +190,7 @@ class Listener:
         return evicted is not state
 
     def _start_task(self, state: _ConnectionState) -> None:
-        work = self._serve(state) if self._proxy_to is None else self._proxy(state, self._proxy_to)
-        state.task = asyncio.get_running_loop().create_task(work)
+        state.task = asyncio.get_running_loop().create_task(self._run(state))
         self._connections.add(state)
 
         def forget(_: asyncio.Task[None]) -> None:
@@ -199,6 +198,12 @@ class Listener:
             self._pending.release(state)
 
         state.task.add_done_callback(forget)
+
+    async def _run(self, state: _ConnectionState) -> None:
+        # A task that ends as cancelled keeps its traceback, whose frames refer back to the task. That cycle
+        # would hold the TLS buffers of every evicted connection until the next full garbage collection.
+        with contextlib.suppress(asyncio.CancelledError):
+            await (self._serve(state) if self._proxy_to is None else self._proxy(state, self._proxy_to))
 
     async def _proxy(self, state: _ConnectionState, upstream: str) -> None:
         """Forward a connection to `upstream`, which authenticates it.
