@@ -11,7 +11,6 @@ import ssl
 from contextlib import AsyncExitStack, suppress
 
 import pytest
-import trustme
 from aiohttp import web
 
 from dwcp_runtime.process import http_port
@@ -86,8 +85,8 @@ async def fail_handshake(port, cause):
 @pytest.mark.usefixtures("without_collector")
 @pytest.mark.parametrize("open_port", [open_transfer_port, open_http_port])
 @pytest.mark.parametrize("cause", ["evicted", "timed-out", "disconnected", "invalid"])
-async def test_connection_is_freed_after_a_failed_handshake(open_port, cause, tmp_path, monkeypatch):
-    contexts = load(write_certificate(trustme.CA(), tmp_path / "tls", "listener.test"))
+async def test_connection_is_freed_after_a_failed_handshake(open_port, cause, ca, tmp_path, monkeypatch):
+    contexts = load(write_certificate(ca, tmp_path / "tls", "listener.test"))
     async with AsyncExitStack() as stack:
         port = await open_port(stack, contexts, monkeypatch, 0.02 if cause == "timed-out" else 60)
         for _ in range(3):
