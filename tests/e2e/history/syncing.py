@@ -40,14 +40,14 @@ class Sync:
     Attributes:
         changed_paths: The files that the commit changes. To save time, only the Applications that depend on
             them are refreshed. With None, all are.
-        previous: The live objects before the commit.
+        previous: The live objects before the commit. With None, the caller confirms the deletions.
         confirmed: The objects that still existed when Argo CD asked to confirm their deletion.
     """
 
     clusters: Clusters
     revision: str
     changed_paths: Collection[str] | None
-    previous: Objects
+    previous: Objects | None
     confirmed: set[Key] = field(default_factory=set)
     _refreshed: set[str] = field(default_factory=set)
     _approved: set[tuple[str, str]] = field(default_factory=set)
@@ -134,7 +134,7 @@ class Sync:
         is_waiting = operation.get("phase") == "Running" and "pruning confirmation" in operation.get(
             "message", ""
         )
-        if not is_waiting or (name, operation["startedAt"]) in self._approved:
+        if self.previous is None or not is_waiting or (name, operation["startedAt"]) in self._approved:
             return
         self._approved.add((name, operation["startedAt"]))
         cluster = application["spec"]["destination"].get("name", self.clusters.hub_name)
