@@ -39,8 +39,8 @@ SETUP: Final[Mapping[str, Scenario]] = {"add-ons": run_add_ons, "deploy": run_de
 """These stages run on every new cluster, before the scenarios. Each returns whether it passed."""
 
 SCENARIOS: Final[Mapping[str, Scenario]] = {
-    "monitoring": run_monitoring,
     "certificates": run_certificates,
+    "monitoring": run_monitoring,
     "clients": run_clients,
     "switchover": run_switchover,
     "zone-loss": run_zone_loss,
@@ -49,7 +49,8 @@ SCENARIOS: Final[Mapping[str, Scenario]] = {
 }
 """The scenarios that run against the deployed region, in this order. Each can also run alone.
 
-`standby` is last, because it stops the database of the region.
+`certificates` is first, because the etcd members restart once, 15 minutes after their first certificate was
+issued. `standby` is last, because it stops the database of the region.
 """
 
 TOOL_GROUPS: Final = ("pods", "platform", "monitoring")

@@ -9,7 +9,7 @@ import ssl
 import threading
 import urllib.request
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import partial
 from typing import Final
 
@@ -92,21 +92,23 @@ def _delete_secret(platform: Platform) -> None:
 
 
 def _make_due(platform: Platform) -> None:
-    """Backdate each certificate until its renewal time has passed, and wait for cert-manager to notice."""
+    """Shorten each certificate until its renewal time has passed, and wait for cert-manager to notice.
+
+    The start of its validity stays, because an older one would bring forward etcd's one-time restart.
+    """
     ca_key = serialization.load_pem_private_key((platform.ca_directory / "ca.key").read_bytes(), None)
-    expiry = datetime.now(UTC) + RENEW_BEFORE - timedelta(hours=1)
     old = {secret: _certificate(platform, secret) for secret in _USERS}
     for secret, current in old.items():
-        backdated = x509.CertificateBuilder(
+        shortened = x509.CertificateBuilder(
             issuer_name=current.issuer,
             subject_name=current.subject,
             public_key=current.public_key(),
             serial_number=x509.random_serial_number(),
-            not_valid_before=expiry - LIFETIME,
-            not_valid_after=expiry,
+            not_valid_before=current.not_valid_before_utc,
+            not_valid_after=current.not_valid_before_utc + RENEW_BEFORE + timedelta(seconds=1),
             extensions=list(current.extensions),
         ).sign(ca_key, hashes.SHA256())
-        data = {"tls.crt": base64.b64encode(backdated.public_bytes(serialization.Encoding.PEM)).decode()}
+        data = {"tls.crt": base64.b64encode(shortened.public_bytes(serialization.Encoding.PEM)).decode()}
         patch = ("--type=merge", "-p", json.dumps({"data": data}))
         platform.kubectl("patch", "secret", secret, "-n", names.NAMESPACE, *patch)
     for secret, current in old.items():
