@@ -179,6 +179,10 @@ def _check_release(scenario: _Scenario) -> None:
 
 def _check_rename(scenario: _Scenario) -> None:
     scenario.merge(replace(scenario.fleet, regions=_NEW_NAMES))
+    for cluster in MEMBERS:  # The guide to renaming a region leaves this object to the administrator.
+        scenario.federation.kubectl(
+            "--context", cluster, "-n", names.NAMESPACE, "delete", "novacronregion", cluster
+        )
 
 
 def _check_leaving(scenario: _Scenario) -> None:
