@@ -170,7 +170,7 @@ class Writes:
         confirmed = set(self.confirmed)
         lost = confirmed - client.rows()
         if lost:
-            raise CheckError(f"{len(lost)} of {len(confirmed)} confirmed rows are lost")
+            raise CheckError(f"{len(lost)} of {len(confirmed)} confirmed rows are missing")
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from tests.platform.database import Client, Writes
 from tests.platform.platform import Platform, wait_for, wait_for_pods
 
 _OPERATORS = f"--namespace={names.POSTGRESQL_OPERATOR_NAMESPACE}"
+_READS_AFTER_RETURN = 20
 
 
 def run_switchover(platform: Platform, report: Report) -> None:
@@ -63,8 +64,9 @@ def _lose_zone(platform: Platform, report: Report) -> None:
     client = Client.connect(kubectl, avoid_node=node_name)
     with database.writing(client) as writes, platform.zone_lost(node):
         _wait_for_new_primary(kubectl, old_primary, writes)
-    wait_for("the client reads its rows", lambda: not client.error(database.SELECT_ROWS))
-    writes.check_none_lost(client)
+    # The poolers may have kept connections to the former primary, which lacks the newer rows.
+    for _ in range(_READS_AFTER_RETURN):
+        writes.check_none_lost(client)
     _log(report, "failover time", writes)
 
 

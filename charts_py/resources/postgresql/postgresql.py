@@ -41,6 +41,11 @@ its own memory.
 SERVER_CONNECTIONS: Final = 200
 """Enough for both poolers, for replication and backups, and for clients that need their own session."""
 
+SMART_SHUTDOWN_SECONDS: Final = 10
+"""How long open sessions continue after an instance receives SIGTERM. An isolated primary is stopped after 30
+seconds. With the default of 180, the poolers would still read outdated rows from it when its zone returns.
+"""
+
 
 def manifests(region: Region) -> list[Manifest]:
     settings = region.postgresql
@@ -170,6 +175,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
             ]
         },
         "primaryUpdateMethod": "switchover",
+        "smartShutdownTimeout": SMART_SHUTDOWN_SECONDS,
         "postgresql": {
             "parameters": parameters(settings),
             "synchronous": synchronous_replication(1 + settings.replicas),

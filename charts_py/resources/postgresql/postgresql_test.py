@@ -68,6 +68,11 @@ def test_failover_succeeds_and_writes_continue_after_losing_any_zone(servers: in
         assert reachable - 1 >= confirm or settings["dataDurability"] == "preferred"
 
 
+def test_isolated_primary_ends_its_sessions_before_its_node_is_marked_unreachable() -> None:
+    liveness_probe_seconds, unreachable_seconds = 30, 50
+    assert liveness_probe_seconds + cluster(LAB)["smartShutdownTimeout"] < unreachable_seconds
+
+
 def test_poolers_leave_connections_for_replication_and_sessions() -> None:
     pooled = postgresql.POOLER_COUNT * int(postgresql.pooler_parameters(Postgresql())["max_db_connections"])
     assert pooled + 30 <= int(postgresql.parameters(Postgresql())["max_connections"])

@@ -48,6 +48,7 @@ spec:
     - novacron-postgresql-pooler.novacron
     - novacron-postgresql-pooler.novacron.svc
   primaryUpdateMethod: switchover
+  smartShutdownTimeout: 10
   postgresql:
     parameters:
       max_connections: "200"
