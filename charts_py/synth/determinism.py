@@ -44,6 +44,9 @@ def app_objects(synthesized: Iterable[Synthesized]) -> AppObjects:
 COMMON_LIBRARY: Final = "cdk8s_plus_35"
 """Most apps import this library, so a process that waits for an app imports it in advance."""
 
+_SMALL_HEAP: Final = "--max-semi-space-size=8"
+"""Limits the MiB that Node.js uses for new objects, because both processes need their memory at once."""
+
 _WAITING: Final[list[subprocess.Popen[bytes]]] = []
 
 
@@ -56,6 +59,7 @@ def _start_process(*modules: str) -> subprocess.Popen[bytes]:
     """Start a process that imports `modules`, and then reads the path of its task from standard input."""
     environment = {key: value for key, value in os.environ.items() if key != "PYTHONHASHSEED"}
     environment["PYTHONPATH"] = os.pathsep.join(str(Path(entry).absolute()) for entry in sys.path)
+    environment["NODE_OPTIONS"] = f"{_SMALL_HEAP} {environment.get('NODE_OPTIONS', '')}".strip()
     return subprocess.Popen(
         [sys.executable, "-P", "-m", __name__, *modules],
         env=environment,
