@@ -7,9 +7,11 @@ import textwrap
 from pathlib import Path
 
 import pytest
+import yaml
 
 from bench.measure import resident_bytes
 from charts_py.output.run_lock import run_lock
+from charts_py.synth.parallelism import MIN_REGIONS_PER_PROCESS
 from tests.fakes.team_fleet import fleet_file
 from tests.fakes.watch_session import TIMEOUT_SECONDS, save, watching
 from tests.harness.wait import wait_until
@@ -245,3 +247,38 @@ def test_memory_stays_flat_over_200_edits(tmp_path):
             total_megabytes.append(sum(map(resident_bytes, pids)) // 10**6)
     print("resident MB after every tenth edit:", total_megabytes[::10])
     assert max(total_megabytes[100:]) < max(total_megabytes[:100]) * 1.1
+
+
+@pytest.mark.slow
+def test_fleet_that_synth_builds_in_workers_gets_the_same_manifests(fleet):
+    regions = [{"name": "one"}, *({"name": f"r{number}"} for number in range(2 * MIN_REGIONS_PER_PROCESS))]
+    save(fleet.root / "fleet/lab.yaml", yaml.safe_dump({**yaml.safe_load(fleet_file()), "regions": regions}))
+    with watching(fleet.root) as session:
+        assert session.next_run()["exit_code"] == 0
+        save(fleet.root / SETTINGS, config_map(1))
+        assert session.next_run()["built"] == 1
+    assert generated_value(fleet) == "1"
+    novacron_output(fleet, "synth", "--check")
+
+
+@pytest.mark.slow
+def test_check_reports_each_edit_and_writes_nothing(fleet):
+    novacron_output(fleet, "synth")
+    with watching(fleet.root, options=("--json", "--check")) as session:
+        assert session.next_run()["exit_code"] == 0
+        for value, exit_code in ((1, 1), (0, 0)):
+            save(fleet.root / SETTINGS, config_map(value))
+            assert session.next_run()["exit_code"] == exit_code
+            assert generated_value(fleet) == "0"
+
+
+@pytest.mark.slow
+def test_environment_option_writes_only_that_environment(fleet):
+    save(fleet.root / "fleet/other.yaml", "environment: other\nruntime: false\nregions: [{name: far}]\n")
+    save(fleet.root / "fleet/manifests/other/settings.yaml", config_map(0))
+    with watching(fleet.root, options=("--json", "--environment", "lab")) as session:
+        assert session.next_run()["exit_code"] == 0
+        save(fleet.root / SETTINGS, config_map(1))
+        assert session.next_run()["exit_code"] == 0
+    assert generated_value(fleet) == "1"
+    assert not (fleet.root / "generated/other").exists()
