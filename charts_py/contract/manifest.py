@@ -34,14 +34,12 @@ class ObjectId:
     @classmethod
     def of(cls, manifest: Mapping[str, Any]) -> ObjectId:
         """Return the identity of a manifest. Raises KeyError without apiVersion, kind or metadata.name."""
-        group, _, version = manifest["apiVersion"].rpartition("/")
-        metadata = manifest["metadata"]
-        return cls(
-            group=group if version else "",
-            kind=manifest["kind"],
-            namespace=metadata.get("namespace", ""),
-            name=metadata["name"],
-        )
+        api_version, metadata = manifest["apiVersion"], manifest["metadata"]
+        kind, namespace, name = manifest["kind"], metadata.get("namespace", ""), metadata["name"]
+        if type(api_version) is type(kind) is type(namespace) is type(name) is str:
+            return identity_of(api_version, kind, namespace, name)
+        # An invalid manifest can have values that the cache cannot hash.
+        return identity_of.__wrapped__(api_version, kind, namespace, name)
 
     @classmethod
     def read(cls, text: str) -> ObjectId | None:

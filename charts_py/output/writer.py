@@ -138,13 +138,13 @@ class _StagedOutputDir:
         """Rename and delete files in this order: interim index, manifests, deletions, final index."""
         plan = self._plan
         for temporary, target in self._renames:
-            os.replace(temporary, target)  # noqa: PTH105
+            os.replace(temporary, target)  # noqa: PTH105 - the paths are strings, for speed
         for path in (*plan.delete, *(path for path in plan.temporary if "/" in path)):
             (self._directory / path).unlink(missing_ok=True)
         for path in plan.empty_dirs:
             _remove_if_empty(self._directory / path)
         for temporary, target in self._last_rename:
-            os.replace(temporary, target)  # noqa: PTH105
+            os.replace(temporary, target)  # noqa: PTH105 - the paths are strings, for speed
         # Top-level temporary files mark the directory as generated, so delete them after all other leftovers.
         for stale in self._stale:
             Path(stale).unlink(missing_ok=True)

@@ -145,9 +145,9 @@ def _with_gaps_filled(region: Region, manifest: Manifest, neighbors: Neighbors) 
 
 def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dict[str, Any]]:
     """Yield the region's labels and pod settings as patches for `manifest`."""
-    yield _without_empty(
-        {"metadata": {"labels": dict(region.labels), "annotations": dict(region.annotations)}}
-    )
+    metadata = {"labels": region.labels, "annotations": region.annotations}
+    if any(metadata.values()):
+        yield {"metadata": {field: dict(values) for field, values in metadata.items() if values}}
     pods = region.pods
     identity = ObjectId.of(manifest)
     if identity.group == _CLOUDNATIVEPG:
@@ -165,7 +165,8 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
                 present = () if user else spec.get("tolerations", ())
                 change["spec"]["tolerations"] = lost_node.merge_tolerations(present, tolerations)
             yield _without_empty(_nest_under(path, change))
-    yield _without_empty({"spec": _custom_resource_patch(identity, pods)})
+    if spec_patch := _custom_resource_patch(identity, pods):
+        yield _without_empty({"spec": spec_patch})
 
 
 def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:

@@ -58,6 +58,8 @@ _SINGLE_SOURCE_LISTS: Final = frozenset(["resourceClaims", "volumes"])
 _TYPED_UNIONS: Final = frozenset(["appArmorProfile", "seccompProfile", "strategy", "updateStrategy"])
 """Mappings whose `type` determines which other fields they may have."""
 
+_FIELDS_WITH_CONFLICTS: Final = frozenset([*_SINGLE_SOURCE_LISTS, *_TYPED_UNIONS, *EXCLUSIVE_POD_FIELDS])
+
 DIRECTIVE: Final = "$patch"
 _RETAIN_KEYS: Final = "$retainKeys"
 
@@ -72,6 +74,8 @@ def patched(value: Any, change: Any) -> Any:
 
 
 def _patched(value: Any, change: Any, field: str, kind: object) -> Any:
+    if isinstance(change, str):  # This is the most frequent case, and the test for a Mapping is slow.
+        return change
     if isinstance(change, Mapping):
         return _merge_mapping(value if isinstance(value, Mapping) else {}, change, field, kind)
     if isinstance(change, list) and isinstance(value, list) and (kind, field) not in ATOMIC_LISTS:
@@ -90,7 +94,9 @@ def _merge_mapping(
         return {}
     if directive == "replace":
         value = {}
-    result = {key: entry for key, entry in value.items() if not _conflicts(key, value, change, field, kind)}
+    result = dict(value)
+    if _RETAIN_KEYS in change or field in _FIELDS_WITH_CONFLICTS or kind == "PodDisruptionBudget":
+        result = {key: value[key] for key in value if not _conflicts(key, value, change, field, kind)}
     for key, entry in change.items():
         if entry is None:
             result.pop(key, None)

@@ -235,7 +235,7 @@ def images(verdicts: Iterable[Verdict]) -> list[ImageChange]:
     pairs = (
         (pair, verdict)
         for verdict in verdicts
-        if verdict.changes or (not verdict.built_in and verdict.effect is not Effect.LEFT)
+        if _may_change_images(verdict)
         for pair in image_changes(configuration(verdict.old), configuration(verdict.new))
     )
     groups = group_by(pairs, lambda each: each[0])
@@ -246,6 +246,12 @@ def images(verdicts: Iterable[Verdict]) -> list[ImageChange]:
         for pair, names in regions_by_change.items()
         if None not in pair or regions_by_change.get((pair[1], pair[0])) != names
     )
+
+
+def _may_change_images(verdict: Verdict) -> bool:
+    if verdict.changes:
+        return not all(change.steps[:1] == ("metadata",) for change in verdict.changes)
+    return not verdict.built_in and verdict.effect is not Effect.LEFT
 
 
 def _columns(old: Image | None, new: Image | None) -> tuple[str, str, str]:

@@ -20,7 +20,6 @@ from charts_py.contract.repository import (
     moved_copy_path,
 )
 from charts_py.review import argo
-from charts_py.review.batches import map_in_batches
 from charts_py.review.change import Change, changes
 from charts_py.review.destinations import (
     Destinations,
@@ -39,7 +38,6 @@ from charts_py.review.unified_diff import text_diff
 
 _USER_COMPONENT: Final = "own"
 """The component that holds the manifests from `fleet/manifests/`."""
-_OBJECTS_PER_BATCH: Final = 1000
 
 
 def review_files(
@@ -68,14 +66,10 @@ def judge_objects(
         effect, detail = predict_effect(review)
         risk_finder.add(review, effect)
         predictions.append(_Prediction(review, path, fingerprint, effect, detail))
-    all_risks = map_in_batches(
-        lambda prediction: risk_finder.risks(prediction.review, prediction.effect),
-        predictions,
-        _OBJECTS_PER_BATCH,
-    )
     groups: dict[tuple[tuple[Risk, ...], object], list[_Prediction]] = {}
-    for prediction, risks in zip(predictions, all_risks, strict=True):
+    for prediction in predictions:
         review, _, fingerprint, effect, detail = prediction
+        risks = risk_finder.risks(review, effect)
         key = risks, (review.object, effect, detail, fingerprint, review.moves)
         groups.setdefault(key, []).append(prediction)
     return sort_verdicts(_verdict(group, risks) for (risks, _), group in groups.items())

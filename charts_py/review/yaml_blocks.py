@@ -32,7 +32,7 @@ _MIN_SPLIT_BYTES: Final = 200
 _SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
-class _Loader(_SafeLoader):  # type: ignore[misc]
+class _Loader(_SafeLoader):  # type: ignore[misc]  # the base class is chosen at run time
     # Resolving the type of a scalar tries regular expressions, and manifests repeat most of their scalars.
     resolve = staticmethod(lru_cache(maxsize=1 << 14)(yaml.resolver.Resolver().resolve))
 

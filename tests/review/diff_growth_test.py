@@ -10,6 +10,7 @@ import yaml
 
 from charts_py.cli import main
 from charts_py.contract.program import cpus
+from charts_py.contract.version import VERSION
 from charts_py.review import review
 from charts_py.review.git_tree import ChangedFile, WorkingTree
 from tests.fakes.reviewed_change import manifest, verdicts, workload
@@ -90,15 +91,28 @@ def test_rule_that_reads_the_cluster_runs_for_each_region():
     assert severities == {("lab/used",): "WARNING", ("lab/unused",): "NOTICE"}
 
 
-def test_worker_processes_give_the_same_verdicts_as_one_process(monkeypatch):
-    sides = [teams(8, version, "web") for version in (1, 2)]
-    expected = verdicts(*sides)
-    monkeypatch.setattr(review, "_OBJECTS_PER_BATCH", 3)
-    monkeypatch.setattr(cpus, "available", lambda: 2)
+@pytest.mark.slow
+def test_worker_processes_give_the_same_report_as_one_process(tmp_path, monkeypatch, capsys):
+    fleet = {"environment": "lab", "regions": [{"name": f"r{number}"} for number in range(9)]}
+    (tmp_path / "fleet").mkdir()
+    git(tmp_path, "init", "-q")
+    for team_label in ("before", "after"):
+        git(tmp_path, "add", "--all")
+        git(tmp_path, "commit", "-qm", "Save the fleet", "--allow-empty")
+        fleet["defaults"] = {"labels": {"team": team_label}}
+        (tmp_path / "fleet/lab.yaml").write_text(yaml.safe_dump({**fleet, "version": VERSION}))
+        assert main(["synth", "--root", str(tmp_path)]) == 0
     fork = Mock(wraps=os.fork)
     monkeypatch.setattr(os, "fork", fork)
-    assert verdicts(*sides) == expected
-    assert fork.called
+    reports = []
+    for count in (1, 2):
+        monkeypatch.setattr(cpus, "available", Mock(return_value=count))
+        capsys.readouterr()
+        assert main(["diff", "HEAD", "--json", "--root", str(tmp_path)]) == 0
+        reports.append(capsys.readouterr().out)
+        assert fork.call_count == count - 1
+    assert reports[0] == reports[1]
+    assert "defaults.labels.team" in reports[0]
 
 
 @pytest.mark.slow
