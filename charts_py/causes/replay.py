@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain
 from pathlib import Path as FilePath
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 from charts_py.causes.setting_changes import SettingChange, transplant_setting
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -26,7 +26,7 @@ from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.positions import KeyPath, Node
 from charts_py.fleet.problem import SourceFile
 from charts_py.resources import region_layers
-from charts_py.resources.additions import is_omitted
+from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd import argocd
 
 Objects = Mapping[ObjectId, Manifest]
@@ -44,6 +44,21 @@ _GENERATOR_ERRORS: Final = (
 """The errors that the generator can raise for an unvalidated mix of two fleet files."""
 
 
+class _Scope(NamedTuple):
+    """What to generate: `argocd`, a whole region, or one of its components."""
+
+    region: str
+    layer: str = ""
+    component: str = ""
+
+    @classmethod
+    def of_file(cls, region: str, file: str) -> _Scope:
+        """Return the component whose directory has the file, or the region if it is another directory."""
+        layer, component, *_ = (*file.split("/")[3:], "", "")
+        is_component = region != ARGOCD and component in region_layers.LAYERS.get(layer, ())
+        return cls(region, layer, component) if is_component else cls(region)
+
+
 class Replay:
     """Generates the objects of one environment from mixes of its old and new fleet file."""
 
@@ -54,10 +69,10 @@ class Replay:
         self._settings: dict[tuple[str, str], FleetSettings] = {}
         self._root = new
         self._environments: dict[tuple[KeyPath, bool], Environment | None] = {}
-        self._regions: dict[str, list[tuple[Region, Objects]]] = {}
+        self._regions: dict[_Scope, list[tuple[Region, Objects]]] = {}
         self._identities: dict[str, list[tuple[Region, dict[str, list[ObjectId]]]]] = {}
-        self._objects: dict[tuple[KeyPath, bool, str], Objects | None] = {}
-        self._contributors: dict[tuple[bool, str], dict[ObjectId, list[SettingChange]]] = {}
+        self._objects: dict[tuple[KeyPath, bool, _Scope], Objects | None] = {}
+        self._contributors: dict[tuple[bool, _Scope], dict[ObjectId, list[SettingChange]]] = {}
 
     def release_objects(self) -> None:
         """Free the generated objects. Call this after each region, so that memory does not grow with them."""
@@ -65,58 +80,65 @@ class Replay:
         self._objects.clear()
         self._contributors.clear()
 
-    def old_objects(self, region: str) -> Objects | None:
-        """Return what this NovaCron version generates from the old file, or None if that file is invalid."""
-        return self._variant_objects((), True, region)
+    def old_object(self, region: str, file: str, identity: ObjectId) -> Manifest | None:
+        """Return what this NovaCron version generates from the old fleet file, if anything."""
+        scope = self._smallest_scope(region, file, identity, from_old=True)
+        return (self._variant_objects((), True, scope) or {}).get(identity)
 
-    def contributors(self, region: str, identity: ObjectId) -> list[SettingChange] | None:
-        """Return the edits that affect an object of a region or of `argocd`.
+    def _smallest_scope(self, region: str, file: str, identity: ObjectId, *, from_old: bool) -> _Scope:
+        """Return the component of the file if it generates the object, and otherwise the whole region."""
+        scope = _Scope.of_file(region, file)
+        return scope if identity in (self._variant_objects((), from_old, scope) or ()) else _Scope(region)
 
-        The result is None if the new file is invalid.
+    def contributors(self, region: str, file: str, identity: ObjectId) -> list[SettingChange] | None:
+        """Return the edits that affect an object of a region or of `argocd`, which is in `file`.
+
+        The result is None if the new fleet file is invalid.
         """
-        if self._variant_objects((), False, region) is None:
+        scope = self._smallest_scope(region, file, identity, from_old=False)
+        if self._variant_objects((), False, scope) is None:
             return None
         # If two edits have the same result, undoing either one changes nothing. In that case, apply each one
         # alone.
         for from_old in (False, True):
-            if (from_old, region) not in self._contributors:
-                self._contributors[from_old, region] = self._edits_by_object(from_old, region)
-            edits = self._contributors[from_old, region].get(identity)
+            if (from_old, scope) not in self._contributors:
+                self._contributors[from_old, scope] = self._edits_by_object(from_old, scope)
+            edits = self._contributors[from_old, scope].get(identity)
             if edits:
                 return list(edits)
         return []
 
-    def _edits_by_object(self, from_old: bool, region: str) -> dict[ObjectId, list[SettingChange]]:
+    def _edits_by_object(self, from_old: bool, scope: _Scope) -> dict[ObjectId, list[SettingChange]]:
         index: dict[ObjectId, list[SettingChange]] = {}
         for edit in self._edits:
-            for identity in self._affected(edit.stable_path, from_old, region):
+            for identity in self._affected(edit.stable_path, from_old, scope):
                 index.setdefault(identity, []).append(edit)
         return index
 
-    def _affected(self, keys: KeyPath, from_old: bool, region: str) -> list[ObjectId]:
+    def _affected(self, keys: KeyPath, from_old: bool, scope: _Scope) -> list[ObjectId]:
         """Return the objects that change if the value at `keys` is taken from the other file."""
-        base = self._variant_objects((), from_old, region)
+        base = self._variant_objects((), from_old, scope)
         if base is None:
             return []
         # A setting may be invalid without its siblings. In that case, swap the enclosing mapping instead.
         for length in range(len(keys), 0, -1):
-            other = self._variant_objects(keys[:length], from_old, region)
+            other = self._variant_objects(keys[:length], from_old, scope)
             if other is base:
                 return []
             if other is not None:
                 return [key for key in {**base, **other} if other.get(key) != base.get(key)]
         return []
 
-    def _variant_objects(self, keys: KeyPath, from_old: bool, region: str) -> Objects | None:
+    def _variant_objects(self, keys: KeyPath, from_old: bool, scope: _Scope) -> Objects | None:
         """Return the objects for the old or new file, with the value at `keys` taken from the other file."""
-        if (keys, from_old, region) not in self._objects:
+        if (keys, from_old, scope) not in self._objects:
             try:
                 environment = self._environment(keys, from_old)
-                objects = None if environment is None else self._generate(environment, region)
+                objects = None if environment is None else self._generate(environment, scope)
             except _GENERATOR_ERRORS:
                 objects = None
-            self._objects[keys, from_old, region] = objects
-        return self._objects[keys, from_old, region]
+            self._objects[keys, from_old, scope] = objects
+        return self._objects[keys, from_old, scope]
 
     def _environment(self, keys: KeyPath, from_old: bool) -> Environment | None:
         if (keys, from_old) not in self._environments:
@@ -148,21 +170,22 @@ class Replay:
             settings.append(self._settings[key])
         return merge.build_environment(data, settings)
 
-    def _generate(self, environment: Environment, name: str) -> Objects:
-        if name != ARGOCD:
-            regions = (region for region in environment.regions if region.name == name)
-            return next((_cached(self._regions, region, _region_objects) for region in regions), {})
+    def _generate(self, environment: Environment, scope: _Scope) -> Objects:
+        if scope.region != ARGOCD:
+            regions = (region for region in environment.regions if region.name == scope.region)
+            build = partial(_objects_in, scope)
+            return next((_cached(self._regions.setdefault(scope, []), each, build) for each in regions), {})
         layer_objects = {}
         for region in environment.regions:
-            for layer, identities in _cached(self._identities, region, _identities_by_layer).items():
+            earlier = self._identities.setdefault(region.name, [])
+            for layer, identities in _cached(earlier, region, _identities_by_layer).items():
                 layer_objects[environment.name, region.name, layer] = identities
         files = argocd.files([environment], layer_objects).values()
         return {ObjectId.of(manifest): manifest for manifest in chain.from_iterable(files)}
 
 
-def _cached(cache: dict[str, list[tuple[Region, _T]]], region: Region, build: Callable[[Region], _T]) -> _T:
+def _cached(results: list[tuple[Region, _T]], region: Region, build: Callable[[Region], _T]) -> _T:
     """Return `build(region)`, once for equal regions, because most edits leave most regions unchanged."""
-    results = cache.setdefault(region.name, [])
     for other, result in results:
         if other == region:
             return result
@@ -179,8 +202,12 @@ def _manifests(region: Region) -> Iterator[tuple[str, Manifest]]:
                     yield layer, manifest
 
 
-def _region_objects(region: Region) -> Objects:
-    return {ObjectId.of(manifest): manifest for _, manifest in _manifests(region)}
+def _objects_in(scope: _Scope, region: Region) -> Objects:
+    if not scope.component:
+        return {ObjectId.of(manifest): manifest for _, manifest in _manifests(region)}
+    component = region_layers.LAYERS[scope.layer][scope.component]
+    manifests = with_additions(region, component.manifests(region))
+    return {ObjectId.of(each): each for each in manifests if not is_omitted(region, scope.component, each)}
 
 
 def _identities_by_layer(region: Region) -> dict[str, list[ObjectId]]:

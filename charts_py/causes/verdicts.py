@@ -7,12 +7,12 @@ A verdict is the effect and risks of the change to one object. If several fleet 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, cached_property, lru_cache, partial
+from functools import cache, cached_property, lru_cache
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from charts_py.causes.app_sources import FILE_NAME, AppSource, find_source_files, overlaps, parse_sources
 from charts_py.causes.changed_inputs import AppInputs, changed_configurations
@@ -82,12 +82,31 @@ class _FleetVersions:
     def _edits_by_mark(self) -> dict[Mark, list[SettingChange]]:
         return group_by((edit for edit in self.edits if edit.new is not ABSENT), lambda edit: edit.mark)
 
+    @cached_property
+    def causes(self) -> list[str]:
+        """The causes of all edits."""
+        return [str(self.cause(edit)) for edit in self.edits]
+
     def cause(self, edit: SettingChange) -> Cause:
         if edit.new is not ABSENT:
             # Regions that share a value through a YAML anchor have different paths to the same line.
             edit = self._edits_by_mark[edit.mark][0]
         path = format_path(edit.path) + (" (removed)" if edit.new is ABSENT else "")
         return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
+
+
+_Position = tuple[int, int]
+"""The index of a verdict, and the index of one of its clusters."""
+
+
+class _Occurrence(NamedTuple):
+    """A verdict in one of its regions."""
+
+    verdict: Verdict
+    cluster: str
+    file: str
+    is_explained: bool = False
+    """Whether another region has already traced the same change to all edits of the fleet file."""
 
 
 class _UserObjects:
@@ -157,43 +176,65 @@ class Sources:
         ]
 
     def _with_region_causes(self, verdicts: Sequence[Verdict], *, is_simple: bool) -> list[Verdict]:
-        """Trace one region at a time, so that regions can run in parallel and need little memory."""
-        by_cluster: dict[str, list[tuple[Verdict, str]]] = {}
-        for verdict in verdicts:
-            for cluster, file in zip(verdict.clusters, verdict.files, strict=True):
+        """Trace each verdict in the first region of each environment, and then in its other regions."""
+        first: dict[_Position, _Occurrence] = {}
+        leaders: dict[_Position, _Position] = {}
+        for index, verdict in enumerate(verdicts):
+            by_environment: dict[str, _Position] = {}
+            for position, cluster in enumerate(verdict.clusters):
+                key = index, position
                 if cluster != ARGOCD:
-                    by_cluster.setdefault(cluster, []).append((verdict, file))
-        trace = partial(self._trace_region, is_simple=is_simple)
-        regions = list(by_cluster.items())
-        # The first region loads the fleet files and the generator, which the workers then inherit.
-        results = [*map(trace, regions[:1]), *map_in_batches(trace, regions[1:], _REGIONS_PER_BATCH)]
-        remaining = dict(zip(by_cluster, map(iter, results), strict=True))
+                    leaders[key] = by_environment.setdefault(cluster.partition("/")[0], key)
+                if leaders.get(key) == key:
+                    first[key] = _Occurrence(verdict, cluster, verdict.files[position])
+        causes = self._trace(first, is_simple=is_simple)
+        explained = {key for key, each in first.items() if self._is_explained(each, causes[key])}
+        others = {}
+        for (index, position), leader in leaders.items():
+            if (index, position) != leader:
+                verdict = verdicts[index]
+                cluster, file = verdict.clusters[position], verdict.files[position]
+                others[index, position] = _Occurrence(verdict, cluster, file, leader in explained)
+        causes |= self._trace(others, is_simple=is_simple)
         traced = []
-        for verdict in verdicts:
-            causes = (next(remaining[cluster]) for cluster in verdict.clusters if cluster != ARGOCD)
-            traced.append(replace(verdict, causes=_unique(chain.from_iterable(causes))))
+        for index, verdict in enumerate(verdicts):
+            by_region = (causes.get((index, position), ()) for position in range(len(verdict.clusters)))
+            traced.append(replace(verdict, causes=_unique(chain.from_iterable(by_region))))
         return traced
 
-    def _trace_region(
-        self, region: tuple[str, Sequence[tuple[Verdict, str]]], *, is_simple: bool
-    ) -> list[tuple[str, ...]]:
-        """Return the causes in one region for each of its verdicts, which are given with their files."""
-        cluster, verdicts = region
-        causes = [
-            _unique(self._region_causes(verdict, cluster, file, is_simple=is_simple))
-            for verdict, file in verdicts
-        ]
-        for replay in filter(None, self._replays.values()):
-            replay.release_objects()
-        return causes
+    def _is_explained(self, occurrence: _Occurrence, causes: Sequence[str]) -> bool:
+        """Return whether a replay of the other regions could find no further cause of the same change."""
+        fleet = self._fleet(occurrence.cluster.partition("/")[0])
+        if self._upgraded or self._fallback in causes or not fleet.edits:
+            return False
+        return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(causes)
 
-    def _region_causes(
-        self, verdict: Verdict, cluster: str, file: str, *, is_simple: bool
-    ) -> list[Cause | str]:
+    def _trace(
+        self, occurrences: Mapping[_Position, _Occurrence], *, is_simple: bool
+    ) -> dict[_Position, tuple[str, ...]]:
+        """Trace one region at a time, so that regions can run in parallel and need little memory."""
+        regions = list(group_by(occurrences, lambda key: occurrences[key].cluster).values())
+
+        def trace(keys: Sequence[_Position]) -> list[tuple[str, ...]]:
+            causes = [_unique(self._region_causes(occurrences[key], is_simple=is_simple)) for key in keys]
+            for replay in filter(None, self._replays.values()):
+                replay.release_objects()
+            return causes
+
+        # The first region loads the fleet files and the generator, which the workers then inherit.
+        results = [*map(trace, regions[:1]), *map_in_batches(trace, regions[1:], _REGIONS_PER_BATCH)]
+        return dict(zip(chain.from_iterable(regions), chain.from_iterable(results), strict=True))
+
+    def _region_causes(self, occurrence: _Occurrence, *, is_simple: bool) -> list[Cause | str]:
+        verdict, cluster, file, is_explained = occurrence
         environment, _, region = cluster.partition("/")
         fleet = self._fleet(environment)
         app = list(self._app_causes(verdict, cluster))
-        edits = self._fleet_causes(verdict, fleet, region, is_simple=is_simple and not app)
+        edits: list[Cause | str]
+        if is_explained:
+            edits = list(fleet.causes)
+        else:
+            edits = self._fleet_causes(verdict, fleet, region, file, is_simple=is_simple and not app)
         if verdict.no_longer_synced and edits:
             return edits  # the object stays because of its region, whatever else was edited
         images = self._manifests.image_entries(verdict, environment)
@@ -202,9 +243,8 @@ class Sources:
             lines = [*self._edited_app_lines(verdict, [cause for _, cause in app]), *lines]
         if app and not (lines or edits):
             lines = self._possible_app_inputs(fleet, region)
-        if not (lines or edits) or (
-            verdict.built_in and not is_simple and self._generator_changed(verdict, cluster, app)
-        ):
+        needs_replay = verdict.built_in and not is_simple and not is_explained
+        if not (lines or edits) or (needs_replay and self._generator_changed(occurrence, app)):
             return [*lines, *edits, self._fallback]
         return [*lines, *edits]
 
@@ -262,7 +302,7 @@ class Sources:
         causes: list[Cause | str] = []
         for name in (name for name in names if name in segments or not segments & environments):
             causes += self._fleet_causes(
-                verdict, self._fleet(name), ARGOCD, is_simple=is_simple and len(names) == 1
+                verdict, self._fleet(name), ARGOCD, verdict.files[0], is_simple=is_simple and len(names) == 1
             )
         if verdict.object.kind == "AppProject":
             edits = " ".join(line.text for line in verdict.diff if line.sign in "+-")
@@ -272,7 +312,7 @@ class Sources:
         return causes or [self._fallback]
 
     def _fleet_causes(
-        self, verdict: Verdict, fleet: _FleetVersions, region: str, *, is_simple: bool
+        self, verdict: Verdict, fleet: _FleetVersions, region: str, file: str, *, is_simple: bool
     ) -> list[Cause | str]:
         if fleet.old is None or fleet.new is None:
             if fleet.old is None and fleet.new is None:
@@ -284,7 +324,7 @@ class Sources:
             edits = region_edits  # the object is added or removed with its region
         elif edits and not (is_simple and len(edits) == 1):
             replay = self._replay(fleet.environment) if len(edits) <= _MAX_REPLAYED_EDITS else None
-            contributors = replay.contributors(region, verdict.object) if replay else None
+            contributors = replay.contributors(region, file, verdict.object) if replay else None
             if contributors is None:
                 contributors = [edit for edit in edits if edit.region in (None, region)] or list(edits)
             if not verdict.built_in:  # the user's app can copy a fleet value into its objects
@@ -294,18 +334,19 @@ class Sources:
             edits = contributors
         return [fleet.cause(edit) for edit in edits]
 
-    def _generator_changed(self, verdict: Verdict, cluster: str, app: Sequence[tuple[str, Cause]]) -> bool:
+    def _generator_changed(self, occurrence: _Occurrence, app: Sequence[tuple[str, Cause]]) -> bool:
         """Return whether a NovaCron upgrade contributed to the change.
 
         That is the case if this version, given the old fleet file, already generates a changed field
         differently from the base commit.
         """
-        environment, _, region = cluster.partition("/")
+        verdict = occurrence.verdict
+        environment, _, region = occurrence.cluster.partition("/")
         fleet = self._fleet(environment)
         if not (verdict.changes and fleet.edits and len(fleet.edits) <= _MAX_REPLAYED_EDITS):
             return False
         replay = self._replay(environment)
-        generated = ((replay.old_objects(region) if replay else None) or {}).get(verdict.object)
+        generated = replay.old_object(region, occurrence.file, verdict.object) if replay else None
         if generated is None or verdict.old is None:
             return False
         if not any(_differs_along(change.steps, verdict.old, generated) for change in verdict.changes):

@@ -91,17 +91,34 @@ def test_rule_that_reads_the_cluster_runs_for_each_region():
     assert severities == {("lab/used",): "WARNING", ("lab/unused",): "NOTICE"}
 
 
+def change_label(root, regions):
+    """Commit a fleet, and then change a label of all its objects."""
+    fleet = {"environment": "lab", "regions": [{"name": f"r{number}"} for number in range(regions)]}
+    (root / "fleet").mkdir(parents=True)
+    git(root, "init", "-q")
+    for team_label in ("before", "after"):
+        git(root, "add", "--all")
+        git(root, "commit", "-qm", "Save the fleet", "--allow-empty")
+        fleet["defaults"] = {"labels": {"team": team_label}}
+        (root / "fleet/lab.yaml").write_text(yaml.safe_dump({**fleet, "version": VERSION}))
+        assert main(["synth", "--root", str(root)]) == 0
+
+
+@pytest.mark.slow
+def test_edit_that_changes_all_regions_alike_is_replayed_once(tmp_path):
+    def calls(regions):
+        change_label(tmp_path / str(regions), regions)
+        return count_calls(
+            main, ["diff", "HEAD", "--root", str(tmp_path / str(regions))], name="_with_settings"
+        )
+
+    # Each region replays only the component with its own NovaCronRegion, for both versions of the file.
+    assert calls(4) - calls(2) == 2 * 2
+
+
 @pytest.mark.slow
 def test_worker_processes_give_the_same_report_as_one_process(tmp_path, monkeypatch, capsys):
-    fleet = {"environment": "lab", "regions": [{"name": f"r{number}"} for number in range(9)]}
-    (tmp_path / "fleet").mkdir()
-    git(tmp_path, "init", "-q")
-    for team_label in ("before", "after"):
-        git(tmp_path, "add", "--all")
-        git(tmp_path, "commit", "-qm", "Save the fleet", "--allow-empty")
-        fleet["defaults"] = {"labels": {"team": team_label}}
-        (tmp_path / "fleet/lab.yaml").write_text(yaml.safe_dump({**fleet, "version": VERSION}))
-        assert main(["synth", "--root", str(tmp_path)]) == 0
+    change_label(tmp_path, 10)
     fork = Mock(wraps=os.fork)
     monkeypatch.setattr(os, "fork", fork)
     reports = []
@@ -110,7 +127,7 @@ def test_worker_processes_give_the_same_report_as_one_process(tmp_path, monkeypa
         capsys.readouterr()
         assert main(["diff", "HEAD", "--json", "--root", str(tmp_path)]) == 0
         reports.append(capsys.readouterr().out)
-        assert fork.call_count == count - 1
+        assert fork.called == (count > 1)
     assert reports[0] == reports[1]
     assert "defaults.labels.team" in reports[0]
 
