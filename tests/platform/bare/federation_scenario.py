@@ -211,6 +211,18 @@ def _check_disabling(scenario: _Scenario) -> None:
         _release_fields(scenario, SECOND)
     for context in (KARMADA, SECOND):
         check_contains("0 objects", federation.shell(f"novacron leftovers {region} --context {context}"))
+    _clean_up_after_pruning(scenario)
+
+
+def _clean_up_after_pruning(scenario: _Scenario) -> None:
+    federation = scenario.federation
+    federation.shell(guides.command("remove-objects", "--forget-removed"))
+    federation.clusters.git.push("forget the federation")
+    delete = guides.command("remove-objects", "kubectl delete applicationset")
+    federation.shell(delete.replace("dwcp", names.FEDERATION))
+    federation.sync(scenario.problems)
+    left = [name for name in federation.argo.applications() if names.FEDERATION in name]
+    check_equal("the Applications of the federation", [], left)
 
 
 def _check_removed_setting(scenario: _Scenario) -> None:
