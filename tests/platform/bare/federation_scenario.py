@@ -178,11 +178,16 @@ def _check_release(scenario: _Scenario) -> None:
 
 
 def _check_rename(scenario: _Scenario) -> None:
-    scenario.merge(replace(scenario.fleet, regions=_NEW_NAMES))
-    for cluster in MEMBERS:  # The guide to renaming a region leaves this object to the administrator.
-        scenario.federation.kubectl(
-            "--context", cluster, "-n", names.NAMESPACE, "delete", "novacronregion", cluster
-        )
+    for cluster in MEMBERS:
+        _rename(scenario, cluster, _NEW_NAMES[cluster])
+
+
+def _rename(scenario: _Scenario, cluster: str, name: str) -> None:
+    """Follow the guide: rename one region in its own commit, and delete its old NovaCronRegion."""
+    old_name = scenario.fleet.regions[cluster]
+    scenario.merge(replace(scenario.fleet, regions={**scenario.fleet.regions, cluster: name}))
+    in_region = ("--context", cluster, "-n", names.NAMESPACE)
+    scenario.federation.kubectl(*in_region, "delete", "novacronregion", old_name)
 
 
 def _check_leaving(scenario: _Scenario) -> None:
@@ -226,7 +231,7 @@ def _clean_up_after_pruning(scenario: _Scenario) -> None:
 
 
 def _check_removed_setting(scenario: _Scenario) -> None:
-    scenario.merge(replace(scenario.fleet, has_variable=False, regions=_Fleet().regions))
+    scenario.merge(replace(scenario.fleet, has_variable=False, regions={**_NEW_NAMES, FIRST: FIRST}))
 
 
 def _check_without_argo_cd(scenario: _Scenario) -> None:
