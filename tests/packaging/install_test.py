@@ -95,6 +95,13 @@ def test_installed_novacron_creates_and_synthesizes_a_fleet_without_a_checkout(s
     (changed,) = git(fleet_dir, "diff", "--name-only", "generated").splitlines()
     assert (fleet_dir / ".novacron/cdk8s" / changed).read_bytes() == (fleet_dir / changed).read_bytes()
     assert "minReadySeconds: 45" in run_checked([novacron, "diff"], fleet_dir)
+    region = str(Path(*Path(changed).parts[:3]))
+    assert "minReadySeconds: 45" in run_checked([novacron, "diff", "HEAD", "--directory", region], fleet_dir)
+    run_checked([novacron, "validate", region], fleet_dir)
+    manifest = fleet_dir / changed
+    manifest.write_text(manifest.read_text().replace("minReadySeconds", "minReadySecs"))
+    rejected = run_isolated([novacron, "validate", region], fleet_dir)
+    assert (rejected.returncode, "minReadySecs" in rejected.stdout + rejected.stderr) == (1, True)
 
     (fleet_dir / VERSION_FILE).write_text("99.0.0\n")
     refused = run_isolated(cdk8s, fleet_dir, PATH=path)
