@@ -105,8 +105,6 @@ class _Occurrence(NamedTuple):
     verdict: Verdict
     cluster: str
     file: str
-    is_explained: bool = False
-    """Whether another region has already traced the same change to all edits of the fleet file."""
 
 
 class _UserObjects:
@@ -176,7 +174,7 @@ class Sources:
         ]
 
     def _with_region_causes(self, verdicts: Sequence[Verdict], *, is_simple: bool) -> list[Verdict]:
-        """Trace each verdict in the first region of each environment, and then in its other regions."""
+        """Trace each verdict in the first region of each environment, and in the others if necessary."""
         first: dict[_Position, _Occurrence] = {}
         leaders: dict[_Position, _Position] = {}
         for index, verdict in enumerate(verdicts):
@@ -191,10 +189,10 @@ class Sources:
         explained = {key for key, each in first.items() if self._is_explained(each, causes[key])}
         others = {}
         for (index, position), leader in leaders.items():
-            if (index, position) != leader:
+            if (index, position) != leader and leader not in explained:
                 verdict = verdicts[index]
                 cluster, file = verdict.clusters[position], verdict.files[position]
-                others[index, position] = _Occurrence(verdict, cluster, file, leader in explained)
+                others[index, position] = _Occurrence(verdict, cluster, file)
         causes |= self._trace(others, is_simple=is_simple)
         traced = []
         for index, verdict in enumerate(verdicts):
@@ -203,9 +201,10 @@ class Sources:
         return traced
 
     def _is_explained(self, occurrence: _Occurrence, causes: Sequence[str]) -> bool:
-        """Return whether a replay of the other regions could find no further cause of the same change."""
+        """Return whether the causes include every edit, so that other regions cannot add one."""
         fleet = self._fleet(occurrence.cluster.partition("/")[0])
-        if self._upgraded or self._fallback in causes or not fleet.edits:
+        only_fleet_files = len(self._changed_sources) == len(self._changed_environments)
+        if not only_fleet_files or self._fallback in causes or not fleet.edits:
             return False
         return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(causes)
 
@@ -226,15 +225,11 @@ class Sources:
         return dict(zip(chain.from_iterable(regions), chain.from_iterable(results), strict=True))
 
     def _region_causes(self, occurrence: _Occurrence, *, is_simple: bool) -> list[Cause | str]:
-        verdict, cluster, file, is_explained = occurrence
+        verdict, cluster, file = occurrence
         environment, _, region = cluster.partition("/")
         fleet = self._fleet(environment)
         app = list(self._app_causes(verdict, cluster))
-        edits: list[Cause | str]
-        if is_explained:
-            edits = list(fleet.causes)
-        else:
-            edits = self._fleet_causes(verdict, fleet, region, file, is_simple=is_simple and not app)
+        edits = self._fleet_causes(verdict, fleet, region, file, is_simple=is_simple and not app)
         if verdict.no_longer_synced and edits:
             return edits  # the object stays because of its region, whatever else was edited
         images = self._manifests.image_entries(verdict, environment)
@@ -243,7 +238,7 @@ class Sources:
             lines = [*self._edited_app_lines(verdict, [cause for _, cause in app]), *lines]
         if app and not (lines or edits):
             lines = self._possible_app_inputs(fleet, region)
-        needs_replay = verdict.built_in and not is_simple and not is_explained
+        needs_replay = verdict.built_in and not is_simple
         if not (lines or edits) or (needs_replay and self._generator_changed(occurrence, app)):
             return [*lines, *edits, self._fallback]
         return [*lines, *edits]

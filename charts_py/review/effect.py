@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Hashable
 from typing import Final
 
 from charts_py.contract import names
@@ -83,6 +84,21 @@ _UNTRACKED_DETAIL: Final = "Argo CD does not track this CRD, so it does not prun
 _CONFIRMATION_DETAIL: Final = (
     "Argo CD waits until you run argocd app confirm-deletion, and syncs no later commit until then"
 )
+
+
+class EffectPredictor:
+    """Predicts effects, once for all regions that get the same change."""
+
+    def __init__(self) -> None:
+        self._effects: dict[Hashable, tuple[Effect, str]] = {}
+
+    def predict(self, review: ObjectReview) -> tuple[Effect, str]:
+        if review.is_a(*WORKLOADS):  # Only their effect depends on other objects, such as an autoscaler.
+            return predict_effect(review)
+        key = review.content_key
+        if key not in self._effects:
+            self._effects[key] = predict_effect(review)
+        return self._effects[key]
 
 
 def predict_effect(review: ObjectReview) -> tuple[Effect, str]:

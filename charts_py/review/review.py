@@ -28,7 +28,7 @@ from charts_py.review.destinations import (
     layer_of_regional_argocd,
 )
 from charts_py.review.documents import is_manifest_file, parse_objects
-from charts_py.review.effect import predict_effect
+from charts_py.review.effect import EffectPredictor
 from charts_py.review.git_tree import ChangedFile
 from charts_py.review.model import Effect, ManifestLookup, ObjectReview, OtherFile, Risk, Verdict
 from charts_py.review.redact import CleanValues, redacted
@@ -61,9 +61,10 @@ def judge_objects(
 ) -> list[Verdict]:
     """Return the sorted verdicts for objects, each given with its file and its `VersionPair.fingerprint`."""
     risk_finder = RiskFinder(lookup)
+    predictor = EffectPredictor()
     predictions = []
     for review, path, fingerprint in reviews:
-        effect, detail = predict_effect(review)
+        effect, detail = predictor.predict(review)
         risk_finder.add(review, effect)
         predictions.append(_Prediction(review, path, fingerprint, effect, detail))
     groups: dict[tuple[tuple[Risk, ...], object], list[_Prediction]] = {}

@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
 from functools import lru_cache
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.program import terminal
@@ -38,7 +39,15 @@ def object_diff(old: Any, new: Any) -> tuple[Line, ...]:
         sign = "+" if old is None else "-"
         lines = _yaml_lines(new if old is None else old, "", "", "")
         return tuple(Line(sign, line.text, line.path) for line in lines)
-    return tuple(_diff(*(list(_yaml_lines(side, "", "", "")) for side in (old, new))))
+    if not (isinstance(old, dict) and isinstance(new, dict)):
+        return tuple(_diff(*(list(_yaml_lines(side, "", "", "")) for side in (old, new))))
+    # Both versions share the values that do not change, such as `spec`, which are then formatted once.
+    old_fields = {key: list(_yaml_lines({key: value}, "", "", "")) for key, value in old.items()}
+    after: list[Line] = []
+    for key, value in new.items():
+        is_shared = key in old and old[key] is value
+        after += old_fields[key] if is_shared else _yaml_lines({key: value}, "", "", "")
+    return tuple(_diff(list(chain.from_iterable(old_fields.values())), after))
 
 
 def text_diff(old: str, new: str) -> tuple[Line, ...]:
