@@ -95,6 +95,7 @@ def change_label(root, regions):
     """Commit a fleet, and then change a label of all its objects."""
     fleet = {"environment": "lab", "regions": [{"name": f"r{number}"} for number in range(regions)]}
     (root / "fleet").mkdir(parents=True)
+    (root / ".gitignore").write_text("/.novacron/\n")
     git(root, "init", "-q")
     for team_label in ("before", "after"):
         git(root, "add", "--all")
