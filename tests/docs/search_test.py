@@ -47,11 +47,10 @@ def test_common_searches_find_their_guide_first(site_url):
     with browser() as chromium:
         tab = chromium.new_page()
         tab.set_default_timeout(120_000)
-        tab.goto(site_url)
-        tab.get_by_role("button", name="Search").first.click()
         for query in FIRST_RESULTS:
+            tab.goto(site_url)  # A new page cannot show the results of the previous query.
+            tab.get_by_role("button", name="Search").first.click()
             tab.get_by_role("combobox").fill(query)
-            # Each link repeats the query, which distinguishes it from the results of the previous query.
             link = tab.locator(f'[role=option][href*="?h={quote_plus(query)}"]').first
             first_results[query] = urlsplit(link.get_attribute("href")).path
     assert first_results == FIRST_RESULTS
