@@ -172,6 +172,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
     from charts_py.commands.diff_waivers import apply_waivers
     from charts_py.review.destination_files import read_destinations, with_moved_files
     from charts_py.review.model import Report
+    from charts_py.review.renamed_regions import overlap_warning
     from charts_py.review.review import other_files, review_files
 
     files = comparison.files()
@@ -185,12 +186,15 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
     sources = Sources(root, base, comparison.paths)
     environments = {cluster.partition("/")[0] for verdict in verdicts for cluster in verdict.clusters}
     waivers = {name: file.waivers for name in environments if (file := sources.fleet_file(name)) is not None}
+    if synth_check:
+        staleness = _SYNTH_CHECK_WARNINGS[synth_check]
+    else:
+        staleness = _staleness_warning(root, comparison.paths, regenerated=bool(files))
+    overlap = overlap_warning(destinations.before.deployed, destinations.after.deployed)
     return Report(
         verdicts=apply_waivers(sources.with_causes(verdicts), waivers, _today()),
         other_files=other_files(files, verdicts),
-        warning=_SYNTH_CHECK_WARNINGS[synth_check]
-        if synth_check
-        else _staleness_warning(root, comparison.paths, regenerated=bool(files)),
+        warning=". ".join(filter(None, (staleness, overlap))),
         base=base,
     )
 

@@ -48,7 +48,7 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
             object_labels = mapping(manifest, "metadata", "labels")
             if labels.REGION not in object_labels:
                 continue
-            application = _application(instance, manifest)
+            application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
             if object_labels.get(labels.PART) == names.ADD_ONS:
                 add_ons[name] = application
                 continue
@@ -75,8 +75,9 @@ def _objects(path: str, content: bytes) -> Iterator[Mapping[str, Any]]:
             yield manifest
 
 
-def _application(instance: str, manifest: Mapping[str, Any]) -> DeployedApplication:
+def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool) -> DeployedApplication:
     spec = mapping(manifest, "spec")
+    wave = text(manifest, "metadata", "annotations", labels.SYNC_WAVE)
     return DeployedApplication(
         name=text(manifest, "metadata", "name"),
         instance=instance,
@@ -85,4 +86,5 @@ def _application(instance: str, manifest: Mapping[str, Any]) -> DeployedApplicat
         namespace=text(spec, "destination", "namespace"),
         is_emptied=value_at(spec, "syncPolicy", "automated", "allowEmpty") is True,
         prunes_removed=labels.PRUNES_REMOVED in mapping(manifest, "metadata", "annotations"),
+        rollout_wave=int(wave) if in_rollout and wave.isdecimal() else None,
     )

@@ -284,7 +284,7 @@ class Report:
     verdicts: Sequence[Verdict] = ()
     other_files: Sequence[OtherFile] = ()
     warning: str = ""
-    """A warning that the generated manifests are out of date."""
+    """A warning about the whole change, for example that the generated manifests are out of date."""
     base: str = "BASE"
     """The commit that the working tree was compared with."""
     directories: Sequence[str] = ("generated", "argocd")

@@ -79,6 +79,25 @@ def test_renamed_region_keeps_its_objects_in_the_same_cluster(committed):
 
 
 @pytest.mark.slow
+def test_diff_warns_about_two_renames_in_one_commit(committed):
+    with (committed.root / FLEET).open("a") as file:
+        file.write("  - {name: region-2}\nargocd: {mode: hub, repoURL: https://example.com/fleet.git}\n")
+    novacron_output(committed, "synth")
+    git(committed.root, "add", ".")
+    git(committed.root, "commit", "-qm", "second region")
+    warning = "Argo CD would sync staging/region-1 under both the old and the new name"
+
+    committed.change(FLEET, "name: region-1", "name: one\n    cluster: region-1")
+    novacron_output(committed, "synth")
+    assert warning not in novacron_output(committed, "diff")
+
+    committed.change(FLEET, "name: region-2", "name: two, cluster: region-2")
+    novacron_output(committed, "synth")
+    for form in ((), ("--json",), ("--markdown",), ("--html",)):
+        assert warning in novacron_output(committed, "diff", *form).replace("`", "")
+
+
+@pytest.mark.slow
 def test_region_moved_to_another_cluster_starts_empty_and_orphans_the_old_objects(committed):
     committed.change(FLEET, "name: region-1", "name: region-1\n    cluster: far")
     novacron_output(committed, "synth")
