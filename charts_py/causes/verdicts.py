@@ -106,6 +106,21 @@ class _Occurrence(NamedTuple):
     cluster: str
     file: str
 
+    @classmethod
+    def at(cls, verdicts: Sequence[Verdict], position: _Position) -> _Occurrence:
+        verdict, index = verdicts[position[0]], position[1]
+        return cls(verdict, verdict.clusters[index], verdict.files[index])
+
+
+def _positions_by_environment(verdicts: Sequence[Verdict]) -> list[list[_Position]]:
+    """Group the regions of each verdict by their environment."""
+    groups: dict[tuple[int, str], list[_Position]] = {}
+    for index, verdict in enumerate(verdicts):
+        for position, cluster in enumerate(verdict.clusters):
+            if cluster != ARGOCD:
+                groups.setdefault((index, cluster.partition("/")[0]), []).append((index, position))
+    return list(groups.values())
+
 
 class _UserObjects:
     """The user's objects that are added or removed. They decide which Applications and permissions exist."""
@@ -175,24 +190,13 @@ class Sources:
 
     def _with_region_causes(self, verdicts: Sequence[Verdict], *, is_simple: bool) -> list[Verdict]:
         """Trace each verdict in the first region of each environment, and in the others if necessary."""
-        first: dict[_Position, _Occurrence] = {}
-        leaders: dict[_Position, _Position] = {}
-        for index, verdict in enumerate(verdicts):
-            by_environment: dict[str, _Position] = {}
-            for position, cluster in enumerate(verdict.clusters):
-                key = index, position
-                if cluster != ARGOCD:
-                    leaders[key] = by_environment.setdefault(cluster.partition("/")[0], key)
-                if leaders.get(key) == key:
-                    first[key] = _Occurrence(verdict, cluster, verdict.files[position])
+        groups = _positions_by_environment(verdicts)
+        first = {group[0]: _Occurrence.at(verdicts, group[0]) for group in groups}
         causes = self._trace(first, is_simple=is_simple)
-        explained = {key for key, each in first.items() if self._is_explained(each, causes[key])}
-        others = {}
-        for (index, position), leader in leaders.items():
-            if (index, position) != leader and leader not in explained:
-                verdict = verdicts[index]
-                cluster, file = verdict.clusters[position], verdict.files[position]
-                others[index, position] = _Occurrence(verdict, cluster, file)
+        others: dict[_Position, _Occurrence] = {}
+        for leader, *followers in groups:
+            if followers and not self._is_explained(first[leader], causes[leader]):
+                others |= {position: _Occurrence.at(verdicts, position) for position in followers}
         causes |= self._trace(others, is_simple=is_simple)
         traced = []
         for index, verdict in enumerate(verdicts):

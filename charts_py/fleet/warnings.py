@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
 
 from charts_py.contract.accessors import mapping
 from charts_py.contract.region import Region
@@ -57,9 +56,6 @@ def unpinned_warnings(
             yield file.source.problem(entry.node.mark, path, message, found=version)
 
 
-_CERTIFICATES: Final = ("security", "certificates")
-
-
 def trust_warnings(
     sources: Iterable[FleetSource], is_self_signed: Callable[[Region], bool]
 ) -> Iterator[Problem]:
@@ -77,14 +73,21 @@ def trust_warnings(
             if (region.peers or region.name in peer_names) and is_self_signed(region)
         ]
         if self_signed:
-            path, mark = locate_setting(file.root, self_signed[0].position, _CERTIFICATES)
-            names = ", ".join(region.name for region in self_signed)
             message = (
-                f"self-signed gives each region its own CA, so the agents in {names} and those in other "
-                "regions reject each other's certificates. To transfer data between regions, use "
+                f"self-signed gives each region its own CA, so the agents in {_names(self_signed)} and those "
+                "in other regions reject each other's certificates. To transfer data between regions, use "
                 "cert-manager with issuers that share one root CA"
             )
-            yield file.source.problem(mark, path, message)
+            yield _at_setting(file, self_signed[0], ("security", "certificates"), message)
+
+
+def _names(regions: Iterable[Region]) -> str:
+    return ", ".join(region.name for region in regions)
+
+
+def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], message: str) -> Problem:
+    path, mark = locate_setting(file.root, region.position, setting)
+    return file.source.problem(mark, path, message)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -115,26 +118,22 @@ def min_age_warnings(
 
 
 def _no_min_age(file: FleetSource, regions: Sequence[Region]) -> Problem:
-    path, mark = locate_setting(file.root, regions[0].position, ("store", "history", "minAgeHours"))
-    names = ", ".join(region.name for region in regions)
     message = (
-        f"recovery points in {names} have no minimum age, so a compromised host can erase its recent "
-        "ones. Set store.history.minAgeHours, for example to 24, or to 0 to accept the risk. Without "
+        f"recovery points in {_names(regions)} have no minimum age, so a compromised host can erase its "
+        "recent ones. Set store.history.minAgeHours, for example to 24, or to 0 to accept the risk. Without "
         "XFS or Btrfs, each retained recovery point is a full copy"
     )
-    return file.source.problem(mark, path, message)
+    return _at_setting(file, regions[0], ("store", "history", "minAgeHours"), message)
 
 
 def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Problem:
-    path, mark = locate_setting(file.root, regions[0].position, ("store", "fileSystem"))
-    names = ", ".join(region.name for region in regions)
     message = (
-        f"xfs has no effect in {names}, where the replica store uses the cluster's default StorageClass. "
-        f"If that is not XFS or Btrfs, store.history.minAgeHours retains {hours * 60} full copies of each "
-        "VM that replicates every minute. Name an XFS StorageClass in store.volume.storageClass, or set "
-        "fileSystem to ext4 and size the volume for full copies"
+        f"xfs has no effect in {_names(regions)}, where the replica store uses the cluster's default "
+        f"StorageClass. If that is not XFS or Btrfs, store.history.minAgeHours retains {hours * 60} full "
+        "copies of each VM that replicates every minute. Name an XFS StorageClass in "
+        "store.volume.storageClass, or set fileSystem to ext4 and size the volume for full copies"
     )
-    return file.source.problem(mark, path, message)
+    return _at_setting(file, regions[0], ("store", "fileSystem"), message)
 
 
 def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
@@ -145,14 +144,12 @@ def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Probl
     for file in sources:
         regions = [region for region in file.environment.regions if _lacks_prometheus_storage(region)]
         if regions:
-            path, mark = locate_setting(file.root, regions[0].position, ("monitoring", "prometheus"))
-            names = ", ".join(region.name for region in regions)
             message = (
-                f"Prometheus in {names} has no volume, so replacing its pod erases the metrics that alerts "
-                "and error budgets use. Set prometheus.prometheusSpec.storageSpec under "
+                f"Prometheus in {_names(regions)} has no volume, so replacing its pod erases the metrics "
+                "that alerts and error budgets use. Set prometheus.prometheusSpec.storageSpec under "
                 "addOns.prometheus.values.kube-prometheus-stack, or set it to {} to accept the risk"
             )
-            yield file.source.problem(mark, path, message)
+            yield _at_setting(file, regions[0], ("monitoring", "prometheus"), message)
 
 
 def _lacks_prometheus_storage(region: Region) -> bool:

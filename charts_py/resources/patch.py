@@ -6,7 +6,7 @@ result. Here, a field that the patch sets replaces the fields that conflict with
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from charts_py.contract.schema.exclusive_fields import EXCLUSIVE_PDB_FIELDS, EXCLUSIVE_POD_FIELDS
@@ -58,8 +58,6 @@ _SINGLE_SOURCE_LISTS: Final = frozenset(["resourceClaims", "volumes"])
 _TYPED_UNIONS: Final = frozenset(["appArmorProfile", "seccompProfile", "strategy", "updateStrategy"])
 """Mappings whose `type` determines which other fields they may have."""
 
-_FIELDS_WITH_CONFLICTS: Final = frozenset([*_SINGLE_SOURCE_LISTS, *_TYPED_UNIONS, *EXCLUSIVE_POD_FIELDS])
-
 DIRECTIVE: Final = "$patch"
 _RETAIN_KEYS: Final = "$retainKeys"
 
@@ -95,8 +93,9 @@ def _merge_mapping(
     if directive == "replace":
         value = {}
     result = dict(value)
-    if _RETAIN_KEYS in change or field in _FIELDS_WITH_CONFLICTS or kind == "PodDisruptionBudget":
-        result = {key: value[key] for key in value if not _conflicts(key, value, change, field, kind)}
+    for key in _conflicting_keys(value, change, field, kind):
+        if key not in change:
+            result.pop(key, None)
     for key, entry in change.items():
         if entry is None:
             result.pop(key, None)
@@ -105,23 +104,23 @@ def _merge_mapping(
     return result
 
 
-def _conflicts(
-    key: str, value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object
-) -> bool:
-    """Return whether `key` must leave the mapping at `field` because the patch conflicts with it."""
-    if key in change:
-        return False
+def _conflicting_keys(
+    value: Mapping[str, Any], change: Mapping[str, Any], field: str, kind: object
+) -> Collection[str]:
+    """Return the keys of the mapping at `field` that cannot remain next to those that the patch sets."""
     if _RETAIN_KEYS in change:
-        return key not in change[_RETAIN_KEYS]
-    set_keys = {name for name, entry in change.items() if entry is not None}
+        return [key for key in value if key not in change[_RETAIN_KEYS]]
     if field in _SINGLE_SOURCE_LISTS:
-        return key != "name" and bool(set_keys - {"name"})
+        return value.keys() - {"name"} if _set_keys(change) - {"name"} else ()
     if field in _TYPED_UNIONS:
-        return "type" in set_keys and change["type"] != value.get("type")
-    alternatives = EXCLUSIVE_POD_FIELDS.get(field, frozenset())
-    if (kind, field) == ("PodDisruptionBudget", "spec"):
-        alternatives = EXCLUSIVE_PDB_FIELDS
-    return key in alternatives and bool(set_keys & alternatives)
+        return value.keys() if change.get("type") not in (None, value.get("type")) else ()
+    is_budget = kind == "PodDisruptionBudget" and field == "spec"
+    alternatives = EXCLUSIVE_PDB_FIELDS if is_budget else EXCLUSIVE_POD_FIELDS.get(field)
+    return alternatives if alternatives and _set_keys(change) & alternatives else ()
+
+
+def _set_keys(change: Mapping[str, Any]) -> set[str]:
+    return {key for key, entry in change.items() if entry is not None}
 
 
 def _merge_list(entries: list[Any], changes: list[Any], key: str, field: str, kind: object) -> list[Any]:
