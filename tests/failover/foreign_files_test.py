@@ -17,7 +17,7 @@ from dwcp_runtime.vms.move.scripts import TargetScripts, install_protect_service
 from dwcp_runtime.vms.start.targets import Hypervisor, generate_start_script
 from tests.fakes.point_store import PointStore
 from tests.fakes.start_scripts import LIBVIRT, SOURCES, UUID, recovery_point, start_script
-from tests.fakes.target_host import TargetHost, install_programs
+from tests.fakes.target_host import TargetHost
 
 TARGETS = ("libvirt", "instant", "qemu", "proxmox", "kubevirt")
 
@@ -38,13 +38,6 @@ SAME_NAMES = (
     *("before-cccccccc/domain.xml", f"../objects/{UUID}.xml", "../objects/100.conf", "../objects/vm.web-1"),
     *("../objects/datavolume.web-1-vda", "../objects/pvc.web-1-vda"),
 )
-
-
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("programs")
-    install_programs(directory)
-    return directory
 
 
 @pytest.fixture

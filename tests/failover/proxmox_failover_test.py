@@ -10,16 +10,9 @@ from dwcp_runtime.vms.recovery_points.proxmox_config import identity
 from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 from tests.fakes.hypervisor_tools import read_config
 from tests.fakes.start_scripts import recovery_point, start_script
-from tests.fakes.target_host import TargetHost, install_programs
+from tests.fakes.target_host import TargetHost
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("programs")
-    install_programs(directory)
-    return directory
 
 
 @pytest.fixture

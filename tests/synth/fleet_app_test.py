@@ -12,8 +12,6 @@ import pytest
 import yaml
 
 from charts_py.charts import workloads
-from charts_py.synth import determinism
-from charts_py.synth.user_app import user_app
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import ROOT, Repository, changed_paths, git, program_output, write_program
 
@@ -43,14 +41,7 @@ def fleet(tmp_path):
 
 
 @pytest.fixture
-def quick(fleet, monkeypatch):
-    """The fleet, with the second build of the app in this process: a new one takes two CPU seconds."""
-
-    def rebuild(root, regions):
-        with user_app(root) as app:
-            return [determinism.app_objects(app.run(region).objects) for region in regions]
-
-    monkeypatch.setattr(determinism, "rebuild", rebuild)
+def quick(fleet, rebuild_in_process):
     return fleet
 
 

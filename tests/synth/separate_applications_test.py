@@ -8,8 +8,6 @@ import pytest
 from charts_py.contract import labels, names
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
-from charts_py.synth import determinism
-from charts_py.synth.user_app import user_app
 from tests.fakes import team_fleet
 from tests.fakes.team_fleet import TeamFleet, cluster_role, config_map, fleet_file, namespace, service_account
 from tests.in_process_cli import novacron, novacron_output
@@ -17,14 +15,7 @@ from tests.repository import ROOT, changed_paths, git
 
 
 @pytest.fixture
-def fleet(tmp_path, monkeypatch):
-    """The fleet, with the second build of the app in this process: a new one takes two CPU seconds."""
-
-    def rebuild(root, regions):
-        with user_app(root) as app:
-            return [determinism.app_objects(app.run(region).objects) for region in regions]
-
-    monkeypatch.setattr(determinism, "rebuild", rebuild)
+def fleet(tmp_path, monkeypatch, rebuild_in_process):
     monkeypatch.setattr("sys.dont_write_bytecode", True)
     return TeamFleet.create(tmp_path / "fleet", applications="separate")
 

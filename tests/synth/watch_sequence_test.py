@@ -14,6 +14,7 @@ import yaml
 
 from tests import in_process_cli
 from tests.fakes.watch_session import save, watching
+from tests.rendered.manifests import crd
 from tests.repository import ROOT, Repository, changed_paths, git
 
 EXAMPLE = ROOT / "examples/fleet_app/fleet"
@@ -117,24 +118,9 @@ def image_file(root, number):
 def schema(root, number):
     """Allow or forbid the value of the Widget."""
     size = {"type": "integer", "maximum": 10 if number % 2 else 1}
-    version = {
-        "name": "v1",
-        "served": True,
-        "storage": True,
-        "schema": {"openAPIV3Schema": {"type": "object", "properties": {"size": size}}},
-    }
-    crd = {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": "widgets.example.com"},
-        "spec": {
-            "group": "example.com",
-            "scope": "Namespaced",
-            "names": {"kind": "Widget", "plural": "widgets"},
-            "versions": [version],
-        },
-    }
-    return write(root, "schemas/widget.yaml", yaml.safe_dump(crd))
+    definition = crd()
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"] = {"size": size}
+    return write(root, "schemas/widget.yaml", yaml.safe_dump(definition))
 
 
 def edit_output(root, number):
