@@ -285,7 +285,8 @@ class Sources:
         return [Path(path).stem for path in in_fleet if path.endswith(".yaml")]
 
     @cached_property
-    def _environments(self) -> set[str]:
+    def environments(self) -> set[str]:
+        """The environments that have a fleet file before or after the change."""
         return {*(path.stem for path in (self._root / "fleet").glob("*.yaml")), *self._changed_environments}
 
     def _argocd_causes(
@@ -295,7 +296,7 @@ class Sources:
 
         These objects are generated from all fleet files, and from the kinds of the user's objects.
         """
-        names, environments = self._changed_environments, self._environments
+        names, environments = self._changed_environments, self.environments
         # A file that belongs to one environment has that name in its path.
         segments = {step for file in verdict.files for step in file.removesuffix(".yaml").split("/")}
         causes: list[Cause | str] = []

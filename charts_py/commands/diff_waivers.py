@@ -7,6 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from charts_py.contract import labels
+from charts_py.contract.accessors import text
+from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import Severity
 from charts_py.review.model import Risk, Verdict
 from charts_py.review.review import sort_verdicts
@@ -24,7 +27,9 @@ def apply_waivers(verdicts: Iterable[Verdict], waivers: Waivers, today: datetime
 
 
 def _apply_to_verdict(verdict: Verdict, waivers: Waivers, today: datetime.date) -> Verdict:
-    environments = {cluster.partition("/")[0] for cluster in verdict.clusters}
+    if not verdict.risks:
+        return verdict
+    environments = _affected_environments(verdict) or waivers.keys()
     risks = []
     for risk in verdict.risks:
         matches = [_find_waiver(risk, verdict, waivers.get(name, ()), today) for name in environments]
@@ -35,6 +40,15 @@ def _apply_to_verdict(verdict: Verdict, waivers: Waivers, today: datetime.date) 
             risk = replace(risk, reduced_severity=Severity.NOTICE, fix=message)
         risks.append(risk)
     return replace(verdict, risks=tuple(sorted(risks, key=lambda each: -each.severity)))
+
+
+def _affected_environments(verdict: Verdict) -> set[str]:
+    """Return the environments of a verdict, or none for an Argo CD object that all environments share."""
+    environments = {cluster.partition("/")[0] for cluster in verdict.clusters}
+    if ARGOCD not in environments:
+        return environments
+    environment = text(verdict.new or verdict.old, "metadata", "labels", labels.ENVIRONMENT)
+    return {environment} if environment else set()
 
 
 def _find_waiver(

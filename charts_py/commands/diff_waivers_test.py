@@ -1,6 +1,9 @@
 import datetime
 
+import pytest
+
 from charts_py.commands.diff_waivers import apply_waivers
+from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import Effect, Risk, Verdict
@@ -28,3 +31,29 @@ def test_waived_risk_is_a_notice_until_the_waiver_expires() -> None:
 def test_risk_is_waived_only_if_every_affected_environment_has_a_waiver() -> None:
     assert severity("2030-02-01", "lab/one", "lab/two") == Severity.NOTICE
     assert severity("2030-02-01", "lab/one", "production/one") == Severity.DANGER
+
+
+@pytest.mark.parametrize(
+    ("environment", "waived_in", "expected"),
+    [
+        ("lab", ["lab"], Severity.NOTICE),
+        ("lab", ["production"], Severity.DANGER),
+        (None, ["lab"], Severity.DANGER),
+        (None, ["lab", "production"], Severity.NOTICE),
+    ],
+)
+def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment, waived_in, expected):
+    waiver = {"rule": RISK.rule.id, "object": str(OBJECT), "reason": "reviewed", "expires": "2030-02-01"}
+    manifest = {"metadata": {"labels": {labels.ENVIRONMENT: environment} if environment else {}}}
+    verdict = Verdict(
+        clusters=("argocd",),
+        object=OBJECT,
+        effect=Effect.PRUNED,
+        detail="",
+        changes=(),
+        risks=(RISK,),
+        old=manifest,
+    )
+    waivers = {name: [waiver] if name in waived_in else [] for name in ("lab", "production")}
+    (waived,) = apply_waivers([verdict], waivers, TODAY)
+    assert waived.severity == expected
