@@ -131,7 +131,7 @@ def managed_namespaces(review: ObjectReview) -> Iterator[Risk]:
     fix = "make sure that only administrators can create pods there, or add your own Namespace manifest"
     if old is None and new == "privileged":
         consequence = f"Argo CD labels the namespace {namespace} to admit privileged pods"
-        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix, reduced_severity=Severity.WARNING)
+        yield Risk(RiskRule.WEAKER_POD_SECURITY, consequence, fix)
     elif _permissiveness(new) > _permissiveness(old):
         consequence = (
             f"the enforced Pod Security level of the namespace {namespace} drops from {old} to {new}"

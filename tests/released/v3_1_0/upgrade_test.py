@@ -1,6 +1,7 @@
 """The upgrade of an unchanged fleet repository of release 3.1.0 deletes nothing and hides no new access."""
 
 import json
+import shutil
 from dataclasses import dataclass
 
 import pytest
@@ -33,12 +34,12 @@ class Upgrade:
     after: dict[str, bytes]
     verdicts: list[dict]
 
-    def risks(self, identity):
-        """Return the IDs of the risks that `novacron diff` reports for an object."""
+    def dangers(self, identity):
+        """Return the IDs of the dangers that `novacron diff` reports for an object."""
         rules = set()
         for verdict in self.verdicts:
             if verdict["object"] == str(identity):
-                rules.update(risk["rule"] for risk in verdict["risks"])
+                rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
         return rules
 
 
@@ -113,18 +114,35 @@ def test_upgrade_keeps_every_line_that_created_an_object(upgrade, released):
 
 
 @pytest.mark.slow
-def test_upgrade_changes_no_access_without_a_reported_risk(upgrade):
+def test_upgrade_changes_no_access_without_a_reported_danger(upgrade):
     before, after = objects(upgrade.before), objects(upgrade.after)
     assert {identity.kind for _, identity in before} >= ACCESS_KINDS
     for (path, identity), manifest in after.items():
         old = before.get((path, identity), {})
         if identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
-            assert upgrade.risks(identity), f"{identity} changes, but the diff reports no risk"
+            assert upgrade.dangers(identity), f"{identity} changes, but the diff reports no danger"
         if json.dumps(manifest).count('"privileged"') > json.dumps(old).count('"privileged"'):
-            assert "weaker-pod-security" in upgrade.risks(identity), identity
+            assert "weaker-pod-security" in upgrade.dangers(identity), identity
 
 
 @pytest.mark.slow
 def test_upgraded_repository_is_up_to_date(upgrade):
     result = upgrade.repository.novacron("synth", "--check")
     assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.slow
+def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
+    repository = Repository(root=shutil.copytree(upgrade.repository.root, tmp_path / "copy", symlinks=True))
+    assert repository.novacron("diff", "HEAD", "--fail-on", "danger").returncode == 1
+    waivers = [
+        {"rule": risk["rule"], "object": verdict["object"], "reason": "reviewed", "expires": "2999-01-01"}
+        for verdict in upgrade.verdicts
+        for risk in verdict["risks"]
+    ]
+    fleet_file = repository.root / "fleet/lab.yaml"
+    fleet = yaml.safe_load(fleet_file.read_text())
+    fleet_file.write_text(yaml.safe_dump(fleet | {"waivers": [*fleet.get("waivers", ()), *waivers]}))
+    repository.synth()
+    diff = repository.novacron("diff", "HEAD", "--fail-on", "warning")
+    assert diff.returncode == 0, diff.stdout + diff.stderr
