@@ -21,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
@@ -388,10 +389,16 @@ def install_binary(tool: Tool, binary: Path, directory: Path, stamp: str) -> Non
 
 
 def batches(tools: Iterable[Tool]) -> list[tuple[Tool, ...]]:
-    """Group tools that share a module and flags, so that one ``go build`` builds each group in parallel."""
+    """Group tools that share a module and flags, so that one ``go build`` builds each group in parallel.
+
+    Tools with the same executable name go into different groups, because one would overwrite the other.
+    """
     groups: dict[object, list[Tool]] = {}
+    namesakes = Counter[object]()
     for tool in tools:
-        groups.setdefault((tool.module, tool.version_package, tool.tags, tool.libraries), []).append(tool)
+        key = tool.module, tool.version_package, tool.tags, tool.libraries
+        namesakes[key, tool.executable] += 1
+        groups.setdefault((key, namesakes[key, tool.executable]), []).append(tool)
     return [tuple(batch) for batch in groups.values()]
 
 

@@ -76,6 +76,12 @@ def test_tools_are_batched_by_module_and_flags():
     assert batches == [["etcd", "etcdutl"], ["promtool"], ["kubeconform"], ["alerts"]]
 
 
+def test_no_batch_builds_two_executables_with_the_same_name():
+    for batch in build.batches(build.TOOLS_BY_NAME.values()):
+        executables = [tool.executable for tool in batch]
+        assert len(set(executables)) == len(executables), build.tool_names(batch)
+
+
 @pytest.mark.parametrize(
     ("tool", "executable"),
     [
