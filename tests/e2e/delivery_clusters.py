@@ -31,6 +31,7 @@ from tests.harness.report import CheckError
 GUIDE_MANIFEST = Path(__file__).with_name("guide_cluster.yaml")
 REGIONS = ("us-east-1", "eu-west-1", "ap-southeast-1")
 HUB = "hub"
+_WORKLOAD_KINDS = (kind.STATEFUL_SETS, kind.DAEMON_SETS, kind.DEPLOYMENTS)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -187,11 +188,21 @@ async def _simulate_region_operator(plane: ControlPlane, name: str, healthy: dic
             with contextlib.suppress(KubeError):
                 response = await client.find(kind.REGIONS.path)
                 for region in (response or {}).get("items") or []:
-                    await _update_region_status(client, region, ready=healthy[name])
+                    ready = healthy[name] and await _runs_version(client, region["spec"]["version"])
+                    await _update_region_status(client, region, ready=ready)
                     if healthy[name]:
                         await _roll_out(client)
     finally:
         await client.close()
+
+
+async def _runs_version(client: KubeClient, version: str) -> bool:
+    """Return whether all workloads have the version. Until then, the real operator is not ready either."""
+    for resource_kind in _WORKLOAD_KINDS:
+        for workload in (await client.get(resource_kind.path)).get("items") or []:
+            if workload["metadata"].get("labels", {}).get(labels.VERSION, version) != version:
+                return False
+    return True
 
 
 async def _update_region_status(client: KubeClient, region: dict[str, Any], *, ready: bool) -> None:
@@ -215,7 +226,7 @@ async def _update_region_status(client: KubeClient, region: dict[str, Any], *, r
 
 async def _roll_out(client: KubeClient) -> None:
     """Report all pods of every workload as updated and ready, as the Kubernetes controllers would."""
-    for resource_kind in (kind.STATEFUL_SETS, kind.DAEMON_SETS, kind.DEPLOYMENTS):
+    for resource_kind in _WORKLOAD_KINDS:
         for workload in (await client.get(resource_kind.path)).get("items") or []:
             generation = workload["metadata"]["generation"]
             if (workload.get("status") or {}).get("observedGeneration") == generation:
