@@ -8,6 +8,7 @@ import os
 import random
 import shutil
 import time
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -16,6 +17,7 @@ from dwcp_runtime.node_agent.recovery_point_watcher import RecoveryPointWatcher
 from dwcp_runtime.process.http_client import MAX_RESPONSE_BYTES
 from dwcp_runtime.transport.progress import State
 from dwcp_runtime.vms.recovery_points import store_layout
+from dwcp_runtime.vms.recovery_points.record import PointSeal, record_checksum
 from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, SEAL_FILE
 from tests.fakes.point_store import FIRST, PointStore, editing_seal
 from tests.fakes.record_sender import RecordSender
@@ -200,13 +202,15 @@ async def test_any_arriving_record_is_stored_or_refused_without_an_internal_erro
 async def test_vm_with_12000_recovery_points_can_be_shown_and_started(api, store):
     first = store.seal(vm="odd", disks={"vda": b"data"}, definition=QEMU, not_frozen_why="x" * 100)
     record = json.loads((first / RECORD_FILE).read_bytes())
+    seal = PointSeal.read((first / SEAL_FILE).read_bytes())
     for minute in range(1, 12_000):
         instant = FIRST - timedelta(minutes=minute)
         point = first.with_name(f"{instant:%Y%m%dT%H%M%S}.123Z")
         point.mkdir()
-        for name in ("vda.raw", SEAL_FILE):
-            (point / name).hardlink_to(first / name)
-        (point / RECORD_FILE).write_text(json.dumps(record | {"instant": instant.isoformat()}))
+        (point / "vda.raw").hardlink_to(first / "vda.raw")
+        text = json.dumps(record | {"instant": instant.isoformat()}).encode()
+        (point / RECORD_FILE).write_bytes(text)
+        (point / SEAL_FILE).write_bytes(replace(seal, record_sha256=record_checksum(text)).write())
     # The store has read them when it started.
     store_layout.list_points(store.directory, "odd")
     status, headers, vm = await api.request("/v1/vms/odd")
