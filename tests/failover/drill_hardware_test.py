@@ -20,6 +20,7 @@ from dwcp_runtime.vms.start.kubevirt_hardware import read_hardware
 from dwcp_runtime.vms.start.targets import _HARDWARE_READERS, Hypervisor, generate_start_script
 from tests.fakes.cross_hypervisor import here_document, many_disks, source
 from tests.harness.processes import Supervisor
+from tests.vm.firmware_scenarios import FIRMWARE
 from tests.vm.libvirt import Libvirt
 
 pytestmark = [
@@ -29,6 +30,7 @@ pytestmark = [
 ]
 
 SECURE = "kvm: 0\nbios: ovmf\nefidisk0: local-lvm:vm-101-disk-2,efitype=4m,pre-enrolled-keys=1"
+UEFI_CASES = ("libvirt with UEFI", "proxmox with Secure Boot")
 CASES = {
     "libvirt": (source("libvirt"), "virtio-scsi-pci"),
     "libvirt without a controller": (source("libvirt", {"<controller type='scsi'": "<x"}), "virtio-scsi-pci"),
@@ -143,6 +145,8 @@ def drill(point, disks):
 
 @pytest.mark.parametrize("case", CASES)
 def test_drill_and_failover_have_the_same_hardware(libvirt, tmp_path, monkeypatch, case):
+    if case in UEFI_CASES and not FIRMWARE.exists():
+        pytest.skip("needs UEFI firmware: apt-get install ovmf")
     point, controller = CASES[case]
     disks = {disk.name: tmp_path / f"{disk.name}.qcow2" for disk in point.record.disks}
     for path in disks.values():
