@@ -95,8 +95,11 @@ class _FleetVersions:
         return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
 
 
-_Position = tuple[int, int]
-"""The index of a verdict, and the index of one of its clusters."""
+class _Position(NamedTuple):
+    """Identifies a verdict and one of its clusters."""
+
+    verdict_index: int
+    cluster_index: int
 
 
 class _Occurrence(NamedTuple):
@@ -108,17 +111,18 @@ class _Occurrence(NamedTuple):
 
     @classmethod
     def at(cls, verdicts: Sequence[Verdict], position: _Position) -> _Occurrence:
-        verdict, index = verdicts[position[0]], position[1]
-        return cls(verdict, verdict.clusters[index], verdict.files[index])
+        verdict = verdicts[position.verdict_index]
+        return cls(verdict, verdict.clusters[position.cluster_index], verdict.files[position.cluster_index])
 
 
 def _positions_by_environment(verdicts: Sequence[Verdict]) -> list[list[_Position]]:
     """Group the regions of each verdict by their environment."""
     groups: dict[tuple[int, str], list[_Position]] = {}
-    for index, verdict in enumerate(verdicts):
-        for position, cluster in enumerate(verdict.clusters):
+    for verdict_index, verdict in enumerate(verdicts):
+        for cluster_index, cluster in enumerate(verdict.clusters):
             if cluster != ARGOCD:
-                groups.setdefault((index, cluster.partition("/")[0]), []).append((index, position))
+                group = groups.setdefault((verdict_index, cluster.partition("/")[0]), [])
+                group.append(_Position(verdict_index, cluster_index))
     return list(groups.values())
 
 
@@ -172,6 +176,14 @@ class Sources:
         """Return an environment's fleet file as it is in the working tree."""
         return self._fleet(environment).new
 
+    def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
+        """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
+        waivers: dict[str, Sequence[Mapping[str, Any]]] = {}
+        for path in (self._root / "fleet").glob("[!.]*.yaml"):
+            file = self.fleet_file(path.stem)
+            waivers[path.stem] = file.waivers if file else ()
+        return waivers
+
     def with_causes(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
         """Return the verdicts with their `causes` filled in."""
         is_simple = (
@@ -199,8 +211,9 @@ class Sources:
                 others |= {position: _Occurrence.at(verdicts, position) for position in followers}
         causes |= self._trace(others, is_simple=is_simple)
         traced = []
-        for index, verdict in enumerate(verdicts):
-            by_region = (causes.get((index, position), ()) for position in range(len(verdict.clusters)))
+        for verdict_index, verdict in enumerate(verdicts):
+            positions = (_Position(verdict_index, index) for index in range(len(verdict.clusters)))
+            by_region = (causes.get(position, ()) for position in positions)
             traced.append(replace(verdict, causes=_unique(chain.from_iterable(by_region))))
         return traced
 
@@ -285,7 +298,7 @@ class Sources:
         return [Path(path).stem for path in in_fleet if path.endswith(".yaml")]
 
     @cached_property
-    def environments(self) -> set[str]:
+    def _environments(self) -> set[str]:
         """The environments that have a fleet file before or after the change."""
         return {*(path.stem for path in (self._root / "fleet").glob("*.yaml")), *self._changed_environments}
 
@@ -296,7 +309,7 @@ class Sources:
 
         These objects are generated from all fleet files, and from the kinds of the user's objects.
         """
-        names, environments = self._changed_environments, self.environments
+        names, environments = self._changed_environments, self._environments
         # A file that belongs to one environment has that name in its path.
         segments = {step for file in verdict.files for step in file.removesuffix(".yaml").split("/")}
         causes: list[Cause | str] = []

@@ -184,8 +184,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
     )
     verdicts = review_files(with_moved_files(root, files, destinations), working_tree(root), destinations)
     sources = Sources(root, base, comparison.paths)
-    environments = sources.environments if any(verdict.risks for verdict in verdicts) else set()
-    waivers = {name: file.waivers for name in environments if (file := sources.fleet_file(name)) is not None}
+    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
     if synth_check:
         staleness = _SYNTH_CHECK_WARNINGS[synth_check]
     else:
