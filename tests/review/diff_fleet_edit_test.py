@@ -10,6 +10,7 @@ from tests.in_process_cli import novacron_output
 from tests.repository import Repository, git
 
 FLEET = "fleet/staging.yaml"
+ARGOCD_HUB = "argocd: {mode: hub, repoURL: https://example.com/fleet.git}\n"
 
 
 @pytest.fixture
@@ -20,6 +21,14 @@ def committed(tmp_path):
     for argv in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
         git(tmp_path, *argv)
     return repository
+
+
+def append_and_commit(repository, text):
+    with (repository.root / FLEET).open("a") as file:
+        file.write(text)
+    novacron_output(repository, "synth")
+    git(repository.root, "add", ".")
+    git(repository.root, "commit", "-qm", "extend the fleet")
 
 
 @pytest.mark.slow
@@ -81,11 +90,7 @@ def test_renamed_region_keeps_its_objects_in_the_same_cluster(committed):
 
 @pytest.mark.slow
 def test_diff_warns_about_two_renames_in_one_commit(committed):
-    with (committed.root / FLEET).open("a") as file:
-        file.write("  - {name: region-2}\nargocd: {mode: hub, repoURL: https://example.com/fleet.git}\n")
-    novacron_output(committed, "synth")
-    git(committed.root, "add", ".")
-    git(committed.root, "commit", "-qm", "second region")
+    append_and_commit(committed, "  - {name: region-2}\n" + ARGOCD_HUB)
     warning = "Argo CD would sync staging/region-1 under both the old and the new name"
 
     committed.change(FLEET, "name: region-1", "name: one\n    cluster: region-1")
@@ -118,11 +123,7 @@ def test_region_moved_to_another_cluster_starts_empty_and_orphans_the_old_object
 
 @pytest.mark.slow
 def test_unreadable_fleet_file_blocks_the_waiver_of_a_shared_project(committed):
-    with (committed.root / FLEET).open("a") as file:
-        file.write("argocd: {mode: hub, repoURL: https://example.com/fleet.git}\n")
-    novacron_output(committed, "synth")
-    git(committed.root, "add", ".")
-    git(committed.root, "commit", "-qm", "use Argo CD")
+    append_and_commit(committed, ARGOCD_HUB)
     (project,) = committed.root.glob("argocd/**/AppProject*_novacron-core.yaml")
     manifest = yaml.safe_load(project.read_text())
     manifest["spec"]["sourceRepos"] = ["*"]
