@@ -128,6 +128,20 @@ def test_serial_that_the_target_would_refuse_is_reported():
     )
 
 
+@pytest.mark.parametrize("hypervisor", [Hypervisor.QEMU, Hypervisor.LIBVIRT, Hypervisor.KUBEVIRT])
+@pytest.mark.parametrize(
+    ("bus", "length", "is_kept"),
+    [("usb", 20, True), ("usb", 21, False), ("scsi", 36, True), ("scsi", 37, False), ("virtio", 36, True)],
+)
+def test_serial_is_kept_only_if_current_qemu_accepts_it_on_the_bus(hypervisor, bus, length, is_kept):
+    serial = "D" * length
+    point = source("kubevirt", {'"lun": {"bus": "scsi"}': f'"disk": {{"bus": "{bus}"}}', "DATA": serial})
+    serials = [disk.serial for disk in target(point, hypervisor)[0].disks]
+    lost = generate_start_script(hypervisor, point, StartOverrides()).lost
+    assert (serial in serials) == is_kept
+    assert ("the serial number of disk data" in lost) != is_kept
+
+
 @pytest.mark.parametrize("hypervisor", Hypervisor)
 @pytest.mark.parametrize("firewall", ["0", "1"])
 def test_proxmox_firewall_rules_are_reported_if_an_interface_uses_them(hypervisor, firewall):

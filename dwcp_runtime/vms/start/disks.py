@@ -13,8 +13,16 @@ from dwcp_runtime.vms.hardware import VIRTIO_SCSI, DefinitionError, HardDisk, Ha
 IDE_PORTS: Final = 4
 SATA_PORTS: Final = 6
 
-SERIAL: Final = re.compile(r"[A-Za-z0-9_.+ -]{1,36}")
+_MAX_SCSI_SERIAL: Final = 36
+
+SERIAL: Final = re.compile(rf"[A-Za-z0-9_.+ -]{{1,{_MAX_SCSI_SERIAL}}}")
 """libvirt allows these characters, and QEMU's SCSI disks allow this length."""
+
+MAX_DEFAULT_DEVICE_ID: Final = 20
+"""Recent versions of QEMU refuse a longer serial number for a SCSI disk unless it has its own device ID."""
+
+_MAX_SERIAL_BY_BUS: Final = {"scsi": _MAX_SCSI_SERIAL, "usb": MAX_DEFAULT_DEVICE_ID}
+"""Every target runs QEMU. Its USB disk contains a SCSI disk whose device ID cannot be set."""
 
 _VIRTIO_SCSI_TARGETS: Final = 256
 _SCSI_TARGETS: Final = 7
@@ -60,13 +68,19 @@ def fit_disks(source: Hardware, support: DiskSupport, lost: list[str]) -> Hardwa
             if not support.mixes_controllers:
                 controllers = [controller]
         serial = disk.serial
-        if serial is not None and not support.serial.fullmatch(serial):
+        if serial is not None and not _accepts_serial(serial, bus, support):
             serial = None
             lost.append(f"the serial number of disk {disk.name}")
         if disk.shareable:
             lost.append(sharing_lost(disk.name))
         disks.append(replace(disk, bus=bus, scsi_controller=controller, serial=serial, shareable=False))
     return _with_boot_order(replace(source, disks=tuple(disks)))
+
+
+def _accepts_serial(serial: str, bus: str, support: DiskSupport) -> bool:
+    if bus in _MAX_SERIAL_BY_BUS and len(serial) > _MAX_SERIAL_BY_BUS[bus]:
+        return False
+    return support.serial.fullmatch(serial) is not None
 
 
 def _free_bus(disk: HardDisk, chipset: str, support: DiskSupport, used: Counter[str]) -> str:

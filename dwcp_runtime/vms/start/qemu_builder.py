@@ -11,7 +11,13 @@ from dwcp_runtime.vms.qemu_options import format_properties
 from dwcp_runtime.vms.recovery_points.record import Record
 from dwcp_runtime.vms.recovery_points.state_files import NVRAM
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
-from dwcp_runtime.vms.start.disks import IDE_PORTS, Attachment, DiskSupport, attachments
+from dwcp_runtime.vms.start.disks import (
+    IDE_PORTS,
+    MAX_DEFAULT_DEVICE_ID,
+    Attachment,
+    DiskSupport,
+    attachments,
+)
 from dwcp_runtime.vms.start.ownership import digest
 
 USB_PORTS: Final = 15
@@ -27,8 +33,6 @@ _BUILDS: Final = {131_072: "", 540_672: "_4M"}
 """By the size of their variables. Each build silently ignores variables of another size."""
 
 _MAX_NODE_NAME: Final = 31
-_MAX_DEFAULT_DEVICE_ID: Final = 20
-"""Recent versions of QEMU refuse a longer serial number for a SCSI disk unless it has its own device ID."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -150,7 +154,7 @@ def _disk_devices(attached: Attachment, chipset: str) -> tuple[dict[str, str], d
     match disk.bus:
         case "scsi":
             device = {"driver": "scsi-hd", "bus": f"{name}.0", "scsi-id": str(port)}
-            if disk.serial is not None and len(disk.serial) > _MAX_DEFAULT_DEVICE_ID:
+            if disk.serial is not None and len(disk.serial) > MAX_DEFAULT_DEVICE_ID:
                 device["device_id"] = disk.serial
             return {"driver": disk.scsi_controller, "id": name}, device
         case "sata" if "q35" in chipset and attached.controller == 0:
