@@ -30,6 +30,7 @@ DOMAIN: Final = """\
 <domain type='qemu'>
   <name>{name}</name><uuid>{uuid}</uuid><memory unit='MiB'>32</memory>
   <os><type arch='x86_64'>hvm</type></os>
+  <features><acpi/></features>
   <devices><controller type='scsi' model='virtio-scsi'/>{disks}</devices>
 </domain>
 """
