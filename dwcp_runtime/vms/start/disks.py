@@ -22,7 +22,7 @@ MAX_DEFAULT_DEVICE_ID: Final = 20
 """Recent versions of QEMU refuse a longer serial number for a SCSI disk unless it has its own device ID."""
 
 _MAX_SERIAL_BY_BUS: Final = {"scsi": _MAX_SCSI_SERIAL, "usb": MAX_DEFAULT_DEVICE_ID}
-"""Every target runs QEMU. Its USB disk contains a SCSI disk whose device ID cannot be set."""
+"""These limits apply to every target, because all run QEMU. A USB disk cannot have its own device ID."""
 
 _VIRTIO_SCSI_TARGETS: Final = 256
 _SCSI_TARGETS: Final = 7
