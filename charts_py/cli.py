@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from charts_py.commands import exit_codes, interrupts
-from charts_py.commands.failure import Failure, describe_failure
 from charts_py.contract.program.command_line import CommandParser
+from charts_py.contract.program.failure import Failure, describe_failure
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth import streams
 

@@ -16,8 +16,8 @@ from charts_py.contract import labels
 from charts_py.contract.accessors import text, value_at
 from charts_py.contract.repository import APP
 from charts_py.fleet.kustomize import FILE_NAMES
-from charts_py.review.documents import as_json
-from charts_py.review.git_tree import read_file
+from charts_py.inputs.documents import as_json
+from charts_py.inputs.git import read_file
 from charts_py.review.model import Verdict
 from charts_py.validation.finding import Cause
 

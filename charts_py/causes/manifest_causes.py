@@ -15,10 +15,10 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.kustomize import FILE_NAMES
 from charts_py.fleet.raw_file import RawFleetFile
-from charts_py.review.documents import is_manifest_file
-from charts_py.review.git_tree import read_file
+from charts_py.inputs.documents import is_manifest_file
+from charts_py.inputs.git import read_file
+from charts_py.review.fleet.files import is_user_manifest
 from charts_py.review.model import Verdict
-from charts_py.review.review import is_user_manifest
 from charts_py.validation.finding import Cause
 
 

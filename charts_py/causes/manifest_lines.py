@@ -10,11 +10,11 @@ from typing import Any, Final, NamedTuple
 
 import yaml
 
+from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
+from charts_py.inputs.documents import as_json
 from charts_py.review.change import Change, changes
-from charts_py.review.documents import as_json
-from charts_py.review.fields import value_at
 from charts_py.review.images import Image, image_changes
 from charts_py.review.model import Verdict, configuration
 from charts_py.validation.finding import Cause
@@ -100,8 +100,8 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
     ]
     for document in sorted(candidates, key=lambda candidate: candidate.node.start_mark.index):
         name, prefix = (
-            value_at(document.value, "metadata.name"),
-            value_at(document.value, "metadata.generateName"),
+            value_at(document.value, "metadata", "name"),
+            value_at(document.value, "metadata", "generateName"),
         )
         name_matches = (
             name == identity.name
@@ -109,7 +109,7 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
             else bool(prefix) and identity.name.startswith(str(prefix).rstrip("-"))
         )
         namespace_matches = (
-            value_at(document.value, "metadata.namespace") in (None, identity.namespace)
+            value_at(document.value, "metadata", "namespace") in (None, identity.namespace)
             or not identity.namespace
         )
         if name_matches and namespace_matches:
@@ -121,7 +121,7 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
 def documents_by_key(content: bytes) -> Mapping[DocumentKey, Sequence[_Document]]:
     documents: dict[DocumentKey, list[_Document]] = {}
     for document in _parse_documents(content):
-        kind, name = value_at(document.value, "kind"), value_at(document.value, "metadata.name")
+        kind, name = value_at(document.value, "kind"), value_at(document.value, "metadata", "name")
         documents.setdefault((str(kind), str(name) if name else None), []).append(document)
     return documents
 

@@ -18,16 +18,15 @@ from charts_py.causes.app_sources import FILE_NAME, AppSource, find_source_files
 from charts_py.causes.changed_inputs import AppInputs, changed_configurations
 from charts_py.causes.manifest_causes import ManifestCauses
 from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_settings
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
 from charts_py.fleet.positions import Mark, Node
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
-from charts_py.review.batches import map_in_batches
+from charts_py.inputs.git import file_at, read_file
 from charts_py.review.change import Change, changes
-from charts_py.review.git_tree import file_at, read_file
-from charts_py.review.grouping import group_by
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.renames import find_renames
@@ -45,7 +44,6 @@ itself in NovaCron's own repository.
 """
 _MAX_VERDICTS_WITHOUT_REPLAY: Final = 10
 """With up to this many verdicts, a single edit is assumed to be their cause, which saves a replay."""
-_REGIONS_PER_BATCH: Final = 2
 _MAX_REPLAYED_EDITS: Final = 100
 """A file with more edits is not replayed. Every shared edit and every edit of the region is listed
 instead.
@@ -228,7 +226,7 @@ class Sources:
     def _trace(
         self, occurrences: Mapping[_Position, _Occurrence], *, is_simple: bool
     ) -> dict[_Position, tuple[str, ...]]:
-        """Trace one region at a time, so that regions can run in parallel and need little memory."""
+        """Trace one region at a time, so that only its objects are in memory."""
         regions = list(group_by(occurrences, lambda key: occurrences[key].cluster).values())
 
         def trace(keys: Sequence[_Position]) -> list[tuple[str, ...]]:
@@ -237,8 +235,7 @@ class Sources:
                 replay.release_objects()
             return causes
 
-        # The first region loads the fleet files and the generator, which the workers then inherit.
-        results = [*map(trace, regions[:1]), *map_in_batches(trace, regions[1:], _REGIONS_PER_BATCH)]
+        results = map(trace, regions)
         return dict(zip(chain.from_iterable(regions), chain.from_iterable(results), strict=True))
 
     def _region_causes(self, occurrence: _Occurrence, *, is_simple: bool) -> list[Cause | str]:

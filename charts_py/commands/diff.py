@@ -117,19 +117,19 @@ def _run(arguments: argparse.Namespace) -> int:
         )
     else:
         report = _build_report(arguments.root, arguments.base, synth_check=arguments.synth_check)
-    from charts_py.review import report_formats
     from charts_py.review.model import Effect
+    from charts_py.review.report import formats
 
     if arguments.json:
-        print_output(json.dumps(report_formats.to_json(report), indent=2))
+        print_output(json.dumps(formats.to_json(report), indent=2))
     elif arguments.html:
-        print_output(report_formats.to_html(report))
+        print_output(formats.to_html(report))
     elif arguments.markdown:
-        from charts_py.review.github_comment import markdown
+        from charts_py.review.report.github_comment import markdown
 
         print_output(markdown(report, full=arguments.full, url=arguments.report_url))
     else:
-        from charts_py.review.console import console_lines
+        from charts_py.review.report.console import console_lines
 
         _print_styled(console_lines(report, full=arguments.full))
     if arguments.fail_on == "never":
@@ -142,9 +142,9 @@ def _run(arguments: argparse.Namespace) -> int:
 
 
 def _build_directory_report(arguments: argparse.Namespace) -> Report:
+    from charts_py.inputs.git import resolve_base
     from charts_py.rendered.compare import compare_directory
     from charts_py.rendered.snapshot import Snapshot
-    from charts_py.review.git_tree import resolve_base
 
     if arguments.synth_check:
         raise UserError("--synth-check applies only to a fleet repository; remove it or --directory")
@@ -163,17 +163,18 @@ def _build_directory_report(arguments: argparse.Namespace) -> Report:
 
 
 def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -> Report:
-    from charts_py.review.git_tree import GitComparison, file_at, read_file, resolve_base, working_tree
+    from charts_py.generated_files.git_tree import GitComparison, working_tree
+    from charts_py.inputs.git import file_at, read_file, resolve_base
 
     base = resolve_base(root, base_ref)
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_waivers import apply_waivers
-    from charts_py.review.destination_files import read_destinations, with_moved_files
+    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+    from charts_py.review.fleet.files import other_files, review_files
+    from charts_py.review.fleet.renamed_regions import overlap_warning
     from charts_py.review.model import Report
-    from charts_py.review.renamed_regions import overlap_warning
-    from charts_py.review.review import other_files, review_files
 
     files = comparison.files()
     destinations = read_destinations(

@@ -28,7 +28,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, layer_directory
 from charts_py.fleet.read import read_sources
 from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
-from charts_py.review import dry_run
+from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_output
 from charts_py.validation.finding import Finding

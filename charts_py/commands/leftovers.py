@@ -21,10 +21,10 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, GENERATED
+from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
-from charts_py.review.argocd_files import is_argocd_file, parse_deployed
-from charts_py.review.leftovers import Leftover, find_leftover
+from charts_py.review.fleet.leftovers import Leftover, find_leftover
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_output
 

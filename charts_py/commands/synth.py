@@ -9,11 +9,17 @@ import argparse
 import datetime
 import gc
 import json
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, exit_codes, synth_output
 from charts_py.synth.model import Request
 from charts_py.synth.progress import stderr_progress
 from charts_py.synth.streams import print_output
+
+if TYPE_CHECKING:
+    from charts_py.output.write_plan import WritePlan
 
 HELP = "generate and validate the manifests in generated/ and argocd/ from fleet/"
 EXAMPLE = "novacron synth --check"
@@ -87,7 +93,7 @@ def synth(request: Request, *, as_json: bool) -> int:
     try:
         from charts_py.synth.run import run as run_synth
 
-        outcome = run_synth(request, progress)
+        outcome = run_synth(request, progress, reviewer=_change_warnings)
     finally:
         progress.finish()
     print_output(
@@ -96,3 +102,10 @@ def synth(request: Request, *, as_json: bool) -> int:
         else synth_output.format_text(outcome, request)
     )
     return synth_output.exit_code(outcome)
+
+
+def _change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
+    # Imported here, so that the import does not delay the start of Node.js.
+    from charts_py.review.fleet.planned_writes import change_warnings
+
+    return change_warnings(root, plans)

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.commands import exit_codes, synth_output
-from charts_py.commands.failure import Failure
+from charts_py.contract.program.failure import Failure
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.problem import printable
 from charts_py.synth.model import Request, SynthResult

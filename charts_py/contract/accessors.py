@@ -126,6 +126,17 @@ def mappings(value: object, *path: str) -> list[Mapping[str, Any]]:
     return [item for item in result if isinstance(item, dict)] if isinstance(result, list) else []
 
 
+def sequence(value: object, *path: str) -> list[Any]:
+    """Return the list at `path`, or an empty one."""
+    result = value_at(value, *path)
+    return result if isinstance(result, list) else []
+
+
+def string_set(value: object, *path: str) -> set[str]:
+    """Return the entries of the list at `path`, each converted to a string."""
+    return {str(entry) for entry in sequence(value, *path)}
+
+
 def texts(value: object, *path: str) -> list[str]:
     """Return the strings in the list at `path`."""
     result = value_at(value, *path)
@@ -145,6 +156,12 @@ def number(value: object, *path: str) -> int | None:
     return result if isinstance(result, int) and not isinstance(result, bool) else None
 
 
+def integer(value: object, *path: str, default: int) -> int:
+    """Return the integer at `path`, or the default."""
+    result = number(value, *path)
+    return default if result is None else result
+
+
 def string_map(value: object, *path: str) -> dict[str, str]:
     """Return the entries of the mapping at `path` whose values are strings."""
     return {key: item for key, item in mapping(value, *path).items() if isinstance(item, str)}
@@ -157,3 +174,62 @@ def identify(manifest: object) -> ObjectId | None:
         return None
     api_version, kind, name = required
     return identity_of(api_version, kind, text(manifest, "metadata", "namespace"), name)
+
+
+_NAME_KEYS: Final = (
+    "name",
+    "key",
+    "topologyKey",
+    "mountPath",
+    "containerPort",
+    "port",
+    "ip",
+    "alert",
+    "region",
+)
+_NAME_PATHS: Final = (*((key,) for key in _NAME_KEYS), ("metadata", "name"))
+"""The fields that identify list entries, in order of preference."""
+_COLLECTIONS: Final = (dict, list)
+
+
+def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
+    """Return a unique name for every entry of each list, all from the same field.
+
+    The result is None if no field qualifies.
+    """
+    if not any(sides) or not all(isinstance(entry, dict) for side in sides for entry in side):
+        return None
+    first = next(filter(None, sides))[0]
+    for path in _NAME_PATHS:
+        if value_at(first, *path) is None:
+            continue
+        values = [[value_at(entry, *path) for entry in side] for side in sides]
+        if all(type(name) in (str, int) for side in values for name in side):
+            names = [[str(name) for name in side] for side in values]
+            if all(len(set(side)) == len(side) for side in names):
+                return names
+    return None
+
+
+def named_entries(entries: Sequence[Any]) -> Iterator[tuple[str, Any]]:
+    """Pair each entry of a list with its name, or with its index if the entries have no names."""
+    (names,) = entry_names(entries) or [[str(index) for index in range(len(entries))]]
+    return zip(names, entries, strict=True)
+
+
+def walk_mappings(value: Any, path: str = "") -> list[tuple[str, dict[str, Any]]]:
+    """Return every mapping inside a value, with a path such as `spec.template.spec.containers[api]`."""
+    mappings: list[tuple[str, dict[str, Any]]] = []
+    _collect_mappings(value, path, mappings)
+    return mappings
+
+
+def _collect_mappings(value: Any, path: str, mappings: list[tuple[str, dict[str, Any]]]) -> None:
+    if isinstance(value, dict):
+        mappings.append((path, value))
+        for key, entry in value.items():
+            if isinstance(entry, _COLLECTIONS):
+                _collect_mappings(entry, f"{path}.{key}" if path else key, mappings)
+    elif isinstance(value, list) and any(isinstance(entry, _COLLECTIONS) for entry in value):
+        for name, entry in named_entries(value):
+            _collect_mappings(entry, f"{path}[{name}]", mappings)

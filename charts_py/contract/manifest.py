@@ -11,6 +11,11 @@ from typing import Any, Final
 Manifest = dict[str, Any]
 """One Kubernetes object as JSON-compatible data. Keys are written in the dictionary's order."""
 
+MAX_DEPTH: Final = 200
+"""Maximum nesting depth, which catches self-referential values.
+
+The deepest CRD schemas have about 60 levels.
+"""
 
 _OBJECT_ID_PATTERN: Final = re.compile(r"([^\s./]+)(?:\.(\S+))? (?:([^\s/]+)/)?(\S+)")
 

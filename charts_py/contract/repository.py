@@ -90,3 +90,9 @@ def moved_copy_path(old_path: str, new_path: str) -> str:
 def is_moved_copy(path: str) -> bool:
     """Return whether a path is the result of `moved_copy_path`."""
     return _MOVED_COPY.fullmatch(path) is not None
+
+
+def path_in_region(path: str) -> str:
+    """Return the part of a path below `generated/ENVIRONMENT/REGION/`, such as `app/shop`."""
+    _generated, _environment, _region, rest = path.split("/", 3)
+    return rest

@@ -15,15 +15,9 @@ from typing import Any
 
 import yaml
 
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import MAX_DEPTH, Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.yaml_scalar import is_unambiguous_string
-
-MAX_DEPTH = 200
-"""Maximum nesting depth, which catches self-referential values.
-
-The deepest CRD schemas have about 60 levels.
-"""
 
 _MAX_SIMPLE_KEY_LENGTH = 128
 """In characters.

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, texts, walk
+from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.rendered.applications import Application
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.snapshot import is_below
-from charts_py.review.grouping import group_by
 from charts_py.validation.checks import argocd_view
 from charts_py.validation.checks.rules import argocd
 from charts_py.validation.finding import Finding

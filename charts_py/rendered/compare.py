@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.fleet.problem import FleetError
 from charts_py.rendered import notes
 from charts_py.rendered.lines import locate
@@ -20,7 +21,6 @@ from charts_py.rendered.snapshot import Snapshot, is_below
 from charts_py.review.change import Change, changes
 from charts_py.review.model import Effect, ObjectReview, OtherFile, Report, Verdict
 from charts_py.review.region_objects import RegionObjects
-from charts_py.review.report_formats import join_truncated, pluralize
 from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.validation.schemas.check import field_name
 

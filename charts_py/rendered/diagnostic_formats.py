@@ -7,9 +7,9 @@ from typing import Any, Final
 from urllib.parse import quote
 
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.version import VERSION
 from charts_py.rendered.validate import Diagnostic, Validation
-from charts_py.review.report_formats import join_truncated, pluralize
 from charts_py.validation.checks.registry import RULE_DOCS
 
 _SARIF_SCHEMA: Final = (

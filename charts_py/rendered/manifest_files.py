@@ -10,12 +10,11 @@ from functools import cache
 from typing import Any, Final
 
 from charts_py.contract import kinds
-from charts_py.contract.accessors import mapping, text
+from charts_py.contract.accessors import mapping, text, walk_mappings
 from charts_py.contract.manifest import Manifest
 from charts_py.fleet.manifest_file import read_documents
 from charts_py.fleet.normalize import normalize_manifest
 from charts_py.fleet.problem import Problem
-from charts_py.review.fields import walk_mappings
 
 
 class SkipReason(StrEnum):

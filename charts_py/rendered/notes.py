@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from charts_py.contract.program.wording import join_truncated
 from charts_py.rendered.kustomizations import included_resources
 from charts_py.rendered.manifest_files import SkipReason
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.snapshot import is_below
-from charts_py.review.report_formats import join_truncated
 
 MAX_NAMES: Final = 10
 

@@ -7,12 +7,12 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import Severity
 from charts_py.rendered.applications import Application
 from charts_py.rendered.placement import Placement
 from charts_py.rendered.snapshot import is_below
-from charts_py.review import argo
 from charts_py.review.model import Effect, Removal
 from charts_py.validation.schemas.check import CRD_KIND
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
 
-from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES
@@ -18,7 +18,6 @@ from charts_py.rendered.applications import Application, Source, own_repositorie
 from charts_py.rendered.kustomizations import Kustomization, Resource, included_resources, parse_kustomization
 from charts_py.rendered.manifest_files import TEMPLATE_SUFFIXES, ManifestFile, SkipReason, parse_file
 from charts_py.rendered.snapshot import Snapshot, ancestors, is_below
-from charts_py.review.fields import walk_mappings
 from charts_py.validation.application_sets.generators import expand_application_set
 from charts_py.validation.application_sets.globs import matches_file
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError

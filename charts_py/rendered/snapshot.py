@@ -13,7 +13,7 @@ from typing import Final
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.review.git_tree import git_output, read_at_commit, run_git
+from charts_py.inputs.git import git_output, read_at_commit, run_git
 
 _ARGOCD_KIND: Final = r"""kind["']?: *["']?(Application|ApplicationSet|AppProject)([^A-Za-z]|$)"""
 

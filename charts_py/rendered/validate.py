@@ -10,9 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.settings.checks import Level
 from charts_py.fleet.problem import Problem
 from charts_py.rendered import application_checks, notes
@@ -21,8 +23,6 @@ from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.revision import read_revisions
 from charts_py.rendered.snapshot import Snapshot, is_below
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
-from charts_py.review.grouping import group_by
-from charts_py.review.report_formats import pluralize
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.finding import Cause, Finding
 from charts_py.validation.schemas.check import CRD_KIND, RULE, RULE_MISSING, SchemaCheck

@@ -1,8 +1,8 @@
 import pytest
 
 from charts_py.contract import labels
-from charts_py.review import argo
-from charts_py.review.destinations import root_directory
+from charts_py.contract.argocd import objects as argo
+from charts_py.generated_files.destinations import root_directory
 from tests.fakes.reviewed_change import manifest
 
 

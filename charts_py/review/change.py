@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
-from charts_py.review.fields import entry_names, parse_quantity
+from charts_py.contract.accessors import entry_names
+from charts_py.contract.schema.quantity import parse_quantity
 
 Operation = Literal["add", "remove", "replace"]
 

@@ -7,10 +7,10 @@ from collections.abc import Hashable
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import sequence, string_set, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.resources.argocd.projects import Grants
-from charts_py.review import argo
 from charts_py.review.change import Change
-from charts_py.review.fields import list_at, strings_at, value_at
 from charts_py.review.model import (
     CONTROLLER_RESTART,
     POSTGRESQL,
@@ -121,7 +121,7 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
     if review.is_a(*WORKLOADS) and any(
         alters_stored_object(review, each) for each in review.changed("spec.template")
     ):
-        if value_at(review.new, "spec.updateStrategy.type") == "OnDelete":
+        if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete":
             return Effect.PATCHED, "pods keep the old template until you delete them"
         return Effect.RESTARTED, describe_restart(review)
     return Effect.PATCHED, _patch_detail(review)
@@ -149,7 +149,7 @@ def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
         return Effect.LEFT, "it is removed from Git but has Prune=false"
     if review.unprunable:
         return Effect.LEFT, _UNTRACKED_DETAIL if argo.is_untracked(review.old) else _UNPRUNABLE_DETAIL
-    if review.is_a("Application.argoproj.io") and not value_at(review.old, "metadata.finalizers"):
+    if review.is_a("Application.argoproj.io") and not value_at(review.old, "metadata", "finalizers"):
         return Effect.PRUNED, "the resources that it deployed remain"
     confirm = _CONFIRMATION_DETAIL if argo.needs_confirmation(review.old) else ""
     return Effect.PRUNED, "; ".join(filter(None, (_PRUNE_CONSEQUENCES.get(kind_of(review.object)), confirm)))
@@ -219,8 +219,8 @@ def _may_grow(review: ObjectReview) -> bool:
     It may if an admission policy keeps the old size in the StatefulSet. The operator then expands the PVCs.
     """
     return any(
-        review.object.name in strings_at(rule, "resourceNames")
+        review.object.name in string_set(rule, "resourceNames")
         for policy in review.region_objects.of_kind("MutatingAdmissionPolicy")
-        if value_at(policy, "metadata.name") == names.CONSENSUS_VOLUMES_POLICY
-        for rule in list_at(policy, "spec.matchConstraints.resourceRules")
+        if value_at(policy, "metadata", "name") == names.CONSENSUS_VOLUMES_POLICY
+        for rule in sequence(policy, "spec", "matchConstraints", "resourceRules")
     )

@@ -9,8 +9,8 @@ from typing import Any, Final
 import yaml
 
 from charts_py.contract.accessors import mapping, mappings, text
-from charts_py.output.canonical import MAX_DEPTH
-from charts_py.review.documents import as_json
+from charts_py.contract.manifest import MAX_DEPTH
+from charts_py.inputs.documents import as_json
 
 _Loader: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TEMPLATE_ACTION: Final = re.compile(r"\{\{[^{}]*\}\}")

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from charts_py.review.fields import value_at
+from charts_py.contract.accessors import value_at
 
 
 class Image(NamedTuple):

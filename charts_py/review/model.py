@@ -6,16 +6,16 @@ result for that object: an `Effect` and any number of `Risk`s. A `Report` collec
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
+from charts_py.contract.accessors import value_at, walk_mappings
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.change import Change, Operation
-from charts_py.review.fields import value_at, walk_mappings
 from charts_py.review.helm_values import with_helm_values
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.unified_diff import Line, object_diff
@@ -106,11 +106,27 @@ def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
     """
     if manifest is None or kind_of(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
         return {}
-    if value_at(manifest, "spec.management") == "GitOps":
+    if value_at(manifest, "spec", "management") == "GitOps":
         return {}  # NovaCron's custom resources only repeat the settings of the generated workloads
     if kind_of(ObjectId.of(manifest)) in APPLICATIONS:
         manifest = with_helm_values(manifest)
     return dict(walk_mappings({key: value for key, value in manifest.items() if key != "metadata"}))
+
+
+class ContentKey(NamedTuple):
+    """Everything about an `ObjectReview` that a cached effect or risk may depend on."""
+
+    old: int
+    new: int
+    has_application: bool
+    no_longer_synced: bool
+    applied_manually: bool
+    unprunable: bool
+    built_in: bool
+    layers: tuple[str, str] | None
+    new_application: str
+    removal: Removal | None
+    move: tuple[str, ...] | None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -155,16 +171,24 @@ class ObjectReview:
     """The outcome of a removal, if the sync policy of the user's own Application decides it."""
 
     @property
-    def content_key(self) -> Hashable:
+    def content_key(self) -> ContentKey:
         """A value that is equal for reviews that differ only in their region, for as long as both exist.
 
         A risk can name the region or its cluster only if the region moves.
         """
-        return (
-            *(id(self.old), id(self.new), bool(self.application), self.no_longer_synced),
-            *(self.applied_manually, self.unprunable, self.built_in, self.layers, self.new_application),
-            self.removal,
-            self.moves and (self.cluster, self.argocd_cluster, self.other_cluster, self.previous_region),
+        move = (self.cluster, self.argocd_cluster, self.other_cluster, self.previous_region)
+        return ContentKey(
+            old=id(self.old),
+            new=id(self.new),
+            has_application=bool(self.application),
+            no_longer_synced=self.no_longer_synced,
+            applied_manually=self.applied_manually,
+            unprunable=self.unprunable,
+            built_in=self.built_in,
+            layers=self.layers,
+            new_application=self.new_application,
+            removal=self.removal,
+            move=move if self.moves else None,
         )
 
     def changed(self, *paths: str) -> Iterator[Change]:
@@ -187,8 +211,9 @@ class ObjectReview:
         return kind_of(self.object)
 
     def old_and_new(self, path: str | tuple[str, ...]) -> tuple[Any, Any]:
-        """Return the old and the new value at a path."""
-        return value_at(self.old, path), value_at(self.new, path)
+        """Return the old and the new value at a dotted path, or at a tuple of keys."""
+        keys = path.split(".") if isinstance(path, str) else path
+        return value_at(self.old, *keys), value_at(self.new, *keys)
 
     @property
     def updated(self) -> bool:

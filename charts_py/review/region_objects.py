@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.manifest import Manifest
-from charts_py.review.fields import mapping_at, value_at
 
 
 class RegionObjects:
@@ -33,7 +33,10 @@ class RegionObjects:
             # The keys are text, because an invalid manifest can have a list in place of a name.
             index: dict[str, list[Manifest]] = {}
             for manifest in self.of_kind(kind):
-                target = value_at(manifest, "metadata.namespace"), mapping_at(manifest, field).get("name")
+                target = (
+                    value_at(manifest, "metadata", "namespace"),
+                    mapping(manifest, *field.split(".")).get("name"),
+                )
                 index.setdefault(repr(target), []).append(manifest)
             self._by_target[kind, field] = index
         return self._by_target[kind, field].get(repr((namespace, name)), ())

@@ -4,9 +4,9 @@ import pytest
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.risks import Severity
-from charts_py.review.git_tree import ChangedFile
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
-from charts_py.review.review import review_files
 from tests.fakes.manifest_changes import (
     API,
     CONSENSUS,

@@ -2,8 +2,8 @@
 
 import pytest
 
-from charts_py.review.destinations import Destinations
-from charts_py.review.review import review_files
+from charts_py.generated_files.destinations import Destinations
+from charts_py.review.fleet.files import review_files
 from tests.fakes.manifest_changes import (
     CASES,
     LAYER_REMOVED,

@@ -9,9 +9,9 @@ from functools import lru_cache
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
+from charts_py.contract.accessors import named_entries
 from charts_py.contract.program import terminal
 from charts_py.output import canonical
-from charts_py.review.fields import named_entries
 
 CONTEXT_LINES: Final = 3
 _MAX_EXACT_LINES: Final = 1000

@@ -17,11 +17,12 @@ from typing import Final
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED, STATE, is_moved_copy
+from charts_py.generated_files import git_tree
+from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
+from charts_py.inputs import git
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed, combined
 from charts_py.resources.argocd.projects import Grants
-from charts_py.review import git_tree
-from charts_py.review.argocd_files import is_argocd_file, parse_deployed
 from charts_py.synth.cache import write_cache_file
 
 FORGOTTEN_FILE: Final = f"{STATE}/forget-removed"
@@ -49,7 +50,7 @@ def read_committed(root: Path, *, forget_removed: bool = False) -> Committed:
     if not commits:
         return Committed()
     committed = _combined([_read_commit(root, commit) for commit in reversed(commits)])
-    if forget_removed or git_tree.read_file(root / FORGOTTEN_FILE) == _commit_list(commits):
+    if forget_removed or git.read_file(root / FORGOTTEN_FILE) == _commit_list(commits):
         return without_removed(committed)
     return _with_reverted(root, committed)
 
@@ -68,7 +69,7 @@ def _commit_list(commits: Sequence[str]) -> bytes:
 def _parent_commits(root: Path) -> list[str] | None:
     """Return the parents of the next commit, or None if Git cannot read a repository at `root`."""
     with contextlib.suppress(UserError):
-        return git_tree.existing_commits(root, ["HEAD", "MERGE_HEAD"])
+        return git.existing_commits(root, ["HEAD", "MERGE_HEAD"])
     return None
 
 
@@ -76,7 +77,7 @@ def _parent_commits(root: Path) -> list[str] | None:
 def _read_commit(root: Path, commit: str) -> Committed:
     """Read a commit. `root` is absolute. The cache serves `--watch`, because a commit never changes."""
     listed = git_tree.list_at_commit(root, commit)
-    read = partial(git_tree.read_at_commit, root, commit)
+    read = partial(git.read_at_commit, root, commit)
     argocd_paths = list(filter(is_argocd_file, listed))
     return Committed(
         deployed=parse_deployed(_existing(argocd_paths, read(argocd_paths))),
@@ -99,7 +100,7 @@ def _with_reverted(root: Path, committed: Committed) -> Committed:
     That commit normally has it already, but `git revert` restores the narrower `argocd/` of an earlier one.
     What a commit of version 3.1.0 removed is not added, so that the upgrade deletes nothing.
     """
-    parents = git_tree.existing_commits(root, ["HEAD^"])
+    parents = git.existing_commits(root, ["HEAD^"])
     parent = _read_commit(root, parents[0]) if parents else Committed()
     if _is_from_old_version(parent) or _is_from_old_version(committed):
         return committed
@@ -121,7 +122,7 @@ def _read_disk(root: Path) -> Committed:
 
     def read(paths: Sequence[str]) -> list[bytes | None]:
         try:
-            return [git_tree.read_file(root / path) for path in paths]
+            return [git.read_file(root / path) for path in paths]
         except OSError as error:
             raise UserError(f"{error.filename}: cannot be read: {error.strerror}") from error
 

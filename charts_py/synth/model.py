@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -11,8 +12,11 @@ from charts_py.contract.repository import STATE
 
 if TYPE_CHECKING:
     from charts_py.fleet.problem import Problem
-    from charts_py.output.write_plan import Difference
+    from charts_py.output.write_plan import Difference, WritePlan
     from charts_py.validation.finding import Finding
+
+PlanReviewer = Callable[[Path, Iterable["WritePlan"]], list[str]]
+"""Returns warnings about the files that a run is about to write in a repository."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,17 +7,17 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.data_holders import CRD, lacks_prune_option, with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import EMPTIED_FILE, is_moved_copy, layer_directory, moved_copy_path
+from charts_py.inputs.documents import parse_objects
 from charts_py.output.canonical import provenance_header
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed, DeployedApplication
 from charts_py.resources.argocd.layers import RegionLayer
-from charts_py.review import argo
-from charts_py.review.documents import parse_objects
 from charts_py.synth.committed import Committed
 
 _HEADER: Final = provenance_header("fleet/")

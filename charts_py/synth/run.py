@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.output.run_lock import run_lock
-from charts_py.synth.model import Request, SynthResult
+from charts_py.synth.model import PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import may_build_in_workers
 from charts_py.synth.progress import Progress
 
@@ -16,7 +16,13 @@ if TYPE_CHECKING:
     from charts_py.synth.session import BuildSession
 
 
-def run(request: Request, progress: Progress, session: BuildSession | None = None) -> SynthResult:
+def run(
+    request: Request,
+    progress: Progress,
+    session: BuildSession | None = None,
+    *,
+    reviewer: PlanReviewer | None = None,
+) -> SynthResult:
     """Generate, validate and write the manifests, while holding the repository's lock.
 
     After an error or a blocking finding, the generated manifests are unchanged. If `request` selects one
@@ -35,7 +41,7 @@ def run(request: Request, progress: Progress, session: BuildSession | None = Non
         # Imported here, so that the import overlaps with the startup of Node, which takes as long.
         from charts_py.synth.synthesis import run_pipeline
 
-        return run_pipeline(request, progress, wait_for_cdk8s, session)
+        return run_pipeline(request, progress, wait_for_cdk8s, session, reviewer)
 
 
 def require_fleet(root: Path) -> None:

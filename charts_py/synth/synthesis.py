@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED, containing_layer_directory
+from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.fleet_schema import fleet_schema_text
@@ -25,16 +25,12 @@ from charts_py.fleet.warnings import (
 from charts_py.output import generator_version
 from charts_py.output.write_plan import WritePlan, is_index
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
-from charts_py.review.argocd_files import parse_deployed
-from charts_py.review.destination_files import read_destination_files
-from charts_py.review.destinations import Destinations, Revision, is_destination_file
-from charts_py.review.git_tree import ChangedFile, read_file, working_tree
 from charts_py.synth.app_error import AppError
 from charts_py.synth.cache import record_up_to_date, write_cache_file
 from charts_py.synth.committed import Committed, read_committed, record_forgotten
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.git_paths import path_in_git_repository, with_default_argocd_folder
-from charts_py.synth.model import Request, SynthResult
+from charts_py.synth.model import PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.session import BuildSession
@@ -48,7 +44,8 @@ def run_pipeline(
     request: Request,
     progress: Progress,
     wait_for_cdk8s: Callable[[], None],
-    session: BuildSession | None = None,
+    session: BuildSession | None,
+    reviewer: PlanReviewer | None,
 ) -> SynthResult:
     """Run all steps. The caller holds the repository's lock, and may have started cdk8s."""
     # First, because the fleet files might use keys that only the newer version knows.
@@ -74,7 +71,7 @@ def run_pipeline(
     outcome.warnings = _finding_warnings(tree, sources, request)
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
     if not outcome.blocked:
-        if _write_tree(request, progress, tree, outcome):
+        if _write_tree(request, progress, tree, outcome, reviewer):
             record_up_to_date(request.root)
         outcome.warnings += _fleet_warnings(request, sources, tree)
         outcome.warnings += (problem.headline() for problem in unused_image_warnings(fleet, tree.units))
@@ -106,7 +103,9 @@ def _build(
             environments = [each for each in environments if each.name != error.region.environment]
 
 
-def _write_tree(request: Request, progress: Progress, tree: Tree, outcome: SynthResult) -> bool:
+def _write_tree(
+    request: Request, progress: Progress, tree: Tree, outcome: SynthResult, reviewer: PlanReviewer | None
+) -> bool:
     """Write the manifests, or only compare them with `check_only`, and record the changes in `outcome`.
 
     Return whether the files on disk now match the whole fleet.
@@ -135,7 +134,8 @@ def _write_tree(request: Request, progress: Progress, tree: Tree, outcome: Synth
         ]
         outcome.differences += generator_version.differences(request.root)
     else:
-        outcome.warnings += change_warnings(request.root, plans.values())
+        if reviewer is not None:
+            outcome.warnings += reviewer(request.root, plans.values())
         apply_plans(request.root, list(plans.values()))
         generator_version.record(request.root)
         if request.forget_removed:
@@ -230,86 +230,3 @@ def select_plans(
     ):
         selected.append(ARGOCD)
     return {unit: plans[unit] for unit in selected}
-
-
-_REVIEWED_KINDS: Final = (
-    "BackupStorageLocation",
-    "ClusterRoleBinding",
-    "CustomResourceDefinition",
-    "Namespace",
-    "PersistentVolumeClaim",
-    "PriorityClass",
-    "RoleBinding",
-    "Schedule",
-    "StatefulSet",
-    "StorageClass",
-)
-"""The kinds for which a fleet change can be rejected by a cluster or can lose data. Reviewing all objects of
-a large fleet would take longer than generating them.
-"""
-
-
-def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
-    """Return a line for each update that a cluster will reject, and for endangered data.
-
-    Data is endangered if it would be lost or become inaccessible.
-    """
-    plans = list(plans)
-    destinations = _destinations(root, plans)
-    files = [
-        ChangedFile(path=f"{plan.output_dir}/{path}", old=read_file(root / plan.output_dir / path), new=new)
-        for plan in plans
-        for path, new in (
-            *_files_to_review(plan, destinations).items(),
-            *((path, None) for path in plan.delete),
-        )
-        if path.rpartition("/")[2].startswith(_REVIEWED_KINDS)
-    ]
-    if all(file.old is None for file in files):
-        return []  # New objects never get a warning here.
-    # Imported here, because most runs change none of these kinds.
-    from charts_py.review import report_formats
-    from charts_py.review.model import Effect
-    from charts_py.review.review import review_files
-
-    verdicts = review_files(files, working_tree(root), destinations)
-    return report_formats.warning_lines(
-        [verdict for verdict in verdicts if verdict.effect is not Effect.CREATED]
-    )
-
-
-def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:
-    """Return the files that a plan writes and the unchanged files of layers that move to another cluster."""
-    directories = {containing_layer_directory(f"{plan.output_dir}/{path}") for path in plan.desired} - {None}
-    moved = {
-        directory for directory in directories if directory is not None and destinations.moves(directory)
-    }
-    unchanged = {
-        path: text
-        for path, text in plan.desired.items()
-        if containing_layer_directory(f"{plan.output_dir}/{path}") in moved
-    }
-    return {**unchanged, **plan.create, **plan.update}
-
-
-def _destinations(root: Path, plans: Sequence[WritePlan]) -> Destinations:
-    """Return the cluster of each layer, as it is on disk and as it will be after the plans are applied."""
-    before = read_destination_files(root)
-    planned = next((plan for plan in plans if plan.output_dir == ARGOCD), None)
-    after = before
-    if planned is not None:
-        paths = {f"{ARGOCD}/{path}": text for path, text in planned.desired.items()}
-        after = {path: text for path, text in paths.items() if is_destination_file(path)}
-    remaining = {
-        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.desired
-    }
-    with_deletions = {
-        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.delete
-    }
-    return Destinations(
-        before=Revision(deployed=parse_deployed(before)),
-        after=Revision(
-            deployed=parse_deployed(after),
-            empty_layers=frozenset(filter(None, with_deletions - remaining)),
-        ),
-    )

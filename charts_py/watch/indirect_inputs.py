@@ -11,7 +11,7 @@ import yaml
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet import kustomize
-from charts_py.review.git_tree import run_git
+from charts_py.inputs.git import run_git
 from charts_py.synth.committed import FORGOTTEN_FILE
 from charts_py.watch.snapshot import Watch
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from charts_py.commands.failure import Failure
+from charts_py.contract.program.failure import Failure
 from charts_py.synth.model import SynthResult
 
 

@@ -8,7 +8,7 @@ from collections.abc import Generator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from charts_py.commands.failure import Failure
+from charts_py.contract.program.failure import Failure
 from charts_py.contract.repository import APP
 from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress

@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from charts_py.commands import exit_codes
-from charts_py.commands.failure import Failure
+from charts_py.contract.program import exit_code
+from charts_py.contract.program.failure import Failure
 from charts_py.watch.access_log import AccessLogReader
 from charts_py.watch.messages import Finished
 
@@ -93,4 +93,4 @@ class WorkerProcess:
             f"novacron: the build process exited unexpectedly ({reason}). Check whether the app stops it, or "
             "whether this computer ran out of memory."
         )
-        return Failure(exit_codes.MISSING_TOOL, message)
+        return Failure(exit_code.MISSING_TOOL, message)

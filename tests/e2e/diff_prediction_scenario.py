@@ -14,11 +14,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import ObjectId
-from charts_py.review.fields import value_at
-from charts_py.review.git_tree import ChangedFile
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
-from charts_py.review.review import review_files
 from tests.e2e.kubectl import CommandError, Kubectl, Object, as_list
 from tests.e2e.region_tree import RegionTree
 from tests.harness.report import CheckError, Report
@@ -130,8 +130,8 @@ def _dry_run_update(
         ((identity, after),) = _by_identity(kubectl(*command, stdin=as_list([changed]))).items()
     except CommandError as error:
         return (Effect.REFUSED if _IMMUTABLE.search(error.stderr) else None), error.stderr
-    restarts = changed["kind"] in _WORKLOADS and value_at(after, "spec.template") != value_at(
-        live[identity], "spec.template"
+    restarts = changed["kind"] in _WORKLOADS and value_at(after, "spec", "template") != value_at(
+        live[identity], "spec", "template"
     )
     return (Effect.RESTARTED if restarts else Effect.PATCHED), ""
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import yaml
 
+from charts_py.generated_files.destinations import Destinations, Revision
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
-from charts_py.review.destinations import Destinations, Revision
-from charts_py.review.git_tree import ChangedFile, WorkingTree
 
 ROOT = Path(__file__).parents[2]
 API, CONSENSUS, OPERATOR = (f"novacron-{name}" for name in ("api", "consensus", "operator"))

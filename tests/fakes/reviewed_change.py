@@ -5,8 +5,8 @@ import json
 import yaml
 
 from charts_py.contract.manifest import ObjectId
-from charts_py.review.git_tree import ChangedFile
-from charts_py.review.review import review_files
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.review.fleet.files import review_files
 
 REGION = "production/one"
 

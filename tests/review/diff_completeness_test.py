@@ -6,14 +6,14 @@ import random
 import pytest
 import yaml
 
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.output.canonical import to_yaml
-from charts_py.review import report_formats
-from charts_py.review.console import console_lines
-from charts_py.review.git_tree import ChangedFile, WorkingTree
-from charts_py.review.github_comment import markdown
+from charts_py.review.fleet.files import other_files, review_files
 from charts_py.review.model import Effect, Report
 from charts_py.review.redact import redacted
-from charts_py.review.review import other_files, review_files
+from charts_py.review.report import formats
+from charts_py.review.report.console import console_lines
+from charts_py.review.report.github_comment import markdown
 from charts_py.review.unified_diff import object_diff
 from tests.repository import ROOT
 from tests.review.mutations import MUTATIONS, mutated, patched, shop_manifests
@@ -70,7 +70,7 @@ def check(manifests, kinds, seed):
         checked += 1
         context = f"{old['kind']} {old['metadata']['name']}: {paths}"
         result = report(old, new)
-        (verdict,) = json.loads(json.dumps(report_formats.to_json(result)))["verdicts"]
+        (verdict,) = json.loads(json.dumps(formats.to_json(result)))["verdicts"]
         old, new = redacted(old, new)
         assert exact(patched(old, verdict["changes"])) == exact(new), context
         before, after = ([line.text for line in object_diff(None, side)] for side in (old, new))

@@ -11,8 +11,8 @@ import yaml
 from charts_py.cli import main
 from charts_py.contract.program import cpus
 from charts_py.contract.version import VERSION
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.review import review
-from charts_py.review.git_tree import ChangedFile, WorkingTree
 from tests.fakes.reviewed_change import manifest, verdicts, workload
 from tests.repository import git
 

@@ -6,7 +6,7 @@ import tarfile
 import pytest
 import yaml
 
-from charts_py.review.github_comment import HEADING
+from charts_py.review.report.github_comment import HEADING
 from charts_py.starter.files import WORKFLOW
 from tests.in_process_cli import novacron_output
 from tests.repository import ROOT, Repository, git, write_program

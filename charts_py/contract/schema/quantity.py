@@ -94,3 +94,17 @@ def _format_with_largest_suffix(amount: int, base: int, suffixes: tuple[str, ...
         amount //= base
         position += 1
     return f"{amount}{suffixes[position]}" if amount else "0"
+
+
+def parse_quantity(value: object) -> int | None:
+    """Return a Kubernetes quantity in billionths of its unit, or None if the value is not a quantity."""
+    try:
+        return parse(str(value)).nano
+    except ValueError:
+        return None
+
+
+def is_smaller(new: object, old: object) -> bool:
+    """Return whether both values are quantities and the new one is smaller."""
+    after, before = parse_quantity(new), parse_quantity(old)
+    return after is not None and before is not None and after < before

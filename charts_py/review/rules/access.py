@@ -6,10 +6,10 @@ import json
 from collections.abc import Iterator
 from typing import Any, Final
 
+from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import list_at, mapping_at, strings_at, value_at
 from charts_py.review.model import POSTGRESQL, REDIS, ObjectReview, Risk
 from charts_py.review.redact import is_encrypted
 
@@ -67,11 +67,11 @@ def roles(review: ObjectReview) -> Iterator[Risk]:
 def _permissions(role: Manifest | None) -> set[_Permission]:
     return {
         (group, resource, verb, name)
-        for rule in list_at(role, "rules")
-        for group in strings_at(rule, "apiGroups") or ("",)
-        for resource in strings_at(rule, "resources") | strings_at(rule, "nonResourceURLs")
-        for verb in strings_at(rule, "verbs")
-        for name in strings_at(rule, "resourceNames") or ("*",)
+        for rule in sequence(role, "rules")
+        for group in string_set(rule, "apiGroups") or ("",)
+        for resource in string_set(rule, "resources") | string_set(rule, "nonResourceURLs")
+        for verb in string_set(rule, "verbs")
+        for name in string_set(rule, "resourceNames") or ("*",)
     }
 
 
@@ -106,7 +106,7 @@ def bindings(review: ObjectReview) -> Iterator[Risk]:
 
 def subjects(binding: Manifest | None) -> set[tuple[str, str]]:
     """Return the kind and name of each subject of a binding."""
-    return {_subject(subject) for subject in list_at(binding, "subjects")}
+    return {_subject(subject) for subject in sequence(binding, "subjects")}
 
 
 def format_subjects(grantees: set[tuple[str, str]]) -> str:
@@ -138,7 +138,7 @@ def projects(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("AppProject.argoproj.io") and (review.updated or not review.built_in):
         for field in ("sourceRepos", "destinations", "clusterResourceWhitelist"):
             before, after = (
-                {json.dumps(each) for each in list_at(side, f"spec.{field}")}
+                {json.dumps(each) for each in sequence(side, "spec", field)}
                 for side in (review.old, review.new)
             )
             if any('"*"' in each for each in after - before) and not (
@@ -165,12 +165,12 @@ def admission(review: ObjectReview) -> Iterator[Risk]:
     for path, fields in before.items():
         if fields.get("failurePolicy") != "Ignore" == after.get(path, {}).get("failurePolicy"):
             yield Risk(RiskRule.ADMISSION_WEAKENED, "requests are accepted when the check fails to run", fix)
-    if "Deny" in strings_at(review.old, "spec.validationActions") - strings_at(
-        review.new, "spec.validationActions"
+    if "Deny" in string_set(review.old, "spec", "validationActions") - string_set(
+        review.new, "spec", "validationActions"
     ):
         yield Risk(RiskRule.ADMISSION_WEAKENED, "requests that violate the policy are no longer denied", fix)
     for path in ("spec.validations", "webhooks"):
-        if len(list_at(review.new, path)) < len(list_at(review.old, path)):
+        if len(sequence(review.new, *path.split("."))) < len(sequence(review.old, *path.split("."))):
             yield Risk(
                 RiskRule.ADMISSION_WEAKENED,
                 f"{path} has fewer entries",
@@ -183,7 +183,8 @@ def databases(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a(POSTGRESQL, "Pooler.postgresql.cnpg.io"):
         path = "spec.postgresql.pg_hba" if review.is_a(POSTGRESQL) else "spec.pgbouncer.pg_hba"
         if any(
-            "trust" in rule.split() for rule in strings_at(review.new, path) - strings_at(review.old, path)
+            "trust" in rule.split()
+            for rule in string_set(review.new, *path.split(".")) - string_set(review.old, *path.split("."))
         ):
             consequence = "a pg_hba rule lets clients connect without a password"
             yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, "use scram-sha-256 or cert")
@@ -201,7 +202,7 @@ def databases(review: ObjectReview) -> Iterator[Risk]:
 
 def _plain_values(secret: Manifest | None) -> set[str]:
     """Return the placeholders of a Secret's unencrypted values. Equal values have the same placeholder."""
-    values = [*mapping_at(secret, "data").values(), *mapping_at(secret, "stringData").values()]
+    values = [*mapping(secret, "data").values(), *mapping(secret, "stringData").values()]
     return {str(value) for value in values if value and not is_encrypted(value)}
 
 

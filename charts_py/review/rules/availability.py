@@ -6,9 +6,10 @@ import json
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from charts_py.contract.accessors import integer, mapping, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import int_at, is_smaller, mapping_at, parse_quantity, value_at
+from charts_py.contract.schema.quantity import is_smaller, parse_quantity
 from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
 from charts_py.review.restart import format_pod_count
 
@@ -46,7 +47,7 @@ def replicas(review: ObjectReview) -> Iterator[Risk]:
     if path := _REPLICAS.get(kind):
         # A workload without `replicas` leaves the number to an autoscaler or an operator.
         unset = 1 if kind in _AUTOSCALERS else -1
-        old, new = (int_at(side, path, unset) for side in (review.old, review.new))
+        old, new = (integer(side, *path.split("."), default=unset) for side in (review.old, review.new))
         if new == 0 != old and not _has_rollout(review):
             yield Risk(
                 RiskRule.SCALED_TO_ZERO, "all of its pods stop", "make sure that nothing depends on them"
@@ -86,8 +87,8 @@ def capacity(review: ObjectReview) -> Iterator[Risk]:
     if path := _LIMITS.get(kind_of(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
-        for name, old in mapping_at(review.old, path).items():
-            if is_smaller(new := mapping_at(review.new, path).get(name), old) and not is_derived:
+        for name, old in mapping(review.old, *path.split(".")).items():
+            if is_smaller(new := mapping(review.new, *path.split(".")).get(name), old) and not is_derived:
                 yield Risk(RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix)
     if review.is_a("PrometheusRule.monitoring.coreos.com"):
         before, after = (
@@ -124,8 +125,8 @@ def updates(review: ObjectReview) -> Iterator[Risk]:
 
 def _allows_full_eviction(budget: Manifest | None) -> bool:
     return (
-        value_at(budget, "spec.minAvailable") in (0, "0%")
-        or value_at(budget, "spec.maxUnavailable") == "100%"
+        value_at(budget, "spec", "minAvailable") in (0, "0%")
+        or value_at(budget, "spec", "maxUnavailable") == "100%"
     )
 
 
@@ -139,28 +140,29 @@ def containers(review: ObjectReview) -> Iterator[Risk]:
             if value_at(old, probe) and not value_at(new, probe):
                 yield Risk(RiskRule.PROBE_REMOVED, consequence, f"keep {probe}")
         old_grace, new_grace = (
-            int_at(side, "terminationGracePeriodSeconds", _DEFAULT_GRACE_SECONDS) for side in (old, new)
+            integer(side, "terminationGracePeriodSeconds", default=_DEFAULT_GRACE_SECONDS)
+            for side in (old, new)
         )
         if new_grace < old_grace:
             consequence = f"a terminating pod is killed after {new_grace} s instead of {old_grace} s"
             yield Risk(
                 RiskRule.LESS_TIME_TO_END, consequence, "make sure that the containers shut down in time"
             )
-        yield from _resources(mapping_at(old, "resources"), mapping_at(new, "resources"))
+        yield from _resources(mapping(old, "resources"), mapping(new, "resources"))
 
 
 def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]:
-    old_value, new_value = value_at(old, "limits.memory"), value_at(new, "limits.memory")
+    old_value, new_value = value_at(old, "limits", "memory"), value_at(new, "limits", "memory")
     if is_smaller(new_value, old_value):
         consequence = (
             f"the memory limit drops from {old_value} to {new_value}, "
             "and a container that uses more is killed"
         )
         yield Risk(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
-    for name, old_value in mapping_at(old, "requests").items():
+    for name, old_value in mapping(old, "requests").items():
         before, after = (
             parse_quantity(old_value),
-            parse_quantity(new_value := mapping_at(new, "requests").get(name)),
+            parse_quantity(new_value := mapping(new, "requests").get(name)),
         )
         if name != "storage" and before and after and after >= _LARGE_GROWTH_FACTOR * before:
             consequence = (

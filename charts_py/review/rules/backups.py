@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract.accessors import sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import list_at, strings_at, value_at
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk, kind_of
 
 _SCHEDULE: Final = "Schedule.velero.io"
@@ -75,16 +75,16 @@ def schedules(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _archives_wal(cluster: Manifest | None) -> bool:
-    plugins = list_at(cluster, "spec.plugins")
-    return bool(value_at(cluster, "spec.backup.barmanObjectStore")) or any(
+    plugins = sequence(cluster, "spec", "plugins")
+    return bool(value_at(cluster, "spec", "backup", "barmanObjectStore")) or any(
         value_at(each, "isWALArchiver") and value_at(each, "enabled") is not False for each in plugins
     )
 
 
 def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
     sides = review.old, review.new
-    before, after = (strings_at(side, f"spec.template.included{suffix}") or {"*"} for side in sides)
-    was_excluded, is_excluded = (strings_at(side, f"spec.template.excluded{suffix}") for side in sides)
+    before, after = (string_set(side, "spec", "template", f"included{suffix}") or {"*"} for side in sides)
+    was_excluded, is_excluded = (string_set(side, "spec", "template", f"excluded{suffix}") for side in sides)
     dropped = (
         set()
         if "*" in after
@@ -95,7 +95,7 @@ def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
 
 def restores(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("Restore.velero.io") and review.old is None:
-        overwrites = value_at(review.new, "spec.existingResourcePolicy") == "update"
+        overwrites = value_at(review.new, "spec", "existingResourcePolicy") == "update"
         yield Risk(
             RiskRule.BACKUP_RESTORED,
             "Velero restores the backup when this is synced"

@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import mapping, named_entries, sequence, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review import argo
+from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import is_smaller, list_at, mapping_at, named_entries, value_at
 from charts_py.review.model import REDIS, ObjectReview, Risk, kind_of
 
 _RECLAIM: Final = {
@@ -87,7 +88,7 @@ def volumes(review: ObjectReview) -> Iterator[Risk]:
 
 def _mounted_claims(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
     volumes = (fields for fields in configuration.values() if "persistentVolumeClaim" in fields)
-    claims = (value_at(volume, "persistentVolumeClaim.claimName") for volume in volumes)
+    claims = (value_at(volume, "persistentVolumeClaim", "claimName") for volume in volumes)
     return set(map(str, filter(None, claims)))
 
 
@@ -97,7 +98,7 @@ def crds(review: ObjectReview) -> Iterator[Risk]:
     before, after = (
         {
             name: each
-            for name, each in named_entries(list_at(side, "spec.versions"))
+            for name, each in named_entries(sequence(side, "spec", "versions"))
             if value_at(each, "served")
         }
         for side in (review.old, review.new)
@@ -120,14 +121,14 @@ def crds(review: ObjectReview) -> Iterator[Risk]:
 
 def _schema_fields(version: Any) -> set[str]:
     """Return the paths of all fields that a version of a CRD declares."""
-    paths, pending = set(), [("", value_at(version, "schema.openAPIV3Schema"))]
+    paths, pending = set(), [("", value_at(version, "schema", "openAPIV3Schema"))]
     while pending:
         path, schema = pending.pop()
-        for name, child in mapping_at(schema, "properties").items():
+        for name, child in mapping(schema, "properties").items():
             paths.add(child_path := f"{path}.{name}" if path else name)
             pending.append((child_path, child))
         pending += (
-            (path, child) for key in ("items", "additionalProperties") if (child := mapping_at(schema, key))
+            (path, child) for key in ("items", "additionalProperties") if (child := mapping(schema, key))
         )
     return paths
 
@@ -136,7 +137,7 @@ def first_prometheus_volume(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated or not review.is_a("Application.argoproj.io"):
         return
     old, new = review.old_and_new("spec.source.helm.valuesObject.prometheus.prometheusSpec.storageSpec")
-    if not old and mapping_at(new, "volumeClaimTemplate"):
+    if not old and mapping(new, "volumeClaimTemplate"):
         yield Risk(
             RiskRule.DATA_DELETED,
             "Prometheus restarts on a new volume and loses the metrics that it has collected without one",

@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from charts_py.contract.accessors import mapping, string_set, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import mapping_at, strings_at, value_at
 from charts_py.review.helm_values import VALUES_PATH
 from charts_py.review.images import Configuration
 from charts_py.review.model import ObjectReview, Risk
@@ -155,7 +155,12 @@ def _deleted_service_keys(cluster: ClusterChange) -> set[str]:
 
 
 def _service_key(service: Manifest | None) -> str:
-    return repr([value_at(service, path) for path in ("metadata.namespace", "metadata.annotations", "spec")])
+    return repr(
+        [
+            value_at(service, *path.split("."))
+            for path in ("metadata.namespace", "metadata.annotations", "spec")
+        ]
+    )
 
 
 def _lifted_restrictions(old: _EntryPoint, new: _EntryPoint, where: str) -> Iterator[Risk]:
@@ -188,7 +193,7 @@ def _entry_points(review: ObjectReview) -> list[dict[str, _EntryPoint]]:
         points: dict[str, _EntryPoint] = {}
         if manifest is not None and review.is_a("Service"):
             points[""] = _EntryPoint(type="ClusterIP")
-        annotations = mapping_at(manifest, "metadata.annotations")
+        annotations = mapping(manifest, "metadata", "annotations")
         for path, fields in {"metadata.annotations": annotations, **configuration}.items():
             if not _RELEVANT_KEYS.isdisjoint(fields):
                 _read(fields, points.setdefault(_ENTRY_POINT_PARTS.sub("", path), _EntryPoint()))
@@ -214,7 +219,7 @@ def _read(fields: Mapping[str, Any], point: _EntryPoint) -> None:
         ranges = fields.get(key)
         entries = ranges if isinstance(ranges, list) else str(ranges or "").split(",")
         point.source_ranges |= {str(entry).strip() for entry in entries if entry}
-    point.external_ips |= strings_at(fields, "externalIPs")
+    point.external_ips |= string_set(fields, "externalIPs")
 
 
 def _is_disabled(path: str, points: Mapping[str, _EntryPoint]) -> bool:

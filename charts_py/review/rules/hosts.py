@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract.accessors import sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import list_at, strings_at, value_at
 from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
 
@@ -21,7 +21,7 @@ _ROUTES: Final = tuple(
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
 _KINDS_WITH_HOSTS: Final = (INGRESS, GATEWAY, VIRTUAL_SERVICE, *_ROUTES, _DNS_ENDPOINT)
 _APPLICATION: Final = "Application.argoproj.io"
-_DNS_OWNER: Final = "spec.source.helm.valuesObject.txtOwnerId"
+_DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
 def served(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
@@ -48,16 +48,16 @@ def served(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
 
 def dns_owner(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     """Yield a risk if a cluster's external-dns gets another owner ID, as when its region is renamed."""
-    owner = value_at(review.new, _DNS_OWNER) if review.is_a(_APPLICATION) else None
+    owner = value_at(review.new, *_DNS_OWNER) if review.is_a(_APPLICATION) else None
     if not owner:
         return
     if review.old is not None:
         predecessors = [review.old]
     else:
-        destination = value_at(review.new, "spec.destination")
+        destination = value_at(review.new, "spec", "destination")
         removed = [other.old for other in cluster.changed(_APPLICATION) if other.old and other.new is None]
-        predecessors = [old for old in removed if value_at(old, "spec.destination") == destination]
-    previous = {str(value_at(old, _DNS_OWNER)) for old in predecessors if value_at(old, _DNS_OWNER)}
+        predecessors = [old for old in removed if value_at(old, "spec", "destination") == destination]
+    previous = {str(value_at(old, *_DNS_OWNER)) for old in predecessors if value_at(old, *_DNS_OWNER)}
     if previous and str(owner) not in previous:
         yield Risk(
             RiskRule.DNS_OWNER_CHANGED,
@@ -88,17 +88,17 @@ def served_hosts(review: ObjectReview, manifest: Manifest | None) -> set[str]:
     """Return the host names that a version of the object serves to clients outside the cluster."""
     names: set[str] = set()
     if review.is_a(INGRESS):
-        names = {str(value_at(rule, "host") or "*") for rule in list_at(manifest, "spec.rules")}
-        names |= {"*"} if value_at(manifest, "spec.defaultBackend") else set()
+        names = {str(value_at(rule, "host") or "*") for rule in sequence(manifest, "spec", "rules")}
+        names |= {"*"} if value_at(manifest, "spec", "defaultBackend") else set()
     elif review.is_a(GATEWAY):
-        for server in list_at(manifest, "spec.servers"):
-            names |= strings_at(server, "hosts")
-    elif review.is_a(VIRTUAL_SERVICE) and strings_at(manifest, "spec.gateways") - {"mesh"}:
-        names = strings_at(manifest, "spec.hosts")
+        for server in sequence(manifest, "spec", "servers"):
+            names |= string_set(server, "hosts")
+    elif review.is_a(VIRTUAL_SERVICE) and string_set(manifest, "spec", "gateways") - {"mesh"}:
+        names = string_set(manifest, "spec", "hosts")
     elif review.is_a(*_ROUTES):
         # A route whose parent is a Service configures the mesh, and no gateway.
-        if any(value_at(parent, "kind") != "Service" for parent in list_at(manifest, "spec.parentRefs")):
-            names = strings_at(manifest, "spec.hostnames") or {"*"}
+        if any(value_at(parent, "kind") != "Service" for parent in sequence(manifest, "spec", "parentRefs")):
+            names = string_set(manifest, "spec", "hostnames") or {"*"}
     elif review.is_a(_DNS_ENDPOINT):
-        names = {str(value_at(endpoint, "dnsName")) for endpoint in list_at(manifest, "spec.endpoints")}
+        names = {str(value_at(endpoint, "dnsName")) for endpoint in sequence(manifest, "spec", "endpoints")}
     return names

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract.accessors import sequence, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review import argo
-from charts_py.review.fields import list_at, value_at
 from charts_py.review.model import APPLICATIONS, POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk
 from charts_py.review.rules import access, exposure, hosts
 
@@ -30,7 +30,7 @@ def running(review: ObjectReview) -> Iterator[Risk]:
 def grants(review: ObjectReview) -> Iterator[Risk]:
     if _is_deleted_after_sync(review):
         return
-    if review.is_a(*access.BINDINGS) and list_at(review.old, "subjects"):
+    if review.is_a(*access.BINDINGS) and sequence(review.old, "subjects"):
         yield _binding_risk(review)
     consequence = _other_grant(review)
     if consequence:
@@ -39,7 +39,7 @@ def grants(review: ObjectReview) -> Iterator[Risk]:
 
 def _binding_risk(review: ObjectReview) -> Risk:
     """Rate a failed revocation as a danger. The ordinary bindings of a removed region share a warning."""
-    role, subjects = value_at(review.old, "roleRef.name"), access.subjects(review.old)
+    role, subjects = value_at(review.old, "roleRef", "name"), access.subjects(review.old)
     if review.no_longer_synced and not access.is_broad_grant(role, subjects):
         consequence = "its subjects keep their permissions in the cluster"
         return Risk(RiskRule.ACCESS_LEFT, consequence, _DELETE, reduced_severity=Severity.WARNING)
@@ -49,17 +49,17 @@ def _binding_risk(review: ObjectReview) -> Risk:
 
 def _other_grant(review: ObjectReview) -> str:
     is_external = review.is_a("Service") and (
-        value_at(review.old, "spec.type") in exposure.EXTERNAL_SERVICE_TYPES
-        or value_at(review.old, "spec.externalIPs")
+        value_at(review.old, "spec", "type") in exposure.EXTERNAL_SERVICE_TYPES
+        or value_at(review.old, "spec", "externalIPs")
     )
     if is_external or hosts.served_hosts(review, review.old):
         return "clients outside the cluster can still connect through it"
     if review.is_a("NetworkPolicy.networking.k8s.io"):
-        allows = list_at(review.old, "spec.ingress") or list_at(review.old, "spec.egress")
+        allows = sequence(review.old, "spec", "ingress") or sequence(review.old, "spec", "egress")
         return "it still allows its traffic" if allows else ""
     if review.is_a("AuthorizationPolicy.security.istio.io"):
-        is_allow = value_at(review.old, "spec.action") in (None, "ALLOW")
-        return "it still allows its traffic" if is_allow and list_at(review.old, "spec.rules") else ""
+        is_allow = value_at(review.old, "spec", "action") in (None, "ALLOW")
+        return "it still allows its traffic" if is_allow and sequence(review.old, "spec", "rules") else ""
     if review.is_a(*(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore"))):
         return "the cluster can still read secrets through it"
     if review.is_a("Secret", "ExternalSecret.external-secrets.io"):

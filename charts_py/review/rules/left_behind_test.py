@@ -2,7 +2,7 @@
 
 import pytest
 
-from charts_py.review.destinations import Destinations, Revision
+from charts_py.generated_files.destinations import Destinations, Revision
 from tests.fakes.reviewed_change import REGION, manifest, ratings
 
 BINDING = "ClusterRoleBinding.rbac.authorization.k8s.io"

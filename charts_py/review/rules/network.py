@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from charts_py.contract.accessors import integer, named_entries, sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import int_at, list_at, named_entries, strings_at, value_at
 from charts_py.review.model import REDIS, ObjectReview, Risk
 from charts_py.review.rules.hosts import GATEWAY, INGRESS, VIRTUAL_SERVICE
 
@@ -31,7 +31,7 @@ def services(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _ports(service: Manifest | None) -> set[str]:
-    return {str(value_at(port, "port")) for port in list_at(service, "spec.ports")}
+    return {str(value_at(port, "port")) for port in sequence(service, "spec", "ports")}
 
 
 def policies(review: ObjectReview) -> Iterator[Risk]:
@@ -44,8 +44,8 @@ def policies(review: ObjectReview) -> Iterator[Risk]:
             consequence = f"it allows {direction} {peers} every address on these ports: {ports}"
             yield Risk(RiskRule.POLICY_OPEN_TO_ALL, consequence, "list the networks or pods that need access")
     if review.old is None:
-        if not value_at(review.new, "spec.podSelector") and not any(
-            list_at(review.new, f"spec.{each}") for each in ("ingress", "egress")
+        if not value_at(review.new, "spec", "podSelector") and not any(
+            sequence(review.new, "spec", each) for each in ("ingress", "egress")
         ):
             yield _DENY_ALL_RISK
         return
@@ -76,17 +76,17 @@ def _open_ports(policy: Manifest | None, direction: str, peers: str) -> set[str]
     """Return the ports that a policy opens to every address. A rule without peers matches all addresses."""
     return {
         str(value_at(port, "port") or "all")
-        for rule in list_at(policy, f"spec.{direction}")
-        if not list_at(rule, peers)
-        or any(str(value_at(each, "ipBlock.cidr")) in _ANYWHERE for each in list_at(rule, peers))
-        for port in list_at(rule, "ports") or [{}]
+        for rule in sequence(policy, "spec", direction)
+        if not sequence(rule, peers)
+        or any(str(value_at(each, "ipBlock", "cidr")) in _ANYWHERE for each in sequence(rule, peers))
+        for port in sequence(rule, "ports") or [{}]
     }
 
 
 def directions(policy: Manifest | None) -> set[str]:
-    return strings_at(policy, "spec.policyTypes") or {
+    return string_set(policy, "spec", "policyTypes") or {
         "Ingress",
-        *(["Egress"] if value_at(policy, "spec.egress") else []),
+        *(["Egress"] if value_at(policy, "spec", "egress") else []),
     }
 
 
@@ -100,7 +100,7 @@ def authorization(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(AUTHORIZATION_POLICY) or (review.built_in and review.old is None):
         return
     old, new = (value or "ALLOW" for value in review.old_and_new("spec.action"))
-    before, after = (list_at(side, "spec.rules") for side in (review.old, review.new))
+    before, after = (sequence(side, "spec", "rules") for side in (review.old, review.new))
     if new == "ALLOW" and any(
         not (value_at(rule, "from") or value_at(rule, "when")) and rule not in before for rule in after
     ):
@@ -115,7 +115,7 @@ def authorization(review: ObjectReview) -> Iterator[Risk]:
     ):
         consequence = f"a {old} rule is removed or changed, so requests that it blocked may pass"
         yield Risk(RiskRule.POLICY_REMOVED, consequence, "check which requests the new rules match")
-    if review.old is None and new == "ALLOW" and not after and not value_at(review.new, "spec.selector"):
+    if review.old is None and new == "ALLOW" and not after and not value_at(review.new, "spec", "selector"):
         yield _DENY_ALL_RISK
     yield from _selector_risks(review, "spec.selector")
 
@@ -165,7 +165,7 @@ def _insecure_tls_paths(configuration: Mapping[str, Mapping[str, Any]]) -> set[s
 
 
 def _serves_plaintext(gateway: Manifest | None) -> bool:
-    return any(not value_at(server, "tls") for server in list_at(gateway, "spec.servers"))
+    return any(not value_at(server, "tls") for server in sequence(gateway, "spec", "servers"))
 
 
 def routes(review: ObjectReview) -> Iterator[Risk]:
@@ -173,8 +173,8 @@ def routes(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(VIRTUAL_SERVICE):
         return
     before, after = (_reachable_routes(side) for side in (review.old, review.new))
-    was_shadowed = list_at(review.old, "spec.http")[len(before) :]
-    for name, route in list(named_entries(list_at(review.new, "spec.http")))[len(after) :]:
+    was_shadowed = sequence(review.old, "spec", "http")[len(before) :]
+    for name, route in list(named_entries(sequence(review.new, "spec", "http")))[len(after) :]:
         if route not in was_shadowed:
             yield Risk(
                 RiskRule.ROUTE_SHADOWED,
@@ -184,7 +184,7 @@ def routes(review: ObjectReview) -> Iterator[Risk]:
                 reduced_severity=None if _blocks_requests(route) else Severity.WARNING,
             )
     blocked = [
-        value_at(route, "match") for route in list_at(review.new, "spec.http") if _blocks_requests(route)
+        value_at(route, "match") for route in sequence(review.new, "spec", "http") if _blocks_requests(route)
     ]
     for name, route in named_entries(before):
         if _blocks_requests(route) and value_at(route, "match") not in blocked:
@@ -194,12 +194,12 @@ def routes(review: ObjectReview) -> Iterator[Risk]:
 
 def _reachable_routes(service: Manifest | None) -> list[Any]:
     """Return the HTTP routes up to and including the first one that matches every request."""
-    http_routes = list_at(service, "spec.http")
+    http_routes = sequence(service, "spec", "http")
     for index, route in enumerate(http_routes):
-        if any(each in ({}, {"uri": {"prefix": "/"}}) for each in list_at(route, "match") or [{}]):
+        if any(each in ({}, {"uri": {"prefix": "/"}}) for each in sequence(route, "match") or [{}]):
             return http_routes[: index + 1]
     return http_routes
 
 
 def _blocks_requests(route: Any) -> bool:
-    return int_at(route, "directResponse.status", 0) >= _CLIENT_ERROR
+    return integer(route, "directResponse", "status", default=0) >= _CLIENT_ERROR

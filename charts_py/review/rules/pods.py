@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from charts_py.contract.accessors import mapping, named_entries, sequence, string_set, value_at
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.fields import list_at, mapping_at, named_entries, strings_at, value_at
 from charts_py.review.model import ObjectReview, Risk
 
 _PRIVILEGE_FLAGS: Final = (
@@ -60,16 +60,16 @@ def _privileges(configuration: Mapping[str, Mapping[str, Any]]) -> Iterator[tupl
         if _PRIVILEGE_KEYS.isdisjoint(fields):
             continue
         yield from ((path, f"{key}=true") for key in _PRIVILEGE_FLAGS if fields.get(key) is True)
-        if (directory := value_at(fields, "hostPath.path")) is not None:
+        if (directory := value_at(fields, "hostPath", "path")) is not None:
             yield "", f"hostPath {directory}"
         if fields.get("hostPort"):
             yield "", f"hostPort {fields['hostPort']}"
         if fields.get("procMount") == "Unmasked":
             yield path, "procMount Unmasked"
         for key in ("seccompProfile", "appArmorProfile"):
-            if value_at(fields, f"{key}.type") == "Unconfined":
+            if value_at(fields, key, "type") == "Unconfined":
                 yield path, f"{key} Unconfined"
-        for capability in strings_at(fields, "capabilities.add") - _HARMLESS_CAPABILITIES:
+        for capability in string_set(fields, "capabilities", "add") - _HARMLESS_CAPABILITIES:
             yield path, f"capability {capability}"
 
 
@@ -92,12 +92,12 @@ def _users(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
             if "ontainers[" not in path:
                 users[path] = "any"
             continue
-        pod = mapping_at(fields, "podSecurityContext") or mapping_at(fields, "securityContext")
+        pod = mapping(fields, "podSecurityContext") or mapping(fields, "securityContext")
         containers = [
-            pair for key in ("initContainers", "containers") for pair in named_entries(list_at(fields, key))
+            pair for key in ("initContainers", "containers") for pair in named_entries(sequence(fields, key))
         ]
         for name, container in containers:
-            users[f"{path}/{name}"] = _user({**pod, **mapping_at(container, "securityContext")})
+            users[f"{path}/{name}"] = _user({**pod, **mapping(container, "securityContext")})
         if not containers and "ontainers[" not in path:
             users[path] = _user(pod)
     return users
@@ -127,7 +127,7 @@ def managed_namespaces(review: ObjectReview) -> Iterator[Risk]:
     old, new = review.old_and_new(("spec", "syncPolicy", "managedNamespaceMetadata", *_ENFORCE_LABEL[1:]))
     if not review.updated or not review.is_a("Application.argoproj.io") or new is None:
         return
-    namespace = value_at(review.new, "spec.destination.namespace")
+    namespace = value_at(review.new, "spec", "destination", "namespace")
     fix = "make sure that only administrators can create pods there, or add your own Namespace manifest"
     if old is None and new == "privileged":
         consequence = f"Argo CD labels the namespace {namespace} to admit privileged pods"

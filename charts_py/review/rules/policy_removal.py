@@ -13,11 +13,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels, selectors
-from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
+from charts_py.contract.accessors import mapping, mappings, sequence, string_map, text, texts, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import list_at, value_at
 from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rules.network import AUTHORIZATION_POLICY, NETWORK_POLICY, directions
@@ -75,7 +74,7 @@ def _isolations(policy: Manifest) -> Iterator[_Isolation]:
     if policy["kind"] == "NetworkPolicy":
         selector = mapping(spec, "podSelector")
         for scope in sorted(directions(policy)):
-            rules = list_at(spec, scope.lower())
+            rules = sequence(spec, scope.lower())
             yield _Isolation(namespace=namespace, scope=scope, selector=selector, targets=None, rules=rules)
         return
     yield _Isolation(
@@ -83,7 +82,7 @@ def _isolations(policy: Manifest) -> Iterator[_Isolation]:
         scope=text(spec, "action") or _REQUESTS,
         selector=mapping(spec, "selector"),
         targets=spec.get("targetRefs") or spec.get("targetRef"),
-        rules=list_at(spec, "rules"),
+        rules=sequence(spec, "rules"),
     )
 
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import integer, mapping, sequence, value_at
 from charts_py.contract.risks import RiskRule
-from charts_py.review.fields import int_at, list_at, mapping_at, value_at
 from charts_py.review.model import ObjectReview, Risk
 
 _REGION: Final = "NovaCronRegion.novacron.io"
@@ -48,8 +48,8 @@ def moved_volumes(review: ObjectReview) -> Iterator[Risk]:
 def vms(review: ObjectReview) -> Iterator[Risk]:
     if not review.is_a(_REGION):
         return
-    new_selections = [_selection(each) for each in list_at(review.new, "spec.vms")]
-    for namespace, labels in map(_selection, list_at(review.old, "spec.vms")):
+    new_selections = [_selection(each) for each in sequence(review.new, "spec", "vms")]
+    for namespace, labels in map(_selection, sequence(review.old, "spec", "vms")):
         if not any(
             new_namespace == namespace and new_labels <= labels
             for new_namespace, new_labels in new_selections
@@ -63,12 +63,12 @@ def vms(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _selection(entry: Any) -> tuple[Any, set[str]]:
-    labels = mapping_at(entry, "select.labels")
-    return value_at(entry, "select.namespace"), {f"{key}={value}" for key, value in labels.items()}
+    labels = mapping(entry, "select", "labels")
+    return value_at(entry, "select", "namespace"), {f"{key}={value}" for key, value in labels.items()}
 
 
 def consensus(review: ObjectReview) -> Iterator[Risk]:
-    old, new = (int_at(side, "spec.dwcp.acp.nodes", 0) for side in (review.old, review.new))
+    old, new = (integer(side, "spec", "dwcp", "acp", "nodes", default=0) for side in (review.old, review.new))
     if review.is_a(_REGION) and 0 < new < old:
         # Imported here because the import takes longer than the review of a small change.
         from charts_py.contract.settings.dwcp import quorum
@@ -92,7 +92,7 @@ def consensus_removed(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _quorum(review: ObjectReview) -> Iterator[Risk]:
-    minimum = str(value_at(review.new, "spec.minAvailable"))
+    minimum = str(value_at(review.new, "spec", "minAvailable"))
     is_majority = minimum.endswith("%") and minimum[:-1].isdecimal() and int(minimum[:-1]) > _HALF_PERCENT
     if review.object.name == names.CONSENSUS and not is_majority:
         yield Risk(

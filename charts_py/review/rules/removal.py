@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
+from charts_py.contract.accessors import mapping, string_set, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review import argo
-from charts_py.review.fields import mapping_at, strings_at, value_at
 from charts_py.review.model import APPLICATIONS, POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
 
 _KEEP_DATA_ADVICE: Final = (
@@ -128,8 +128,8 @@ def removed(review: ObjectReview) -> Iterator[Risk]:
     yield from _conditional_data_loss(review)
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
-        and value_at(review.old, "spec.login")
-        and value_at(review.old, "spec.databaseRoleReclaimPolicy") != "delete"
+        and value_at(review.old, "spec", "login")
+        and value_at(review.old, "spec", "databaseRoleReclaimPolicy") != "delete"
     ):
         yield _ROLE_KEPT
     if _deletion_cascades(review):
@@ -143,7 +143,7 @@ def removed(review: ObjectReview) -> Iterator[Risk]:
         yield Risk(RiskRule.LEFT_RUNNING, consequence, "delete them manually when you no longer need them")
     if (
         review.is_a("PeerAuthentication.security.istio.io")
-        and value_at(review.old, "spec.mtls.mode") == "STRICT"
+        and value_at(review.old, "spec", "mtls", "mode") == "STRICT"
     ):
         consequence = "its workloads accept plaintext connections unless a wider policy is STRICT"
         yield Risk(RiskRule.MTLS_OPTIONAL, consequence, "keep the PeerAuthentication")
@@ -184,9 +184,9 @@ def _loses_data(review: ObjectReview) -> bool:
 
 def _conditional_data_loss(review: ObjectReview) -> Iterator[Risk]:
     """Yield the risks for kinds whose data is deleted only with certain settings."""
-    spec = mapping_at(review.old, "spec")
+    spec = mapping(review.old, "spec")
     if (
-        value_at(spec, "persistentVolumeClaimRetentionPolicy.whenDeleted") == "Delete"
+        value_at(spec, "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
         or (review.is_a("PersistentVolume") and spec.get("persistentVolumeReclaimPolicy") == "Delete")
         or (review.is_a("VirtualMachine.kubevirt.io") and spec.get("dataVolumeTemplates"))
     ):
@@ -194,7 +194,7 @@ def _conditional_data_loss(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("Database.postgresql.cnpg.io") and spec.get("databaseReclaimPolicy") == "delete":
         yield replace(_DATA, consequence="PostgreSQL drops the database with all of its tables")
     if review.is_a(*_REDIS_KINDS) and not (
-        value_at(spec, "storage.keepAfterDelete") and value_at(spec, "storage.volumeClaimTemplate")
+        value_at(spec, "storage", "keepAfterDelete") and value_at(spec, "storage", "volumeClaimTemplate")
     ):
         yield replace(_DATA, consequence="all of its keys are deleted with it")
 
@@ -210,8 +210,9 @@ def _deletion_cascades(review: ObjectReview) -> bool:
         return False  # a rollout cascades only to the regions' Applications, which have no finalizer
     if review.is_a("Application.argoproj.io"):
         return any(
-            each.startswith("resources-finalizer.") for each in strings_at(review.old, "metadata.finalizers")
+            each.startswith("resources-finalizer.")
+            for each in string_set(review.old, "metadata", "finalizers")
         )
     if review.is_a("ApplicationSet.argoproj.io"):
-        return not value_at(review.old, "spec.syncPolicy.preserveResourcesOnDeletion")
+        return not value_at(review.old, "spec", "syncPolicy", "preserveResourcesOnDeletion")
     return False

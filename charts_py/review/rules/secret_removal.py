@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, text
+from charts_py.contract.accessors import mapping, text, walk_mappings
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import walk_mappings
 from charts_py.review.model import CRD, ObjectReview, Risk, kind_of
 from charts_py.review.pod_index import POD_KINDS
 

@@ -7,11 +7,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels
-from charts_py.contract.accessors import entries, mapping, mappings, string_map, text
+from charts_py.contract.accessors import entries, mapping, mappings, string_map, text, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.fields import mapping_at, value_at
 from charts_py.review.model import WORKLOADS, Effect, ObjectReview, Risk
 from charts_py.validation.checks.pods import PodTemplate, pod_template
 
@@ -73,7 +72,7 @@ def _changed_keys(review: ObjectReview) -> tuple[str, str, set[str]]:
         return "", "", set()
     before, after = _remote_references(review.old), _remote_references(review.new)
     keys = {key for key in (*before, *after) if before.get(key) != after.get(key)}
-    is_templated = bool(keys) and value_at(review.new, "spec.target.template.data")
+    is_templated = bool(keys) and value_at(review.new, "spec", "target", "template", "data")
     if is_templated or any(
         review.changed("spec.dataFrom", "spec.secretStoreRef", "spec.target.template.data")
     ):
@@ -88,7 +87,7 @@ def _remote_references(external_secret: Manifest | None) -> dict[str, Any]:
 def _differing_keys(review: ObjectReview, *paths: str) -> set[str]:
     keys = set()
     for path in paths:
-        before, after = mapping_at(review.old, path), mapping_at(review.new, path)
+        before, after = mapping(review.old, *path.split(".")), mapping(review.new, *path.split("."))
         keys |= {key for key in (*before, *after) if before.get(key) != after.get(key)}
     return keys
 

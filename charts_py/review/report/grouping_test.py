@@ -2,12 +2,12 @@
 
 import pytest
 
+from charts_py.generated_files.destinations import Destinations, Revision
 from charts_py.review import renames
-from charts_py.review.console import console_lines
-from charts_py.review.destinations import Destinations, Revision
-from charts_py.review.github_comment import markdown
 from charts_py.review.model import Report
-from charts_py.review.report_formats import to_json
+from charts_py.review.report.console import console_lines
+from charts_py.review.report.formats import to_json
+from charts_py.review.report.github_comment import markdown
 from tests.fakes.reviewed_change import REGION, manifest, verdicts, workload
 
 OPTIONS = {f"OPTION_{number}": "enabled" for number in range(30)}

@@ -8,9 +8,9 @@ from typing import Any
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.argocd.deployed import Deployed
-from charts_py.review import argo
 
 
 @dataclass(frozen=True, kw_only=True, order=True)

@@ -10,10 +10,10 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD, GENERATED, INSTALL
+from charts_py.inputs.documents import parse_objects
 from charts_py.resources.argocd import rollout
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination, Grants
-from charts_py.review.documents import parse_objects
 from charts_py.validation.application_sets.generators import expand_application_set
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError
 

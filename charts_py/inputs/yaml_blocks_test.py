@@ -3,8 +3,8 @@ import random
 
 import yaml
 
-from charts_py.review.documents import as_json
-from charts_py.review.yaml_blocks import parse_by_block
+from charts_py.inputs.documents import as_json
+from charts_py.inputs.yaml_blocks import parse_by_block
 from tests.repository import ROOT
 
 FILES = sorted((ROOT / "generated/production/us-east-1").rglob("*.yaml"))

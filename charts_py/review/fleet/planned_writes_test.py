@@ -1,9 +1,9 @@
 from pathlib import Path
 
 from charts_py.output.writer import plan_writes
-from charts_py.synth.synthesis import change_warnings
+from charts_py.review.fleet.planned_writes import change_warnings
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 UNIT = "generated/production/us-east-1"
 
 

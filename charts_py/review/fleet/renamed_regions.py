@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from charts_py.contract.program.wording import join_truncated
 from charts_py.resources.argocd.deployed import Deployed
 from charts_py.resources.argocd.projects import Destination
-from charts_py.review.report_formats import join_truncated
 
 
 class _Step(NamedTuple):

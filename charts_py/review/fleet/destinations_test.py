@@ -13,14 +13,14 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
+from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
+from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+from charts_py.generated_files.destinations import Destinations, Revision, parse_fleet_clusters
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.resources.argocd.argocd import files as argocd_files
 from charts_py.resources.argocd.argocd import jsonnet_programs
-from charts_py.review.argocd_files import is_argocd_file, parse_deployed
-from charts_py.review.destination_files import read_destinations, with_moved_files
-from charts_py.review.destinations import Destinations, Revision, parse_fleet_clusters
-from charts_py.review.git_tree import ChangedFile, WorkingTree
+from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Effect
-from charts_py.review.review import review_files
 
 KINDS = {"core": ("Namespace", "ConfigMap", "Secret", "ClusterRole"), "dwcp": ("ConfigMap", "Service")}
 GROUPS = {"ClusterRole": "rbac.authorization.k8s.io"}

@@ -4,7 +4,7 @@ import pytest
 
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
-from charts_py.review.renamed_regions import overlap_warning
+from charts_py.review.fleet.renamed_regions import overlap_warning
 
 
 def deployed(*, in_rollout=True, **environments):

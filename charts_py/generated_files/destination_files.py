@@ -9,15 +9,15 @@ from typing import Any
 
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
 from charts_py.fleet.yaml_reader import read_yaml
-from charts_py.review.argocd_files import parse_deployed
-from charts_py.review.destinations import (
+from charts_py.generated_files.argocd_files import parse_deployed
+from charts_py.generated_files.destinations import (
     Destinations,
     Revision,
     is_destination_file,
     parse_fleet_clusters,
     root_directory,
 )
-from charts_py.review.git_tree import ChangedFile
+from charts_py.generated_files.git_tree import ChangedFile
 
 FleetFileReader = Callable[[str], bytes | None]
 """Returns the content of a file in `fleet/` by name, or None if the file does not exist."""

@@ -4,7 +4,7 @@ from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination, Grants
-from charts_py.review.leftovers import find_leftover
+from charts_py.review.fleet.leftovers import find_leftover
 
 CLUSTER = Destination.named("one")
 IN_GIT, REMOVED = (ObjectId(group="", kind="ConfigMap", namespace="shop", name=name) for name in ("a", "b"))

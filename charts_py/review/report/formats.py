@@ -10,21 +10,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.risks import Severity
 from charts_py.review.model import CONTROLLER_RESTART, Effect, Report, Verdict
 
 _TEMPLATE: Final = Path(__file__).with_name("page.html")
-
-
-def pluralize(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
-
-
-def join_truncated(names: Sequence[str], limit: int | None) -> str:
-    """Join the names up to a limit, followed by a count of the rest."""
-    if limit is None or len(names) <= limit + 1:
-        return ", ".join(names)
-    return f"{', '.join(names[:limit])} and {len(names) - limit} more"
 
 
 def totals(report: Report) -> str:

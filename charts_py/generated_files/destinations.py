@@ -14,9 +14,9 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory
+from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory, path_in_region
+from charts_py.generated_files.argocd_files import instance_of, is_argocd_file
 from charts_py.resources.argocd.deployed import HUB, Deployed
-from charts_py.review.argocd_files import instance_of, is_argocd_file
 
 
 class TargetCluster(NamedTuple):
@@ -112,7 +112,7 @@ class Destinations:
         """Return the old and the new layer or chart, if the old Application loses sight of a moved object."""
         old = self.before.deployed.directory_of(old_path) or "/".join(old_path.split("/")[:4])
         new = self.after.deployed.directory_of(new_path) or "/".join(new_path.split("/")[:4])
-        old_name, new_name = old.split("/", 3)[3], new.split("/", 3)[3]
+        old_name, new_name = path_in_region(old), path_in_region(new)
         # The name stays the same if the region is renamed.
         return None if new_path.startswith(f"{old}/") or old_name == new_name else (old_name, new_name)
 

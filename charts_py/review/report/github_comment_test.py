@@ -10,13 +10,13 @@ import pytest
 import yaml
 
 from charts_py.contract.risks import RiskRule
-from charts_py.review.console import console_lines
-from charts_py.review.git_tree import ChangedFile
-from charts_py.review.github_comment import HEADING, MAX_COMMENT, MAX_JOB_SUMMARY, markdown
-from charts_py.review.markup import cell, code, prose
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.review.fleet.files import review_files
 from charts_py.review.model import Report, Risk
-from charts_py.review.report_formats import summary, to_html, to_json
-from charts_py.review.review import review_files
+from charts_py.review.report.console import console_lines
+from charts_py.review.report.formats import summary, to_html, to_json
+from charts_py.review.report.github_comment import HEADING, MAX_COMMENT, MAX_JOB_SUMMARY, markdown
+from charts_py.review.report.markup import cell, code, prose
 from tests.fakes.manifest_changes import lookup
 from tests.review.picture import rendered
 

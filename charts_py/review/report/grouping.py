@@ -4,32 +4,23 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
-from charts_py.review import descriptions
+from charts_py.contract.grouping import group_by
 from charts_py.review.images import Image, image_changes
 from charts_py.review.model import Effect, Risk, Verdict, configuration, kind_of
 from charts_py.review.redact import has_placeholder, with_old_placeholders
 from charts_py.review.renames import find_renames
+from charts_py.review.report import descriptions
 from charts_py.review.unified_diff import Line, object_diff
 
-_T = TypeVar("_T")
-_K = TypeVar("_K", bound=Hashable)
 _REGION_PLACEHOLDER: Final = "\0"
 _MAX_DESCRIPTIONS_SHOWN: Final = 3
 """With more changed descriptions in one object, the report counts them instead."""
-
-
-def group_by(values: Iterable[_T], key: Callable[[_T], _K]) -> dict[_K, list[_T]]:
-    """Group values by key, in the order of their first appearance."""
-    groups: dict[_K, list[_T]] = {}
-    for value in values:
-        groups.setdefault(key(value), []).append(value)
-    return groups
 
 
 def regions(verdicts: Iterable[Verdict]) -> tuple[str, ...]:

@@ -6,7 +6,7 @@ import traceback
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from charts_py.commands import exit_codes
+from charts_py.contract.program import exit_code
 from charts_py.contract.program.user_error import UserError
 
 
@@ -26,10 +26,10 @@ def describe_failure(error: BaseException) -> Failure:
         return Failure(error.exit_code, str(error), error.to_json())
     if isinstance(error, BrokenPipeError):
         message = "novacron: a subprocess exited unexpectedly. Check whether this computer ran out of memory."
-        return Failure(exit_codes.MISSING_TOOL, message)
+        return Failure(exit_code.MISSING_TOOL, message)
     if isinstance(error, OSError):
         prefix = f"{error.filename}: " if error.filename else ""
         message = f"novacron: {prefix}{error.strerror or error}. Fix this and run the command again."
-        return Failure(exit_codes.BAD_INPUT, message)
+        return Failure(exit_code.BAD_INPUT, message)
     message = f"novacron: internal error: {type(error).__name__}: {error}"
-    return Failure(exit_codes.INTERNAL_ERROR, message, traceback="".join(traceback.format_exception(error)))
+    return Failure(exit_code.INTERNAL_ERROR, message, traceback="".join(traceback.format_exception(error)))

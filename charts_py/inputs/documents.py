@@ -10,9 +10,8 @@ from typing import Any, Final
 
 import yaml
 
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.output.canonical import MAX_DEPTH
-from charts_py.review.yaml_blocks import parse_by_block
+from charts_py.contract.manifest import MAX_DEPTH, Manifest, ObjectId
+from charts_py.inputs.yaml_blocks import parse_by_block
 
 _Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _SUFFIXES: Final = (".yaml", ".yml", ".json")

@@ -1,5 +1,5 @@
 from charts_py.review.model import Report
-from charts_py.review.report_formats import summary
+from charts_py.review.report.formats import summary
 from tests.fakes.reviewed_change import manifest, verdicts
 
 

@@ -3,7 +3,8 @@ import subprocess
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.review.git_tree import GitComparison, resolve_base
+from charts_py.generated_files.git_tree import GitComparison
+from charts_py.inputs.git import resolve_base
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import yaml
 
-from charts_py.output.canonical import MAX_DEPTH
+from charts_py.contract.manifest import MAX_DEPTH
 
 _Collection = dict[str, Any] | list[Any] | None
 """A parsed block, or None if its text cannot be parsed alone."""

@@ -1,4 +1,4 @@
-from charts_py.review.dry_run import parse_rejection, pending_crd_reason, served_kinds
+from charts_py.review.fleet.dry_run import parse_rejection, pending_crd_reason, served_kinds
 
 GENERATED_CRDS = {("novacron.io", "NovaCronRegion"): "novacronregions.novacron.io"}
 GROUPS = {"apps", "batch", "external-secrets.io"}

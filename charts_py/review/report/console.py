@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.risks import Severity
-from charts_py.review import grouping
 from charts_py.review.model import Effect, Report
-from charts_py.review.report_formats import git_command, join_truncated, pluralize, summary
+from charts_py.review.report import grouping
+from charts_py.review.report.formats import git_command, summary
 from charts_py.review.unified_diff import Line
 
 StyledLine = tuple[str, str]
@@ -61,7 +63,7 @@ def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[StyledLine]:
     if entry.descriptions:
         notes.append(f"{pluralize(entry.descriptions, 'description')} changed; {_RUN_FULL}")
     if len(objects) > 1:
-        for name, group in grouping.group_by(entry.verdicts, lambda verdict: str(verdict.object)).items():
+        for name, group in group_by(entry.verdicts, lambda verdict: str(verdict.object)).items():
             subset = grouping.regions(group)
             notes.append(name if subset == regions else f"{name} ({join_truncated(subset, limit)})")
     if entry.names_differ:
@@ -80,7 +82,7 @@ def _diff(diff: Iterable[Line]) -> Iterator[StyledLine]:
 
 
 def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
-    groups = grouping.group_by(entries, lambda entry: (entry.first.effect, entry.first.detail))
+    groups = group_by(entries, lambda entry: (entry.first.effect, entry.first.detail))
     for (effect, detail), group in groups.items():
         entry = grouping.merge(group)
         region_list = join_truncated(grouping.regions(entry.verdicts), _MAX_NAMES)
@@ -94,7 +96,7 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
 
 
 def _other_files(report: Report, limit: int | None) -> Iterator[StyledLine]:
-    for diff, files in grouping.group_by(report.other_files, lambda file: file.diff).items():
+    for diff, files in group_by(report.other_files, lambda file: file.diff).items():
         paths = join_truncated([file.path for file in files], limit)
         if diff:
             yield _BOLD, escape_line(paths)
@@ -114,7 +116,7 @@ def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
         change = f"{image.old or 'added'} -> {image.new or 'removed'}"
         yield "", escape_line(f"image {image.name}: {change} in {join_truncated(image.regions, limit)}")
     refused = (verdict for verdict in report.verdicts if verdict.effect is Effect.REFUSED)
-    for (name, detail), group in grouping.group_by(refused, lambda each: (each.object, each.detail)).items():
+    for (name, detail), group in group_by(refused, lambda each: (each.object, each.detail)).items():
         yield (
             _SEVERITY_STYLES[Severity.DANGER],
             escape_line(f"REFUSED: {name} in {join_truncated(grouping.regions(group), limit)}: {detail}"),

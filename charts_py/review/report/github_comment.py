@@ -11,12 +11,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from charts_py.contract.grouping import group_by
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import Severity
-from charts_py.review import grouping
-from charts_py.review.markup import cell, code, diff_block, html_code, prose
 from charts_py.review.model import Effect, Report, Verdict
-from charts_py.review.report_formats import git_command, join_truncated, pluralize, totals
+from charts_py.review.report import grouping
+from charts_py.review.report.formats import git_command, totals
+from charts_py.review.report.markup import cell, code, diff_block, html_code, prose
 
 HEADING: Final = "### What this changes in the clusters"
 """Users' workflows find their previous comment by this first line, so it must not change."""
@@ -148,9 +150,7 @@ def _images_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: i
 
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
     """Render every risk. If they do not all fit, the least severe rules are reduced to one line each."""
-    refused = grouping.group_by(
-        (each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.detail
-    )
+    refused = group_by((each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.detail)
     items = [
         (f"{_REFUSED_ICON}**Refused by the API server**", "The sync will fail.", f"{prose(detail)}.", group)
         for detail, group in refused.items()
@@ -165,7 +165,7 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
         for risk, group in grouping.risks(verdicts).items()
     ]
     long, short = [], []
-    for (label, description), group in grouping.group_by(items, lambda item: item[:2]).items():
+    for (label, description), group in group_by(items, lambda item: item[:2]).items():
         long.append(
             "\n".join(
                 f"- {label}: {_affected(verdict_group, names)}<br>{text}" for *_, text, verdict_group in group
@@ -202,7 +202,7 @@ class _Block:
 def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple[str, str]:
     """Return the section with the diffs, and a count of the objects and files whose diffs did not fit."""
     blocks = list(_blocks(report, names))
-    groups = grouping.group_by(blocks, lambda block: block.group)
+    groups = group_by(blocks, lambda block: block.group)
     space -= _size(*(_details(summary, "") for summary in groups))
     if space >= _size(*(block.long for block in blocks)):
         for block in blocks:
@@ -215,9 +215,7 @@ def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple
     for summary, group in groups.items():
         if body := "\n\n".join(block.text for block in group if block.text):
             parts.append(_details(summary, body) if summary else body)
-    missing = grouping.group_by(
-        (block for block in blocks if block.text != block.long), lambda block: block.noun
-    )
+    missing = group_by((block for block in blocks if block.text != block.long), lambda block: block.noun)
     omitted = " and ".join(
         pluralize(sum(each.count for each in group), noun) for noun, group in missing.items()
     )
@@ -239,7 +237,7 @@ def _blocks(report: Report, names: _NameFormatter) -> Iterator[_Block]:
         is_notable = entry.severity >= Severity.WARNING or entry.first.effect is Effect.REFUSED
         is_open = not entry.is_whole_object and (is_notable or len(ordinary) <= _MAX_OPEN)
         yield _entry_block(entry, "", _title(entry, names), _notes(entry, names), is_open=is_open)
-    for diff, files in grouping.group_by(report.other_files, lambda file: file.diff).items():
+    for diff, files in group_by(report.other_files, lambda file: file.diff).items():
         paths = [file.path for file in files]
         if diff:
             title, body = names.codes(paths, html_code), diff_block(diff)
@@ -253,7 +251,7 @@ def _blocks(report: Report, names: _NameFormatter) -> Iterator[_Block]:
 
 
 def _routine_blocks(entries: Sequence[grouping.Entry], names: _NameFormatter) -> Iterator[_Block]:
-    groups = grouping.group_by(entries, lambda entry: (entry.first.effect, entry.first.no_longer_synced))
+    groups = group_by(entries, lambda entry: (entry.first.effect, entry.first.no_longer_synced))
     for (effect, no_longer_synced), group in groups.items():
         combined = grouping.merge(group)
         regions = grouping.regions(combined.verdicts)
@@ -319,11 +317,9 @@ def _notes(entry: grouping.Entry, names: _NameFormatter) -> list[str]:
         notes.append(f"The old object: {prose(entry.replaced[0].detail)}.")
     if entry.descriptions:
         notes.append(f"{pluralize(entry.descriptions, 'description')} changed. They are {_IN_FULL_REPORT}.")
-    by_object = grouping.group_by(entry.verdicts, lambda verdict: str(verdict.object))
+    by_object = group_by(entry.verdicts, lambda verdict: str(verdict.object))
     if len(by_object) > 1:
-        for subset, objects in grouping.group_by(
-            by_object, lambda name: grouping.regions(by_object[name])
-        ).items():
+        for subset, objects in group_by(by_object, lambda name: grouping.regions(by_object[name])).items():
             scope = "Objects" if subset == regions else f"In {names.codes(subset)}"
             notes.append(f"{scope}: {names.codes(objects, limit=_MAX_LISTED)}")
     if entry.names_differ:

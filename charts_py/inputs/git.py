@@ -1,0 +1,141 @@
+"""Run Git, and read files from a commit or from the working tree. Nothing is written."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import subprocess
+from collections.abc import Sequence
+from io import BytesIO, FileIO
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.program.user_error import UserError
+
+_MAX_LOOKUPS_BY_PATH: Final = 200
+_REGULAR_FILE_MODE: Final = "100"
+_MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", "master")
+
+
+def resolve_base(root: Path, ref: str | None) -> str:
+    """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch."""
+    if ref is not None:
+        result = run_git(root, "rev-parse", "--verify", "--quiet", f"{ref}^{{commit}}")
+        if result.returncode != 0:
+            raise UserError(
+                result.stderr.decode(errors="replace").strip()
+                or f"no such commit: {ref}; name a branch, tag or commit"
+            )
+        return result.stdout.decode().strip()
+    for main in _MAIN_BRANCHES:
+        result = run_git(root, "merge-base", "HEAD", main)
+        if result.returncode == 0:
+            return result.stdout.decode().strip()
+    if run_git(root, "rev-parse", "--verify", "--quiet", "HEAD").returncode != 0:
+        raise UserError(
+            f"{root.absolute()} is not in a Git repository, or the repository has no commits; commit the "
+            "current state so that later changes can be compared with it"
+        )
+    raise UserError("found no main or master branch to compare with; name a commit: novacron diff COMMIT")
+
+
+def file_at(root: Path, base: str, path: str) -> bytes | None:
+    """Return a file's content at a commit, or None if the file does not exist there."""
+    (content,) = read_at_commit(root, base, [path])
+    return content
+
+
+def existing_commits(root: Path, refs: Sequence[str]) -> list[str]:
+    """Return the commits that the refs name, omitting refs that do not exist.
+
+    Raises:
+        UserError: Git is not installed, or cannot read a repository at `root`.
+    """
+    result = run_git(root, "cat-file", "--batch-check", stdin="\n".join(refs).encode())
+    if result.returncode != 0:
+        raise UserError(f"git: {result.stderr.decode(errors='replace').strip()}")
+    return [line.split()[0] for line in result.stdout.decode().splitlines() if " commit " in line]
+
+
+def read_at_commit(
+    root: Path, base: str, paths: Sequence[str], *, follow_symlinks: bool = False
+) -> list[bytes | None]:
+    """Return the content of each path at a commit, or None if it is not a file there."""
+    for path in paths:
+        if "\n" in path:
+            raise UserError(f"{path!r}: the file name contains a line break; rename or delete the file")
+    # Git walks the tree again for each path, and prints equal files again. Object IDs avoid both.
+    ids = _blob_ids(root, base, paths) if len(paths) > _MAX_LOOKUPS_BY_PATH else {}
+    names = [ids.get(path) or f"{base}:./{path}" for path in paths]
+    distinct = list(dict.fromkeys(names))
+    contents = dict(zip(distinct, _read_blobs(root, distinct, follow_symlinks=follow_symlinks), strict=True))
+    return [contents[name] for name in names]
+
+
+def _blob_ids(root: Path, commit: str, paths: Sequence[str]) -> dict[str, str]:
+    """Return the object ID of each regular file in the top-level directories of the paths."""
+    directories = sorted({path.partition("/")[0] for path in paths if "/" in path})
+    listing = run_git(root, "--literal-pathspecs", "ls-tree", "-r", "-z", commit, "--", *directories).stdout
+    ids = {}
+    for entry in os.fsdecode(listing).split("\0"):
+        attributes, _, path = entry.partition("\t")
+        if attributes.startswith(_REGULAR_FILE_MODE):
+            ids[path] = attributes.rpartition(" ")[2]
+    return ids
+
+
+def _read_blobs(root: Path, names: Sequence[str], *, follow_symlinks: bool) -> list[bytes | None]:
+    options = ["--follow-symlinks"] if follow_symlinks else []
+    request = os.fsencode("".join(f"{name}\n" for name in names))
+    output = BytesIO(run_git(root, "cat-file", "--batch", "--buffer", *options, stdin=request).stdout)
+    contents: list[bytes | None] = []
+    for _ in names:
+        header = output.readline().rstrip()
+        exists = header.split()[1:2] == [b"blob"] and not header.endswith(b" missing")
+        size = header.rpartition(b" ")[2]
+        content = output.read(int(size) + 1)[:-1] if size.isdigit() else None  # Git appends a line break
+        contents.append(content if exists else None)
+    return contents
+
+
+def read_file(path: Path | str) -> bytes | None:
+    """Return a file's content as Git stores it, without following a symlink, or None if there is no file."""
+    try:
+        mode = os.lstat(path).st_mode
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            return None
+        raise
+    if stat.S_ISLNK(mode):
+        return os.fsencode(Path(path).readlink())
+    if not stat.S_ISREG(mode):
+        return None
+    with FileIO(path) as file:
+        return file.readall()
+
+
+def git_output(root: Path, *args: str) -> str:
+    """Run Git and return its output. Raise UserError if it fails."""
+    return read_output(start_git(root, *args))
+
+
+def run_git(root: Path, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    process = start_git(root, *args)
+    stdout, stderr = process.communicate(stdin)
+    return subprocess.CompletedProcess(process.args, process.returncode, stdout, stderr)
+
+
+def start_git(root: Path, *args: str) -> subprocess.Popen[bytes]:
+    pipe = subprocess.PIPE
+    try:
+        return subprocess.Popen(["git", *args], cwd=root, stdin=pipe, stdout=pipe, stderr=pipe)
+    except FileNotFoundError as error:
+        raise UserError("git was not found on PATH; install Git") from error
+
+
+def read_output(process: subprocess.Popen[bytes]) -> str:
+    stdout, stderr = process.communicate()
+    if process.returncode != 0:
+        raise UserError(f"git: {stderr.decode(errors='replace').strip()}")
+    return os.fsdecode(stdout)

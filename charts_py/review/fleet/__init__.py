@@ -1,0 +1,1 @@
+"""The input of a review in a fleet repository. Start with `files.py`."""

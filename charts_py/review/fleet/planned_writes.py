@@ -1,0 +1,95 @@
+"""Review the files that `novacron synth` is about to write, for its warnings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.repository import ARGOCD, containing_layer_directory
+from charts_py.generated_files.argocd_files import parse_deployed
+from charts_py.generated_files.destination_files import read_destination_files
+from charts_py.generated_files.destinations import Destinations, Revision, is_destination_file
+from charts_py.generated_files.git_tree import ChangedFile, working_tree
+from charts_py.inputs.git import read_file
+from charts_py.output.write_plan import WritePlan
+
+_REVIEWED_KINDS: Final = (
+    "BackupStorageLocation",
+    "ClusterRoleBinding",
+    "CustomResourceDefinition",
+    "Namespace",
+    "PersistentVolumeClaim",
+    "PriorityClass",
+    "RoleBinding",
+    "Schedule",
+    "StatefulSet",
+    "StorageClass",
+)
+"""The kinds for which a fleet change can be rejected by a cluster or can lose data. Reviewing all objects of
+a large fleet would take longer than generating them.
+"""
+
+
+def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
+    """Return a line for each update that a cluster will reject, and for endangered data.
+
+    Data is endangered if it would be lost or become inaccessible.
+    """
+    plans = list(plans)
+    destinations = _destinations(root, plans)
+    files = [
+        ChangedFile(path=f"{plan.output_dir}/{path}", old=read_file(root / plan.output_dir / path), new=new)
+        for plan in plans
+        for path, new in (
+            *_files_to_review(plan, destinations).items(),
+            *((path, None) for path in plan.delete),
+        )
+        if path.rpartition("/")[2].startswith(_REVIEWED_KINDS)
+    ]
+    if all(file.old is None for file in files):
+        return []  # New objects never get a warning here.
+    # Imported here, because most runs change none of these kinds.
+    from charts_py.review.fleet.files import review_files
+    from charts_py.review.model import Effect
+    from charts_py.review.report import formats
+
+    verdicts = review_files(files, working_tree(root), destinations)
+    return formats.warning_lines([verdict for verdict in verdicts if verdict.effect is not Effect.CREATED])
+
+
+def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:
+    """Return the files that a plan writes and the unchanged files of layers that move to another cluster."""
+    directories = {containing_layer_directory(f"{plan.output_dir}/{path}") for path in plan.desired} - {None}
+    moved = {
+        directory for directory in directories if directory is not None and destinations.moves(directory)
+    }
+    unchanged = {
+        path: text
+        for path, text in plan.desired.items()
+        if containing_layer_directory(f"{plan.output_dir}/{path}") in moved
+    }
+    return {**unchanged, **plan.create, **plan.update}
+
+
+def _destinations(root: Path, plans: Sequence[WritePlan]) -> Destinations:
+    """Return the cluster of each layer, as it is on disk and as it will be after the plans are applied."""
+    before = read_destination_files(root)
+    planned = next((plan for plan in plans if plan.output_dir == ARGOCD), None)
+    after = before
+    if planned is not None:
+        paths = {f"{ARGOCD}/{path}": text for path, text in planned.desired.items()}
+        after = {path: text for path, text in paths.items() if is_destination_file(path)}
+    remaining = {
+        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.desired
+    }
+    with_deletions = {
+        containing_layer_directory(f"{plan.output_dir}/{path}") for plan in plans for path in plan.delete
+    }
+    return Destinations(
+        before=Revision(deployed=parse_deployed(before)),
+        after=Revision(
+            deployed=parse_deployed(after),
+            empty_layers=frozenset(filter(None, with_deletions - remaining)),
+        ),
+    )
