@@ -10,18 +10,13 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-import yaml
-
 from charts_py.contract import labels
 from charts_py.contract.accessors import text, value_at
 from charts_py.contract.repository import APP
-from charts_py.fleet.kustomize import FILE_NAMES
-from charts_py.inputs.documents import as_json
 from charts_py.inputs.git import read_file
 from charts_py.review.model import Verdict
 from charts_py.validation.finding import Cause
 
-_Loader: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _APP_DIRECTORY: Final = f"{APP.rpartition('/')[0]}/"
 _NOT_AN_APP_INPUT: Final = re.compile(
     r"fleet/[^/]+$|fleet/(manifests|images)/|(charts_py|docs|schemas|tests)/|\.|.*\.md$|.*/__pycache__/"
@@ -113,42 +108,3 @@ def changed_configurations(verdicts: Sequence[Verdict]) -> Iterator[tuple[int, V
                 for config in by_name.get((verdict.object.namespace, name), ()):
                     if not set(config.clusters).isdisjoint(verdict.clusters):
                         yield index, config
-
-
-def kustomization_inputs(root: Path, kustomization: str) -> set[str]:
-    """Return every local file that a kustomization names, directly or through its bases and components.
-
-    All paths are relative to `root`.
-    """
-    root = root.resolve()
-    files: set[Path] = set()
-    pending = [(root / kustomization).resolve()]
-    while pending:
-        file = pending.pop()
-        if file in files or not file.is_relative_to(root):
-            continue
-        files.add(file)
-        if file.name in FILE_NAMES:
-            pending += _named_files(file, root)
-    return {file.relative_to(root).as_posix() for file in files}
-
-
-def _named_files(kustomization: Path, root: Path) -> Iterator[Path]:
-    """Yield the files that any value names. A generator writes one as `KEY=PATH`."""
-    content = read_file(kustomization) or b""
-    try:
-        document = as_json(yaml.load(content, _Loader), len(content) + 1)
-    except (yaml.YAMLError, ValueError, RecursionError):
-        return  # novacron synth reports the error
-    has_charts = isinstance(document, dict) and "helmCharts" in document
-    for value in (*_scalars(document), *(["charts"] if has_charts else [])):
-        try:
-            target = (kustomization.parent / value.rpartition("=")[2]).resolve(strict=True)
-        except (OSError, ValueError, RuntimeError):
-            continue  # most values are not paths
-        if target.is_file():
-            yield target
-        elif target != kustomization.parent and target.is_relative_to(root):
-            bases = [target / name for name in FILE_NAMES if (target / name).is_file()]
-            # A directory without a kustomization can only hold Helm charts.
-            yield from bases or (target.rglob("*") if has_charts else ())

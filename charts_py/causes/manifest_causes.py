@@ -10,13 +10,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cache, cached_property
 from pathlib import Path
 
-from charts_py.causes.changed_inputs import kustomization_inputs
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
-from charts_py.fleet.kustomize import FILE_NAMES
 from charts_py.fleet.raw_file import RawFleetFile
 from charts_py.inputs.documents import is_manifest_file
 from charts_py.inputs.git import read_file
+from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 from charts_py.review.fleet.files import is_user_manifest
 from charts_py.review.model import Verdict
 from charts_py.validation.finding import Cause
@@ -85,7 +84,9 @@ class ManifestCauses:
 
     def _find_kustomize_inputs(self, kustomization: str) -> Collection[str]:
         """Return the changed files that a kustomization reads."""
-        return dict.fromkeys(sorted(kustomization_inputs(self._root, kustomization) & self._paths.keys()))
+        root = self._root.resolve()
+        references = find_references(str((root / kustomization).parent), read_regular_file, os.path.realpath)
+        return dict.fromkeys(path for path in sorted(self._paths) if references.include(f"{root}/{path}"))
 
     def _find_all_kustomize_inputs(self, environment: str, region: str) -> list[str]:
         """Return the changed files that any kustomization of a region reads, or that were one."""

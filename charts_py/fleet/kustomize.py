@@ -11,7 +11,6 @@ from typing import Final
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.problem import printable
 
-FILE_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 TIMEOUT_SECONDS: Final = 120
 """Long enough to clone a remote base."""
 

@@ -16,6 +16,7 @@ from charts_py.fleet.manifest_file import SUFFIXES, read_documents
 from charts_py.fleet.normalize import normalize_manifest
 from charts_py.fleet.problem import Problem
 from charts_py.fleet.suggestions import closest_match
+from charts_py.inputs.kustomizations import FILE_NAMES
 
 SETTINGS_FILE: Final = ".novacron.yaml"
 """The file that sets the default namespace of its directory, and marks the directory as an app directory."""
@@ -94,7 +95,7 @@ class DirectoryReader:
         entries = list_directory(directory, self.problems)
         namespace = (self._read_namespace(directory / SETTINGS_FILE) if entries else "") or scope.namespace
         scope = replace(scope, namespace=namespace, parents=scope.parents | {resolved})
-        kustomization = next((entry for entry in entries if entry.name in kustomize.FILE_NAMES), None)
+        kustomization = next((entry for entry in entries if entry.name in FILE_NAMES), None)
         if kustomization is not None:
             yield from self._build_kustomization(kustomization, scope)
         elif directory / "Chart.yaml" in entries:

@@ -12,8 +12,8 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES
+from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.rendered.applications import Application, Source, own_repositories, repository_name
 from charts_py.rendered.kustomizations import Kustomization, Resource, included_resources, parse_kustomization
 from charts_py.rendered.manifest_files import TEMPLATE_SUFFIXES, ManifestFile, SkipReason, parse_file
@@ -32,9 +32,7 @@ class Contents:
 
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot: Final = snapshot
-        kustomization_paths = [
-            path for path in snapshot.paths if posixpath.basename(path) in kustomize.FILE_NAMES
-        ]
+        kustomization_paths = [path for path in snapshot.paths if posixpath.basename(path) in FILE_NAMES]
         self.kustomizations: Final[dict[str, Kustomization]] = {}
         """By directory."""
         for path, content in snapshot.read(sorted(kustomization_paths)).items():

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.repository import APP, STATE
-from charts_py.fleet.kustomize import FILE_NAMES
+from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.output.atomic_write import replace_file
 
 

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
 
-import yaml
-
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet import kustomize
 from charts_py.inputs.git import run_git
+from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 from charts_py.synth.committed import FORGOTTEN_FILE
 from charts_py.watch.snapshot import Watch
 
@@ -42,34 +40,15 @@ def git_files(root: Path) -> GitFiles:
     return GitFiles(frozenset(watches), lock)
 
 
-def kustomization_inputs(paths: Iterable[str]) -> set[Watch]:
-    """Return the bases and files that the kustomizations among `paths` refer to, directly or through others.
-
-    Kustomize has many fields for paths. Any value that leaves the kustomization's directory counts as one.
-    """
-    pending = [Path(path) for path in paths if path.endswith(kustomize.FILE_NAMES)]
-    visited: set[Path] = set()
+def kustomization_inputs(paths: Collection[str]) -> set[Watch]:
+    """Return what the kustomizations among the watched `paths` refer to, and what is not yet watched."""
     watches: set[Watch] = set()
-    while pending:
-        file = pending.pop()
-        directory = Path(os.path.realpath(file.parent))
-        if directory in visited or not os.path.isfile(file):  # noqa: PTH113 - never raises an error
+    for path in paths:
+        directory, _, name = path.rpartition("/")
+        if name not in FILE_NAMES:
             continue
-        visited.add(directory)
-        for value in _scalars(file):
-            target = os.path.normpath(directory / value)
-            if value.startswith("..") or "/../" in value:
-                watches.add(Watch("tree", target))
-            if not value.startswith("/"):
-                pending += [Path(target, name) for name in kustomize.FILE_NAMES]
-    return watches
-
-
-def _scalars(file: Path) -> Iterator[str]:
-    """Yield the scalars of a YAML file up to its first error, which the run reports."""
-    try:
-        for event in yaml.parse(file.read_bytes(), yaml.CSafeLoader):
-            if isinstance(event, yaml.ScalarEvent) and "\0" not in event.value:
-                yield event.value
-    except (OSError, yaml.YAMLError):
-        return
+        references = find_references(directory, read_regular_file, os.path.realpath)
+        watches.update(Watch("file", file) for file in references.kustomizations)
+        # A base without a kustomization is among the files, and it can get one later.
+        watches.update(Watch("tree", each) for each in references.files | references.chart_directories)
+    return {watch for watch in watches if watch.path not in paths}

@@ -231,6 +231,18 @@ def test_base_of_a_kustomization_outside_the_fleet_is_watched(fleet):
         assert generated_value(fleet, "blog") == "1"
 
 
+@pytest.mark.long(seconds=10)
+def test_input_of_a_kustomization_in_a_hidden_directory_is_watched(fleet):
+    hidden = "fleet/manifests/lab/blog/.config/blog.yaml"
+    save(fleet.root / "fleet/manifests/lab/blog/kustomization.yaml", "resources: [.config/blog.yaml]")
+    save(fleet.root / hidden, config_map(0, "blog"))
+    with watching(fleet.root, PATH=f"{ROOT / '.novacron/bin'}{os.pathsep}{os.environ['PATH']}") as session:
+        assert session.next_run()["exit_code"] == 0
+        save(fleet.root / hidden, config_map(1, "blog"))
+        assert session.next_run()["changed"] == [hidden]
+        assert generated_value(fleet, "blog") == "1"
+
+
 @pytest.mark.long(seconds=40)
 def test_memory_stays_flat_over_200_edits(tmp_path):
     original = (ROOT / "examples/fleet_app/fleet/lab.yaml").read_text()
