@@ -27,7 +27,8 @@ HELP = "show the diff of the manifests against a commit, with its effects, risks
 EXAMPLE = "novacron diff main"
 EXIT_CODES = (
     exit_codes.failed_if(
-        "with --fail-on: a risk has that severity, or the API server would reject an update"
+        "with --fail-on: a risk has that severity, the API server would reject an update, or a change was "
+        "not evaluated"
     ),
 )
 
@@ -58,8 +59,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--fail-on",
         choices=(*_SEVERITIES, "never"),
         default="never",
-        help="exit with status 1 if a risk has at least this severity, or if the API server would reject an "
-        "update (default: never)",
+        help="exit with status 1 if a risk has at least this severity, if the API server would reject an "
+        "update, or if a change was not evaluated (default: never)",
     )
     output_format = parser.add_mutually_exclusive_group()
     output_format.add_argument(
@@ -117,7 +118,7 @@ def _run(arguments: argparse.Namespace) -> int:
         )
     else:
         report = _build_report(arguments.root, arguments.base, synth_check=arguments.synth_check)
-    from charts_py.review.model import Effect
+    from charts_py.contract.risks import Severity
     from charts_py.review.report import formats
 
     if arguments.json:
@@ -134,10 +135,7 @@ def _run(arguments: argparse.Namespace) -> int:
         _print_styled(console_lines(report, full=arguments.full))
     if arguments.fail_on == "never":
         return exit_codes.OK
-    min_severity = _SEVERITIES.index(arguments.fail_on) + 1
-    failed = any(
-        verdict.severity >= min_severity or verdict.effect is Effect.REFUSED for verdict in report.verdicts
-    )
+    failed = report.fails(Severity[arguments.fail_on.upper()])
     return exit_codes.CHECK_FAILED if failed else exit_codes.OK
 
 

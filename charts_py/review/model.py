@@ -302,12 +302,28 @@ class OtherFile:
     """Set only for files that change what Argo CD does."""
 
 
+@dataclass(frozen=True, kw_only=True, order=True)
+class NotEvaluated:
+    """A change that can affect what Argo CD deploys, and whose effects NovaCron could not determine."""
+
+    file: str
+    application: str = ""
+    """Empty if no Application is known."""
+    reason: str
+    """Why the effects are unknown, as a clause without a final period."""
+    remedy: str
+    """What to do about it, as a clause without a final period."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Report:
     """Everything that differs between two versions of the generated manifests."""
 
     verdicts: Sequence[Verdict] = ()
     other_files: Sequence[OtherFile] = ()
+    not_evaluated: Sequence[NotEvaluated] = ()
+    risks: Sequence[Risk] = ()
+    """The risks of the whole change, which belong to no single object."""
     warning: str = ""
     """A warning about the whole change, for example that the generated manifests are out of date."""
     base: str = "BASE"
@@ -316,3 +332,11 @@ class Report:
     """The directories that were compared."""
     notes: Sequence[str] = ()
     """The report's assumptions and the files that it skips, each as a sentence."""
+
+    def fails(self, min_severity: Severity) -> bool:
+        """Return whether the change fails a `--fail-on` gate."""
+        if self.not_evaluated or any(verdict.effect is Effect.REFUSED for verdict in self.verdicts):
+            return True
+        if any(risk.severity >= min_severity for risk in self.risks):
+            return True
+        return any(verdict.severity >= min_severity for verdict in self.verdicts)

@@ -12,9 +12,9 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report
+from charts_py.review.model import Effect, Report, Risk
 from charts_py.review.report import grouping
-from charts_py.review.report.formats import git_command, summary
+from charts_py.review.report.formats import git_command, summary, unevaluated_groups
 from charts_py.review.unified_diff import Line
 
 StyledLine = tuple[str, str]
@@ -45,6 +45,8 @@ def console_lines(report: Report, *, full: bool = False) -> Iterator[StyledLine]
     yield from _other_files(report, limit)
     yield from (("", escape_line(f"note: {note}")) for note in report.notes)
     yield from _overview(report, limit)
+    yield from (_risk_line(risk) for risk in report.risks)
+    yield from _not_evaluated(report, limit)
     yield _BOLD, escape_line(summary(report))
 
 
@@ -111,6 +113,20 @@ def _other_files(report: Report, limit: int | None) -> Iterator[StyledLine]:
             yield from (("", f"    to see them, run {git_command(report)}"), _BLANK)
 
 
+def _risk_line(risk: Risk) -> StyledLine:
+    text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
+    return _SEVERITY_STYLES[risk.severity], escape_line(text)
+
+
+def _not_evaluated(report: Report, limit: int | None) -> Iterator[StyledLine]:
+    for group in unevaluated_groups(report):
+        yield _SEVERITY_STYLES[Severity.DANGER], escape_line(f"NOT EVALUATED: {group.reason}; {group.remedy}")
+        applications = (
+            f" (Application {join_truncated(group.applications, limit)})" if group.applications else ""
+        )
+        yield "", escape_line(f"    {join_truncated(group.files, limit)}{applications}")
+
+
 def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for image in grouping.images(report.verdicts):
         change = f"{image.old or 'added'} -> {image.new or 'removed'}"
@@ -122,8 +138,7 @@ def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
             escape_line(f"REFUSED: {name} in {join_truncated(grouping.regions(group), limit)}: {detail}"),
         )
     for risk, group in grouping.risks(report.verdicts).items():
-        text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
-        yield _SEVERITY_STYLES[risk.severity], escape_line(text)
+        yield _risk_line(risk)
         yield (
             "",
             escape_line(

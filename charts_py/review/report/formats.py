@@ -5,23 +5,34 @@ from __future__ import annotations
 import json
 import shlex
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.risks import Severity
-from charts_py.review.model import CONTROLLER_RESTART, Effect, Report, Verdict
+from charts_py.review.model import CONTROLLER_RESTART, Effect, Report, Risk, Verdict
 
 _TEMPLATE: Final = Path(__file__).with_name("page.html")
 
 
 def totals(report: Report) -> str:
-    """Return one line with the number of objects for each effect."""
+    """Return one line with the number of objects for each effect, and of unevaluated files."""
+    if not report.not_evaluated:
+        return _object_totals(report)
+    files = pluralize(len({entry.file for entry in report.not_evaluated}), "file")
+    if not report.verdicts:
+        return f"{files} not evaluated, so the effects of this change are unknown"
+    return f"{_object_totals(report)}; {files} not evaluated"
+
+
+def _object_totals(report: Report) -> str:
     if not report.verdicts:
         files = len(report.other_files)
-        if report.warning and not files:
+        if (report.warning or report.risks) and not files:
             return "the generated manifests are unchanged"
         if not files:
             return "nothing changes in the clusters"
@@ -42,6 +53,23 @@ def totals(report: Report) -> str:
 
 def summary(report: Report) -> str:
     return f"{totals(report)}. Warning: {report.warning}" if report.warning else totals(report)
+
+
+class UnevaluatedGroup(NamedTuple):
+    """The files and Applications that were not evaluated for one reason."""
+
+    files: list[str]
+    applications: list[str]
+    reason: str
+    remedy: str
+
+
+def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
+    groups = group_by(report.not_evaluated, lambda entry: (entry.reason, entry.remedy))
+    for (reason, remedy), entries in groups.items():
+        files = sorted({entry.file for entry in entries})
+        applications = sorted({entry.application for entry in entries if entry.application})
+        yield UnevaluatedGroup(files, applications, reason, remedy)
 
 
 def git_command(report: Report) -> str:
@@ -70,6 +98,8 @@ def to_json(report: Report) -> dict[str, Any]:
     return {
         "summary": summary(report),
         "notes": list(report.notes),
+        "not_evaluated": [asdict(entry) for entry in report.not_evaluated],
+        "risks": [_risk_to_json(risk) for risk in report.risks],
         "verdicts": [_verdict_to_json(verdict) for verdict in report.verdicts],
         "other_files": [
             {"path": file.path, "diff": "\n".join(map(str, file.diff))} for file in report.other_files
@@ -91,17 +121,18 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
         ],
         "manifest": None if verdict.old and verdict.new else verdict.new or verdict.old,
         "diff": "\n".join(map(str, verdict.diff)),
-        "risks": [
-            {
-                "rule": risk.rule.id,
-                "severity": risk.severity.name.lower(),
-                "consequence": risk.consequence,
-                "fix": risk.fix,
-            }
-            for risk in verdict.risks
-        ],
+        "risks": [_risk_to_json(risk) for risk in verdict.risks],
         "cause": next(iter(verdict.causes), None),
         "causes": list(verdict.causes),
+    }
+
+
+def _risk_to_json(risk: Risk) -> dict[str, str]:
+    return {
+        "rule": risk.rule.id,
+        "severity": risk.severity.name.lower(),
+        "consequence": risk.consequence,
+        "fix": risk.fix,
     }
 
 

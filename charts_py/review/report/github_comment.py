@@ -15,9 +15,9 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import Severity
-from charts_py.review.model import Effect, Report, Verdict
+from charts_py.review.model import Effect, Report, Risk, Verdict
 from charts_py.review.report import grouping
-from charts_py.review.report.formats import git_command, totals
+from charts_py.review.report.formats import git_command, totals, unevaluated_groups
 from charts_py.review.report.markup import cell, code, diff_block, html_code, prose
 
 HEADING: Final = "### What this changes in the clusters"
@@ -74,6 +74,9 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     if report.warning:
         head.append(f"> [!WARNING]\n> {_format_warning(report.warning)}")
     head.append(f"**{totals(report)[:1].upper()}{totals(report)[1:]}.**")
+    head += [f"{_risk_label(risk)}: {_risk_text(risk)}" for risk in report.risks]
+    if report.not_evaluated:
+        head.append(_not_evaluated_section(report, names, space // 4))
     if report.notes:
         head.append("\n".join(["> [!NOTE]", *(f"> - {prose(note)}" for note in report.notes)]))
     space -= _size(*head)
@@ -148,6 +151,27 @@ def _images_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: i
     return f"#### Images\n\n{_table(['Image', 'From', 'To', 'Regions'], '---', rows, space)}" if rows else ""
 
 
+def _not_evaluated_section(report: Report, names: _NameFormatter, space: int) -> str:
+    rows = [
+        [
+            names.codes(group.files),
+            names.codes(group.applications),
+            f"{_sentence(group.reason)} {_sentence(group.remedy)}",
+        ]
+        for group in unevaluated_groups(report)
+    ]
+    table = _table(["File", "Application", "Reason"], "---", rows, space)
+    return f"#### {_REFUSED_ICON}Not evaluated\n\n{table}"
+
+
+def _risk_label(risk: Risk) -> str:
+    return f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule.id)}"
+
+
+def _risk_text(risk: Risk) -> str:
+    return f"{_sentence(risk.consequence)} {_sentence(risk.fix)}"
+
+
 def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: int) -> str:
     """Render every risk. If they do not all fit, the least severe rules are reduced to one line each."""
     refused = group_by((each for each in verdicts if each.effect is Effect.REFUSED), lambda each: each.detail)
@@ -156,12 +180,7 @@ def _risks_section(verdicts: Sequence[Verdict], names: _NameFormatter, space: in
         for detail, group in refused.items()
     ]
     items += [
-        (
-            f"{_ICONS[risk.severity]}**{risk.severity.name.capitalize()}** {code(risk.rule.id)}",
-            risk.rule.doc,
-            f"{_sentence(risk.consequence)} {_sentence(risk.fix)}",
-            group,
-        )
+        (_risk_label(risk), risk.rule.doc, _risk_text(risk), group)
         for risk, group in grouping.risks(verdicts).items()
     ]
     long, short = [], []
