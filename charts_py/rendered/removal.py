@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd import pruning
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import Severity
 from charts_py.rendered.applications import Application
 from charts_py.rendered.placement import Placement
 from charts_py.rendered.snapshot import is_below
 from charts_py.review.model import Effect, Removal
-from charts_py.validation.schemas.check import CRD_KIND
 
 ORPHANED: Final = Removal(Effect.LEFT)
 """The object stays in a cluster to which its Application no longer syncs."""
 
+_DELETED: Final = Removal(Effect.PRUNED)
 _POLICIES_WITHOUT_DELETION: Final = ("create-only", "create-update")
 
 
@@ -39,9 +39,9 @@ class Removals:
             if file is None or file.documents or file.skip_reason is not None:
                 self._with_objects.update(synced.application for synced in synced_files)
 
-    def key(self, application: Application) -> tuple[str, str]:
+    def key(self, application: Application) -> tuple[str, tuple[str, str]]:
         """Return what identifies an Application across revisions."""
-        return self._placement.instance_of(application), application.name
+        return self._placement.instance_of(application), application.identity
 
     def outcome(
         self, application: Application, manifest: Manifest, children: tuple[Application, ...] = ()
@@ -59,15 +59,9 @@ class Removals:
 
     def _after_sync(self, previous: Application, application: Application, manifest: Manifest) -> Removal:
         name = application.description
-        if argo.is_hook(manifest):
-            return _kept("Argo CD no longer runs this hook, and it does not prune hooks")
-        if argo.is_untracked(manifest):
-            return _kept("Argo CD does not track CRDs, so it does not prune them")
-        option = _sync_option("Prune", manifest, application)
-        if option == "false":
-            return _kept(f"{name} no longer syncs it, but it has Prune=false")
-        if not application.automates("prune"):
-            return _kept(f"{name} does not prune automatically, so it remains until you sync with pruning")
+        outcome = pruning.after_removal(manifest, application)
+        if not outcome.deleted:
+            return _removal(outcome)
         missing = self._after.missing_directories(application)
         if missing:
             return _kept(f"{name} cannot sync, because its directory {missing[0]} does not exist")
@@ -78,7 +72,7 @@ class Removals:
             and not application.automates("allowEmpty")
         ):
             return _kept(f"{name} has no objects left, and it does not prune them all without allowEmpty")
-        removal = _deleted(option, "")
+        removal = _removal(outcome)
         if unknown_sources - self._unknown_sources(previous):
             return replace(
                 removal, detail=f"unless the new source of {name} contains it", max_severity=Severity.WARNING
@@ -102,14 +96,7 @@ class Removals:
             return _kept(f"{name} is removed from Git, but Argo CD does not delete it")
         if not application.cascades:
             return ORPHANED
-        option = _sync_option("Delete", manifest, application)
-        if option == "false":
-            return _kept(f"{name} is deleted, but the object has Delete=false")
-        if "keep" in argo.annotation_values(manifest, "helm.sh/resource-policy"):
-            return _kept(f"{name} is deleted, but the object has helm.sh/resource-policy: keep")
-        if manifest["kind"] == CRD_KIND:
-            return _kept(f"{name} is deleted, but Argo CD does not delete CRDs with an Application")
-        return _deleted(option, f"it is deleted with {name}")
+        return _removal(pruning.after_deletion(manifest, application))
 
     def _application_outcome(self, application: Application, children: tuple[Application, ...]) -> Removal:
         """Return what happens to an Application that the repository no longer defines."""
@@ -117,28 +104,18 @@ class Removals:
         application_set = self._application_sets.get((instance, application.owner))
         if application_set is not None:
             policy = text(application_set, "spec", "syncPolicy", "applicationsSync")
-            return _kept("") if policy in _POLICIES_WITHOUT_DELETION else _deleted("", "")
+            return _kept("") if policy in _POLICIES_WITHOUT_DELETION else _DELETED
         for synced in self._before.synced.get(application.file, ()):
             if synced.application not in (application, *children):
                 return self.outcome(synced.application, application.definition, (*children, application))
-        return _kept("") if argo.is_never_pruned(application.definition) else _deleted("", "")
-
-
-def _sync_option(name: str, manifest: Manifest, application: Application) -> str:
-    """Return the value of a sync option. The object's annotation overrides the Application."""
-    return _option_value(name, sorted(argo.sync_options(manifest))) or _option_value(
-        name, application.sync_options
-    )
-
-
-def _option_value(name: str, options: Iterable[str]) -> str:
-    return next((option.partition("=")[2] for option in options if option.startswith(f"{name}=")), "")
+        return _kept("") if argo.is_never_pruned(application.definition) else _DELETED
 
 
 def _kept(detail: str) -> Removal:
     return Removal(Effect.LEFT, detail)
 
 
-def _deleted(option: str, detail: str) -> Removal:
-    confirmation = "Argo CD waits for you to confirm" if option == "confirm" else ""
-    return Removal(Effect.PRUNED, "; ".join(filter(None, (detail, confirmation))))
+def _removal(outcome: pruning.Outcome) -> Removal:
+    confirmation = "Argo CD waits for you to confirm" if outcome.needs_confirmation else ""
+    detail = "; ".join(filter(None, (outcome.reason, confirmation)))
+    return Removal(Effect.PRUNED if outcome.deleted else Effect.LEFT, detail)

@@ -7,9 +7,12 @@ from typing import Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd import pruning
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.model import (
     CONTROLLER_RESTART,
+    CRD,
     POSTGRESQL,
     REDIS,
     WORKLOADS,
@@ -21,9 +24,8 @@ from charts_py.review.restart import describe_restart
 from charts_py.review.server_defaults import alters_stored_object
 from charts_py.review.updates import refusal
 
-_CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 _PRUNE_CONSEQUENCES: Final = {
-    _CRD: "every object of its kind is deleted with it",
+    CRD: "every object of its kind is deleted with it",
     "Namespace": "everything in it is deleted with it",
     "PersistentVolumeClaim": "its data is deleted unless the reclaim policy is Retain",
     "StatefulSet.apps": "its PVCs remain unless its retention policy deletes them",
@@ -42,7 +44,6 @@ _OPERATOR_RESTARTS: Final = {
 _UNPRUNABLE_DETAIL: Final = (
     "its AppProject no longer allows it, so Argo CD cannot prune it; delete it manually"
 )
-_UNTRACKED_DETAIL: Final = "Argo CD does not track this CRD, so it does not prune it; delete it manually"
 _CONFIRMATION_DETAIL: Final = (
     "Argo CD waits until you run argocd app confirm-deletion, and syncs no later commit until then"
 )
@@ -105,15 +106,15 @@ def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
     if review.no_longer_synced:
         moved = f"the region moves to cluster {review.other_cluster}; " if review.other_cluster else ""
         return Effect.LEFT, f"{moved}Argo CD no longer syncs it"
-    if argo.is_hook(review.old):
-        return Effect.LEFT, "Argo CD no longer runs this hook, and it does not prune hooks"
-    if argo.is_never_pruned(review.old):
-        return Effect.LEFT, "it is removed from Git but has Prune=false"
+    old = review.old or {}
+    outcome = pruning.after_removal(old)
+    if not outcome.deleted:
+        return Effect.LEFT, outcome.reason
     if review.unprunable:
-        return Effect.LEFT, _UNTRACKED_DETAIL if argo.is_untracked(review.old) else _UNPRUNABLE_DETAIL
-    if review.is_a("Application.argoproj.io") and not value_at(review.old, "metadata", "finalizers"):
+        return Effect.LEFT, _UNPRUNABLE_DETAIL
+    if review.is_a("Application.argoproj.io") and not ArgoApplication(manifest=old).cascades:
         return Effect.PRUNED, "the resources that it deployed remain"
-    confirm = _CONFIRMATION_DETAIL if argo.needs_confirmation(review.old) else ""
+    confirm = _CONFIRMATION_DETAIL if outcome.needs_confirmation else ""
     return Effect.PRUNED, "; ".join(filter(None, (_PRUNE_CONSEQUENCES.get(kind_of(review.object)), confirm)))
 
 

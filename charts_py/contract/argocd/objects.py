@@ -2,30 +2,83 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
 from charts_py.contract import labels
-from charts_py.contract.accessors import text, value_at
-from charts_py.contract.data_holders import with_annotation
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.accessors import mapping, text, value_at
+
+_Object = Mapping[str, Any] | None
+
+PHASES: Final = ("PreSync", "Sync", "PostSync", "SyncFail")
+"""The phases of a sync, in their order."""
+_HELM_PHASES: Final = {
+    "pre-install": "PreSync",
+    "pre-upgrade": "PreSync",
+    "post-install": "PostSync",
+    "post-upgrade": "PostSync",
+}
+_SKIP: Final = "Skip"
 
 
-def annotation_values(manifest: Manifest | None, name: str) -> set[str]:
+def annotation_values(manifest: _Object, name: str) -> set[str]:
     """Return the comma-separated values of an annotation."""
     value = value_at(manifest, "metadata", "annotations", name)
     return {each.strip() for each in value.split(",")} if isinstance(value, str) else set()
 
 
-def sync_options(manifest: Manifest | None) -> set[str]:
-    return annotation_values(manifest, "argocd.argoproj.io/sync-options")
+def sync_options(manifest: _Object) -> set[str]:
+    return annotation_values(manifest, labels.SYNC_OPTIONS)
 
 
-def is_hook(manifest: Manifest | None) -> bool:
-    """Return whether Argo CD runs the object as a hook. It also runs Helm hooks, except `crd-install`."""
-    if hooks := annotation_values(manifest, "argocd.argoproj.io/hook"):
-        return hooks != {"Skip"}
-    return bool(annotation_values(manifest, "helm.sh/hook") - {"crd-install"})
+def parse_options(options: Iterable[str]) -> dict[str, str]:
+    """Return the values of `NAME=VALUE` options, in order. Argo CD uses the first value of each name."""
+    values: dict[str, str] = {}
+    for option in options:
+        name, _, value = option.strip().partition("=")
+        if name:
+            values.setdefault(name, value)
+    return values
 
 
-def is_recreated(manifest: Manifest | None) -> bool:
+def option_values(manifest: _Object) -> dict[str, str]:
+    """Return the value of each sync option of an object, by name."""
+    return parse_options(text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS).split(","))
+
+
+def is_skipped(manifest: _Object) -> bool:
+    """Return whether the object has the hook type `Skip`, so that Argo CD neither applies nor prunes it."""
+    return annotation_values(manifest, labels.HOOK) & {*PHASES, _SKIP} == {_SKIP}
+
+
+def is_hook(manifest: _Object) -> bool:
+    """Return whether Argo CD treats the object as a hook, which it never compares or prunes."""
+    annotations = mapping(manifest, "metadata", "annotations")
+    if labels.HOOK in annotations:
+        return not is_skipped(manifest)
+    return annotations.get(labels.HELM_HOOK, "crd-install") != "crd-install"
+
+
+def sync_phases(manifest: _Object) -> list[str]:
+    """Return the phases in which a sync applies the object, in order. A test or delete hook has none."""
+    if is_skipped(manifest):
+        return []
+    if not is_hook(manifest):
+        return ["Sync"]
+    phases = annotation_values(manifest, labels.HOOK).intersection(PHASES)
+    helm_phases = {_HELM_PHASES.get(hook) for hook in annotation_values(manifest, labels.HELM_HOOK)}
+    return [phase for phase in PHASES if phase in (phases or helm_phases)]
+
+
+def is_delete_hook(manifest: _Object) -> bool:
+    """Return whether Argo CD runs the object when its Application is deleted, even without cascading."""
+    return bool(
+        annotation_values(manifest, labels.HOOK) & {"PreDelete", "PostDelete"}
+        or annotation_values(manifest, labels.HELM_HOOK) & {"pre-delete", "post-delete"}
+    )
+
+
+def is_recreated(manifest: _Object) -> bool:
     """Return whether a sync deletes the object and creates it again.
 
     `Replace=true` alone runs `kubectl replace`, which cannot change immutable fields either.
@@ -33,30 +86,25 @@ def is_recreated(manifest: Manifest | None) -> bool:
     return is_hook(manifest) or {"Replace=true", "Force=true"} <= sync_options(manifest)
 
 
-def is_never_pruned(manifest: Manifest | None) -> bool:
+def is_never_pruned(manifest: _Object) -> bool:
     """Return whether the object stays in the cluster when it is removed from Git."""
-    return "Prune=false" in sync_options(manifest) or is_hook(manifest)
+    return option_values(manifest).get("Prune") == "false" or is_hook(manifest)
 
 
-def needs_confirmation(manifest: Manifest | None) -> bool:
+def needs_confirmation(manifest: _Object) -> bool:
     """Return whether Argo CD waits for a confirmation before it prunes the object."""
-    return "Prune=confirm" in sync_options(manifest)
+    return option_values(manifest).get("Prune") == "confirm"
 
 
-def is_untracked(manifest: Manifest | None) -> bool:
+def is_crd(manifest: _Object) -> bool:
+    return value_at(manifest, "kind") == "CustomResourceDefinition"
+
+
+def is_untracked(manifest: _Object) -> bool:
     """Return whether Argo CD does not recognize the object as its own. It adds no tracking to a CRD."""
-    is_crd = value_at(manifest, "kind") == "CustomResourceDefinition"
-    return is_crd and not annotation_values(manifest, labels.TRACKING_ID)
+    return is_crd(manifest) and not annotation_values(manifest, labels.TRACKING_ID)
 
 
-def is_emptied(manifest: Manifest | None) -> bool:
+def is_emptied(manifest: _Object) -> bool:
     """Return whether an Application's source excludes all files, so that it prunes all of its objects."""
     return text(manifest, "spec", "source", "directory", "exclude") == "*"
-
-
-def without_application_name(manifest: Manifest) -> Manifest:
-    """Replace the Application in a CRD's tracking annotation, so that all regions have the same change."""
-    tracking_id = text(manifest, "metadata", "annotations", labels.TRACKING_ID)
-    if not tracking_id or manifest.get("kind") != "CustomResourceDefinition":
-        return manifest
-    return with_annotation(manifest, labels.TRACKING_ID, f"APPLICATION:{tracking_id.partition(':')[2]}")

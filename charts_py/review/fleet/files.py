@@ -6,8 +6,10 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import cache, partial
 from typing import Final, NamedTuple
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.data_holders import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (
@@ -135,10 +137,18 @@ def _index_objects(
         for index, manifests, target in ((old, before, old_target), (new, after, new_target)):
             if target is not None:
                 for identity, manifest in manifests.items():
-                    index[target, identity] = _ObjectInFile(
-                        file.path, argo.without_application_name(manifest)
-                    )
+                    index[target, identity] = _ObjectInFile(file.path, _without_application_name(manifest))
     return old, new
+
+
+def _without_application_name(manifest: Manifest) -> Manifest:
+    """Replace the Application in a CRD's tracking annotation, so that all regions have the same change."""
+    tracking_id = (
+        text(manifest, "metadata", "annotations", labels.TRACKING_ID) if argo.is_crd(manifest) else ""
+    )
+    if not tracking_id:
+        return manifest
+    return with_annotation(manifest, labels.TRACKING_ID, f"APPLICATION:{tracking_id.partition(':')[2]}")
 
 
 def _exists_in_other_region(lookup: ManifestLookup, path: str, edited: Collection[str]) -> bool:

@@ -6,10 +6,20 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from charts_py.contract.accessors import mapping, string_set, value_at
+from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.data_holders import holds_data
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import APPLICATIONS, POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
+from charts_py.review.model import (
+    APPLICATIONS,
+    CRD,
+    REDIS,
+    WORKLOADS,
+    ObjectReview,
+    Risk,
+    kind_of,
+)
 
 _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or keep the object by merging the sync option Prune=false before you remove it"
@@ -48,23 +58,22 @@ _ROLE_KEPT: Final = Risk(
     "run DROP ROLE, or ALTER ROLE with NOLOGIN, unless you also delete the database cluster",
     reduced_severity=Severity.WARNING,
 )
-_REDIS_KINDS: Final = (
-    REDIS,
-    "Redis.redis.redis.opstreelabs.in",
-    "RedisReplication.redis.redis.opstreelabs.in",
-)
+_REDIS_GROUP: Final = "redis.redis.opstreelabs.in"
 
-_RISK_BY_KIND: Final[Mapping[str, Risk]] = {
-    "Namespace": _DATA,
-    "PersistentVolumeClaim": _DATA,
-    POSTGRESQL: _DATA,
-    "DataVolume.cdi.kubevirt.io": _DATA,
+_DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
     "VolumeSnapshot.snapshot.storage.k8s.io": replace(_DATA, consequence="the snapshot is deleted"),
-    "CustomResourceDefinition.apiextensions.k8s.io": Risk(
+    "Database.postgresql.cnpg.io": replace(
+        _DATA, consequence="PostgreSQL drops the database with all of its tables"
+    ),
+    CRD: Risk(
         RiskRule.KIND_REMOVED,
         "every object of its kind is deleted",
         "keep the CRD until its objects are unused",
     ),
+}
+"""The data holders that lose something other than volumes."""
+
+_RISK_BY_KIND: Final[Mapping[str, Risk]] = {
     "NodePool.karpenter.sh": Risk(
         RiskRule.NODES_REMOVED,
         "Karpenter drains and terminates all of its nodes",
@@ -125,7 +134,8 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 def removed(review: ObjectReview) -> Iterator[Risk]:
     if risk := _RISK_BY_KIND.get(kind_of(review.object)):
         yield risk
-    yield from _conditional_data_loss(review)
+    if loss := _data_loss(review):
+        yield loss
     if (
         review.is_a("DatabaseRole.postgresql.cnpg.io")
         and value_at(review.old, "spec", "login")
@@ -158,7 +168,7 @@ def emptied(review: ObjectReview) -> Iterator[Risk]:
 
 
 def recreated(review: ObjectReview) -> Iterator[Risk]:
-    if review.updated and argo.is_recreated(review.new) and _loses_data(review):
+    if review.updated and argo.is_recreated(review.new) and _data_loss(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
         yield Risk(RiskRule.DATA_DELETED, consequence, "remove the hook annotation or Force=true")
 
@@ -171,32 +181,20 @@ def application_changed(review: ObjectReview) -> Iterator[Risk]:
             f"it moves from the {old} Application to the {new} Application, "
             f"and {old} prunes it if it syncs first",
             "merge the sync option Prune=false before you move the object",
-            reduced_severity=None if _loses_data(review) else Severity.WARNING,
+            reduced_severity=None if _data_loss(review) else Severity.WARNING,
         )
 
 
-def _loses_data(review: ObjectReview) -> bool:
-    risk = _RISK_BY_KIND.get(kind_of(review.object))
-    return (risk is not None and risk.rule in (RiskRule.DATA_DELETED, RiskRule.KIND_REMOVED)) or any(
-        _conditional_data_loss(review)
-    )
-
-
-def _conditional_data_loss(review: ObjectReview) -> Iterator[Risk]:
-    """Yield the risks for kinds whose data is deleted only with certain settings."""
-    spec = mapping(review.old, "spec")
-    if (
-        value_at(spec, "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
-        or (review.is_a("PersistentVolume") and spec.get("persistentVolumeReclaimPolicy") == "Delete")
-        or (review.is_a("VirtualMachine.kubevirt.io") and spec.get("dataVolumeTemplates"))
-    ):
-        yield _DATA
-    if review.is_a("Database.postgresql.cnpg.io") and spec.get("databaseReclaimPolicy") == "delete":
-        yield replace(_DATA, consequence="PostgreSQL drops the database with all of its tables")
-    if review.is_a(*_REDIS_KINDS) and not (
-        value_at(spec, "storage", "keepAfterDelete") and value_at(spec, "storage", "volumeClaimTemplate")
-    ):
-        yield replace(_DATA, consequence="all of its keys are deleted with it")
+def _data_loss(review: ObjectReview) -> Risk | None:
+    """Return the risk of deleting the old object, if it holds data."""
+    if review.old is None or not holds_data(review.old):
+        return None
+    if review.object.group != _REDIS_GROUP:
+        return _DATA_LOSS_BY_KIND.get(kind_of(review.object), _DATA)
+    storage = mapping(review.old, "spec", "storage")
+    if storage.get("keepAfterDelete") and storage.get("volumeClaimTemplate"):
+        return None
+    return replace(_DATA, consequence="all of its keys are deleted with it")
 
 
 def _orphans_its_objects(review: ObjectReview) -> bool:
@@ -209,10 +207,7 @@ def _deletion_cascades(review: ObjectReview) -> bool:
     if review.built_in:
         return False  # a rollout cascades only to the regions' Applications, which have no finalizer
     if review.is_a("Application.argoproj.io"):
-        return any(
-            each.startswith("resources-finalizer.")
-            for each in string_set(review.old, "metadata", "finalizers")
-        )
+        return ArgoApplication(manifest=review.old or {}).cascades
     if review.is_a("ApplicationSet.argoproj.io"):
         return not value_at(review.old, "spec", "syncPolicy", "preserveResourcesOnDeletion")
     return False
