@@ -231,6 +231,7 @@ spec:
         metadata: {labels: {app: tidy}}
         spec:
           runtimeClassName: sandboxed
+          restartPolicy: Never
           containers:
             - name: tidy
               image: novacron/tidy:1.0.0

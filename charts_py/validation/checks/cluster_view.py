@@ -69,7 +69,10 @@ class ClusterView:
         external: Sequence[ExternalObject] = (),
         kubernetes: str = KUBERNETES_VERSIONS[-1],
         memo: Memo | None = None,
+        *,
+        in_fleet: bool = True,
     ) -> None:
+        self._in_fleet: Final = in_fleet
         self.memo: Final = memo or Memo()
         self.kubernetes: Final = kubernetes
         self.objects: Final = tuple(objects)
@@ -164,19 +167,23 @@ class ClusterView:
         is_created = kind == "Secret" and (namespace, name) in self.secrets
         return "" if is_created or self.exists(target) else self.missing_message(target)
 
+    def fleet_advice(self, advice: str) -> str:
+        """Return a part of a message that names a fleet's settings, or nothing in another repository."""
+        return advice if self._in_fleet else ""
+
     def missing_message(self, target: ObjectId) -> str:
-        hint = (
-            "If it is created outside these manifests, declare it in the fleet file: existing: "
+        hint = self.fleet_advice(
+            " If it is created outside these manifests, declare it in the fleet file: existing: "
             f'{{"{target}": OWNER}}.'
         )
         similar = self.suggestion(target)
         if (target.group, target.kind) == ("", "Secret"):
             return (
                 f"no manifest creates {target}{similar}. Add a Certificate with that secretName, or an "
-                f"ExternalSecret with that target, in the same namespace. {hint}"
+                f"ExternalSecret with that target, in the same namespace.{hint}"
             )
         return (
-            f"{target} does not exist in this cluster's manifests{similar}. Add it or correct the reference. "
+            f"{target} does not exist in this cluster's manifests{similar}. Add it or correct the reference."
             f"{hint}"
         )
 

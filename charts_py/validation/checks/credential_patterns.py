@@ -77,6 +77,27 @@ def has_credential(value: str) -> bool:
     return CREDENTIAL_VALUE.search(value) is not None or _URL_CREDENTIAL.search(value) is not None
 
 
+def is_credential(key: str, value: str) -> bool:
+    """Return whether an entry of a Secret is a credential, or is a file that contains one."""
+    value = value.strip()
+    if _embeds_credential(value) or _has_json_credential(value):
+        return True
+    is_file = "\n" in value
+    names_credential = _SECRET_ENTRY.fullmatch(_WORD_START.sub("_", key)) is not None
+    return names_credential and not is_file and not HARMLESS_VALUE.fullmatch(value)
+
+
+_SECRET_ENTRY: Final = re.compile(
+    rf"(?:.*[_.-])?(?:{CREDENTIAL_WORDS}|key(?:[_-]data)?|pass|pwd?|auth)", re.IGNORECASE
+)
+"""In a Secret, short names such as `key` and `auth` are credentials too."""
+_JSON_STRING: Final = re.compile(r'"([\w.-]+)"\s*:\s*"([^"]*)"')
+
+
+def _has_json_credential(value: str) -> bool:
+    return any(is_credential(key, entry) for key, entry in _JSON_STRING.findall(value))
+
+
 def credential_fields(manifest: Mapping[str, Any]) -> Iterator[str]:
     """Yield the repository URL and Helm value fields of an Argo CD or Flux object that hold a credential."""
     for field, value in walk(manifest, _SOURCE_FIELDS):

@@ -114,6 +114,8 @@ def run(
     external: Sequence[ExternalObject] = (),
     kubernetes: str = Region.kubernetes,
     memo: Memo | None = None,
+    *,
+    in_fleet: bool = True,
 ) -> list[Finding]:
     """Validate all objects of one cluster, named `<environment>/<region>`, and return sorted findings.
 
@@ -136,7 +138,7 @@ def run(
                 "object's file name."
             )
             findings.append(Finding(_UNIDENTIFIED, cluster, item, "metadata.name", message))
-    view = ClusterView(identified, external, kubernetes, memo)
+    view = ClusterView(identified, external, kubernetes, memo, in_fleet=in_fleet)
     findings += _per_object_findings(cluster, view)
     return sorted([*findings, *_apply_rules(cluster, _CLUSTER_RULES, view)])
 

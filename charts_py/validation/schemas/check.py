@@ -23,7 +23,11 @@ from charts_py.fleet.normalize import cluster_scoped_kinds
 from charts_py.validation.finding import Finding
 from charts_py.validation.schemas import catalog, nulls
 from charts_py.validation.schemas.catalog import Catalog
-from charts_py.validation.schemas.kubernetes_constraints import EXCLUSIVE_GROUPS, ONE_SOURCE
+from charts_py.validation.schemas.kubernetes_constraints import (
+    EXCLUSIVE_GROUPS,
+    MAPS_WITH_RESTRICTED_KEYS,
+    ONE_SOURCE,
+)
 from charts_py.validation.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
 
 RULE: Final = "schema"
@@ -154,6 +158,15 @@ def _no_schema_message(gvk: GroupVersionKind) -> str:
     )
 
 
+def is_about_unknown_fields(finding: Finding) -> bool:
+    """Return whether the API server would drop the fields, unless it applies the object server-side."""
+    is_unknown = finding.rule == RULE and finding.message.startswith(_UNKNOWN_FIELDS)
+    return is_unknown and finding.field.rpartition(".")[2] not in MAPS_WITH_RESTRICTED_KEYS
+
+
+_UNKNOWN_FIELDS: Final = "unknown fields: "
+
+
 def _finding(cluster: str, manifest: Manifest, rule: str, field: str, message: str) -> Finding:
     return Finding(rule=rule, cluster=cluster, object=ObjectId.of(manifest), field=field, message=message)
 
@@ -247,7 +260,7 @@ def _error_message(error: jsonschema_rs.ValidationError) -> str:
             allowed = ", ".join(repr(option) for option in options if option != "")
             return f"got {_describe_value(value)}, must be one of {allowed}"
         case ValidationErrorKind.AdditionalProperties(unexpected=fields):
-            return f"unknown fields: {', '.join(map(repr, fields))}; not in the schema"
+            return f"{_UNKNOWN_FIELDS}{', '.join(map(repr, fields))}; not in the schema"
         case ValidationErrorKind.Required(property=field):
             return f"missing field {field!r}"
         case ValidationErrorKind.Pattern(pattern=pattern):

@@ -225,6 +225,10 @@ FIELD_CONSTRAINTS: Final[Mapping[str, Mapping[str, Any]]] = {
 For example, the string `"80"` is not a valid port, and `"1"` is not a valid count.
 """
 
+MAPS_WITH_RESTRICTED_KEYS: Final = frozenset(
+    path.rpartition(".")[2] for path, schema in FIELD_CONSTRAINTS.items() if "patternProperties" in schema
+)
+
 
 def _by_definition(
     fields: Iterable[tuple[str, Mapping[str, Any]]],

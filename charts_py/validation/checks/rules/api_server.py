@@ -8,8 +8,10 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, value_at
 from charts_py.contract.kinds import CLUSTER_SCOPED, is_built_in
+from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.database_parameters import postgresql_problem, redis_problem
 from charts_py.validation.checks.cluster_view import POD, ClusterView, object_id
+from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, rule, suggest
 from charts_py.validation.checks.rules.network import service_port_problem
 
@@ -43,11 +45,11 @@ def namespace_not_given(view: ClusterView) -> Iterator[Problem]:
             is_built_in(identity.group) and (identity.group, identity.kind) not in CLUSTER_SCOPED
         )
         if is_namespaced_built_in or (identity.group, identity.kind) in namespaced_kinds:
-            message = (
-                f"{identity.kind} needs a namespace. Set metadata.namespace, or set a default: "
-                "cdk8s.Chart(..., namespace=NAME) in an app, or `namespace: NAME` in a .novacron.yaml file "
-                "in fleet/manifests/."
+            alternative = view.fleet_advice(
+                ", or set a default: cdk8s.Chart(..., namespace=NAME) in an app, or `namespace: NAME` in a "
+                ".novacron.yaml file in fleet/manifests/"
             )
+            message = f"{identity.kind} needs a namespace. Set metadata.namespace{alternative}."
             yield identity, "metadata.namespace", message
 
 
@@ -131,6 +133,27 @@ def toleration_invalid(view: ClusterView) -> Iterator[Problem]:
         if text(toleration, "operator") == "Exists" and text(toleration, "value"):
             message = "the operator Exists matches any value. Remove the value, or use the operator Equal."
             yield identity, f"{field}.value", message
+
+
+@rule("restart-policy-invalid", per_object=True)
+def restart_policy_invalid(view: ClusterView) -> Iterator[Problem]:
+    """Every pod template has a restartPolicy that its kind of workload supports."""
+    for pod in view.pods:
+        allowed = _restart_policies(pod, view.by_id[pod.owner])
+        policy = text(pod.spec, "restartPolicy")
+        if allowed and (policy or "Always") not in allowed:
+            problem = f"cannot have the restartPolicy {policy}" if policy else "needs a restartPolicy"
+            message = f"this {pod.owner.kind} {problem}. Set it to {' or '.join(allowed)}."
+            yield pod.owner, f"{pod.spec_field}.restartPolicy" if policy else pod.spec_field, message
+
+
+def _restart_policies(pod: PodTemplate, workload: Manifest) -> tuple[str, ...]:
+    """Return the policies that a workload supports, or none if it has no restriction."""
+    if pod.owner.group == "batch":
+        job = mapping(workload, "spec", "jobTemplate") or workload
+        has_failure_policy = value_at(job, "spec", "podFailurePolicy") is not None
+        return ("Never",) if has_failure_policy else ("Never", "OnFailure")
+    return ("Always",) if pod.owner.group == "apps" else ()
 
 
 @rule("postgresql-parameter-invalid")

@@ -5,17 +5,20 @@ Once committed, they stay visible to everyone who can read Git.
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import entries, mapping, string_map, text, walk
 from charts_py.contract.kinds import is_sops_ciphertext
+from charts_py.contract.manifest import Manifest
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.credential_patterns import (
     CREDENTIAL_NAME,
     CREDENTIAL_VALUE,
     HARMLESS_VALUE,
     credential_fields,
+    is_credential,
     reveals_credential,
 )
 from charts_py.validation.checks.rule import Problem, rule
@@ -25,21 +28,57 @@ ADVICE: Final = (
     "Certificate creates, with valueFrom.secretKeyRef or a volume."
 )
 SERVICE_ACCOUNT_TOKEN: Final = "kubernetes.io/service-account-token"
+_ARGOCD_SECRET_TYPE: Final = "argocd.argoproj.io/secret-type"
+_ARGOCD_SETTINGS: Final = frozenset(
+    """
+    name url type project enableOCI enableLfs insecure proxy noProxy githubAppID githubAppInstallationID
+    server namespaces clusterResources shard config
+    """.split()  # noqa: SIM905 - a list would need a line for each name
+)
 
 
 @rule("secret-in-plain-text", per_object=True)
 def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
-    """No Secret contains unencrypted values. Base64 is not encryption, but SOPS ciphertext is accepted."""
+    """No Secret contains unencrypted values. Base64 is not encryption, but SOPS ciphertext is accepted.
+
+    So are the public settings in Argo CD's repository and cluster Secrets.
+    """
     for identity, manifest in view.of_kinds("Secret"):
         for field in ("data", "stringData"):
-            values = mapping(manifest, field)
-            plain = sorted(key for key, value in values.items() if value and not is_sops_ciphertext(value))
-            if plain and manifest.get("type") != SERVICE_ACCOUNT_TOKEN:
+            plain = sorted(_plain_values(manifest, field))
+            if plain:
                 yield (
                     identity,
                     field,
                     f"the Secret contains unencrypted values for {', '.join(plain)}. {ADVICE}",
                 )
+
+
+def secret_credentials(secret: Manifest, field: str) -> list[str]:
+    """Return the values in `data` or `stringData` that look like credentials, unlike scripts and settings."""
+    return [value for key, value in _plain_values(secret, field).items() if is_credential(key, value)]
+
+
+def _plain_values(secret: Manifest, field: str) -> dict[str, str]:
+    """Return the decoded values in `data` or `stringData` that are neither encrypted nor public."""
+    if secret.get("type") == SERVICE_ACCOUNT_TOKEN:
+        return {}
+    configures_argocd = _ARGOCD_SECRET_TYPE in mapping(secret, "metadata", "labels")
+    values = {}
+    for key, value in mapping(secret, field).items():
+        if not value or is_sops_ciphertext(value):
+            continue
+        decoded = _decoded(str(value)) if field == "data" else str(value)
+        if not (configures_argocd and key in _ARGOCD_SETTINGS) or is_credential(key, decoded):
+            values[key] = decoded
+    return values
+
+
+def _decoded(value: str) -> str:
+    try:
+        return base64.b64decode(value).decode(errors="replace")
+    except ValueError:
+        return value
 
 
 @rule("credential-in-container", per_object=True)

@@ -1,5 +1,7 @@
 import pytest
 
+from charts_py.validation.checks.rules.credentials import secret_credentials
+
 API = "Deployment.apps novacron/novacron-api"
 CONTAINER = "spec.template.spec.containers[0]"
 KEY_BLOCK = "-----BEGIN EC " + "PRIVATE KEY-----\nMHcCAQEE\n"
@@ -69,3 +71,41 @@ def test_credential_in_config_map_is_reported_but_related_settings_are_not(
         baseline.locations("credential-in-config-map")
         == [("ConfigMap novacron/settings", f"data[{key}]")] * is_credential
     )
+
+
+@pytest.mark.parametrize(
+    ("values", "is_reported"),
+    [
+        ({"type": "helm", "name": "public", "url": "https://charts.example.com"}, False),
+        ({"server": "https://east.example.com", "config": '{"tlsClientConfig": {"insecure": false}}'}, False),
+        ({"url": "https://git.example.com", "password": "hunter2hunter2"}, True),
+        ({"url": "https://deploy:hunter2@git.example.com"}, True),
+        ({"config": '{"bearerToken": "hunter2hunter2"}'}, True),
+        ({"config": '{"tlsClientConfig": {"keyData": "TUhjQ0FRRUU="}}'}, True),
+    ],
+)
+def test_argocd_secret_is_reported_only_for_a_credential(baseline, values, is_reported):
+    metadata = {"name": "s", "namespace": "novacron", "labels": {"argocd.argoproj.io/secret-type": "cluster"}}
+    baseline.objects.append(
+        {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values}
+    )
+    assert len(baseline.locations("secret-in-plain-text")) == is_reported
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "is_credential"),
+    [
+        ("admin-password", "hunter2hunter2", True),
+        ("encryptionKey", "0123456789abcdef", True),
+        ("tls.key", KEY_BLOCK, True),
+        (".dockerconfigjson", '{"auths": {"registry.example.com": {"auth": "YTpodW50ZXIy"}}}', True),
+        ("config.yaml", "smtp:\n  password: hunter2hunter2\n", True),
+        ("password", "<path:secret/data/shop#password>", False),
+        ("password", "${DB_PASSWORD}", False),
+        ("admin-user", "admin", False),
+        ("init.sh", "#!/bin/sh\nPASSWORD=$(cat /run/password)\n", False),
+        ("alertmanager.yaml", "route:\n  receiver: 'null'\n", False),
+    ],
+)
+def test_credentials_in_a_secret_are_distinguished_from_scripts_and_settings(key, value, is_credential):
+    assert secret_credentials({"stringData": {key: value}}, "stringData") == [value] * is_credential

@@ -21,7 +21,7 @@ from charts_py.contract.accessors import (
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, rule, suggest
-from charts_py.validation.checks.rules.network import service_port_problem, service_selector
+from charts_py.validation.checks.rules.network import selector_advice, service_port_problem, service_selector
 
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"
@@ -76,10 +76,7 @@ def mesh_policy_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     for identity, field, selector, namespaces in _workload_selectors(view, *WORKLOAD_SELECTOR_PATHS):
         if not view.selects(selector, namespaces):
             scope = "any namespace" if namespaces is None else ", ".join(namespaces)
-            message = (
-                f"no pod in {scope} matches {selectors.render(selector)}. Correct the selector, or list the "
-                "workload under `existing`."
-            )
+            message = f"no pod in {scope} matches {selectors.render(selector)}. {selector_advice(view)}"
             yield identity, field, message
 
 
@@ -188,7 +185,7 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
         bound = texts(manifest, "spec", "gateways")
         in_mesh = resolve_host(view, host, identity.namespace) is not None
         if not in_mesh and (not bound or bound == [MESH]):
-            yield identity, field, unresolved_host_message(host, identity.namespace)
+            yield identity, field, unresolved_host_message(view, host, identity.namespace)
         # The hosts of an external Gateway are unknown.
         defined = [gateway for _, _, _, gateway in gateways if gateway is not None]
         hosts = [each for gateway in defined for _, each in walk(gateway, "spec.servers[].hosts[]")]
@@ -237,7 +234,7 @@ def virtual_service_destination_missing(view: ClusterView) -> Iterator[Problem]:
             yield (
                 destination.owner,
                 f"{destination.field}.host",
-                unresolved_host_message(destination.host, destination.owner.namespace),
+                unresolved_host_message(view, destination.host, destination.owner.namespace),
             )
 
 
@@ -288,7 +285,7 @@ def destination_rule_host_missing(view: ClusterView) -> Iterator[Problem]:
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
         host = text(manifest, "spec", "host")
         if resolve_host(view, host, identity.namespace) is None:
-            yield identity, "spec.host", unresolved_host_message(host, identity.namespace)
+            yield identity, "spec.host", unresolved_host_message(view, host, identity.namespace)
 
 
 @rule("destination-rule-subset-selects-nothing")
@@ -380,13 +377,14 @@ def host_matches(pattern: str, host: str) -> bool:
     return pattern.startswith("*.") and host.removeprefix("*").endswith(pattern[1:])
 
 
-def unresolved_host_message(host: str, namespace: str) -> str:
+def unresolved_host_message(view: ClusterView, host: str, namespace: str) -> str:
     if "." in host and not host.endswith(CLUSTER_DOMAIN):
         return (
             f"host {host} does not match a Service, because Istio only expands names without dots. Use "
             f"<service>.<namespace>.{CLUSTER_DOMAIN}, or declare a ServiceEntry for the host."
         )
+    alternative = view.fleet_advice(", or list the Service under `existing`")
     return (
         f"host {host} (resolved from namespace {namespace}) matches no Service or ServiceEntry in this "
-        "cluster. Correct the host, or list the Service under `existing`."
+        f"cluster. Correct the host{alternative}."
     )

@@ -92,15 +92,16 @@ def network_policy_peer_selects_nothing(view: ClusterView) -> Iterator[Problem]:
             selector = mapping(peer, "podSelector")
             if not namespaces:
                 summary = selectors.render(mapping(peer, "namespaceSelector"))
+                addition = view.fleet_advice(", and list any that are created elsewhere under `existing`")
                 message = (
                     f"no namespace matches {summary}. Select namespaces by the label "
-                    f"{labels.NAMESPACE_NAME}, and list any that are created elsewhere under `existing`."
+                    f"{labels.NAMESPACE_NAME}{addition}."
                 )
                 yield identity, f"{field}.namespaceSelector", message
             elif not selectors.is_empty(selector) and not view.selects(selector, namespaces):
                 message = (
-                    f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. Correct the "
-                    "selector, or list the workload under `existing`."
+                    f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. "
+                    f"{selector_advice(view)}"
                 )
                 yield identity, f"{field}.podSelector", message
 
@@ -172,10 +173,11 @@ def _no_match(view: ClusterView, selector: selectors.Selector, namespace: str) -
         }
     )
     query = selectors.render(selector)
-    return (
-        f"no pod in {namespace} matches {query}{suggest(query, apps)}. Correct the selector, or list the "
-        "workload under `existing`."
-    )
+    return f"no pod in {namespace} matches {query}{suggest(query, apps)}. {selector_advice(view)}"
+
+
+def selector_advice(view: ClusterView) -> str:
+    return f"Correct the selector{view.fleet_advice(', or list the workload under `existing`')}."
 
 
 def _may_select_nothing(manifest: Mapping[str, Any]) -> bool:
