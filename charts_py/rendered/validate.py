@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -52,11 +51,6 @@ _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must
 """Replaces the schema's message, which contains the value."""
 
 _REMOVED_GROUPS: Final = ("extensions",)
-_FLEET_ADVICE: Final = re.compile(
-    r",? (or|and) [\w ]+ under `existing`|, or set a default [^.]+\.novacron\.yaml[^.]*"
-    r"| If it is [^.]*fleet file.*"
-)
-"""The parts of messages that refer to settings which only a fleet repository has."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -192,7 +186,7 @@ class _Checker:
                 yield self.diagnostic(finding, batch[finding.object])
         manifests = [copies[-1].manifest for copies in definitions.values()]
         external = self._argocd_namespaces(cluster, definitions)
-        for finding in registry.run(cluster, manifests, external, self._kubernetes):
+        for finding in registry.run(cluster, manifests, external, self._kubernetes, in_fleet=False):
             placed = definitions[finding.object][-1]
             if finding.rule != "namespace-not-given" or placed.application is not None:
                 yield self.diagnostic(finding, placed)
@@ -244,7 +238,7 @@ class _Checker:
 
     def diagnostic(self, finding: Finding, placed: PlacedObject) -> Diagnostic:
         level = severity.default_level(finding.rule)
-        message, field = _FLEET_ADVICE.sub("", finding.message).rstrip(), finding.field
+        message, field = finding.message, finding.field
         if finding.rule == RULE_MISSING:
             level, message = self._missing_schema(placed)
             field = "kind"
