@@ -1,6 +1,6 @@
 # The documentation site. `make docs` builds it with Zensical, which reads the MkDocs configuration format.
 site_name: NovaCron
-site_description: GitOps manifests and VM disaster recovery for a multi-region Kubernetes platform
+site_description: GitOps manifest generator and cdk8s library for a multi-region Kubernetes platform
 site_dir: .novacron/site
 
 theme:
@@ -27,41 +27,49 @@ markdown_extensions:
 
 nav:
   - Home: README.md
-  - Getting started:
+  - Review any repository:
       - getting-started/installation.md
-      - getting-started/quickstart.md
-      - getting-started/prerequisites.md
-      - getting-started/own-apps.md
-      - getting-started/first-deployment.md
-      - getting-started/production-checklist.md
-  - Concepts:
-      - concepts/architecture.md
-      - concepts/gitops-workflow.md
-      - concepts/disaster-recovery.md
-      - concepts/security-model.md
-      - concepts/operator.md
+      - guides/rendered-manifests.md
+      - reference/rendered-manifests.md
+      - reference/diff-report.md
+      - reference/validation-rules.md
       - concepts/comparison.md
-      - concepts/glossary.md
-  - Guides:
+  - Generate a fleet:
+      - Get started:
+          - getting-started/quickstart.md
+          - getting-started/own-apps.md
+          - concepts/gitops-workflow.md
       - Configure:
           - guides/fleet-configuration.md
           - guides/custom-manifests.md
           - guides/custom-constructs.md
           - guides/pull-request-diffs.md
-          - guides/rendered-manifests.md
       - Deploy:
           - guides/argocd.md
           - guides/team-applications.md
           - guides/remove-objects.md
-          - guides/images.md
+          - guides/manage-regions.md
           - guides/add-ons.md
+      - Reference:
+          - reference/fleet-file.md
+          - reference/custom-objects.md
+          - reference/python-api.md
+          - reference/add-ons.md
+  - Run the platform:
+      - Get started:
+          - getting-started/prerequisites.md
+          - getting-started/first-deployment.md
+          - getting-started/production-checklist.md
+          - guides/images.md
           - guides/without-git.md
+      - Concepts:
+          - concepts/architecture.md
+          - concepts/disaster-recovery.md
+          - concepts/security-model.md
+          - concepts/operator.md
       - Operate:
           - guides/operations.md
-          - guides/upgrade-and-rollback.md
-          - guides/upgrade-notes.md
           - guides/canary-releases.md
-          - guides/manage-regions.md
           - guides/backup-and-restore.md
           - guides/monitoring.md
           - guides/tracing.md
@@ -91,81 +99,78 @@ nav:
           - guides/consensus.md
           - guides/postgresql.md
           - guides/redis.md
-  - Reference:
-      - reference/fleet-file.md
-      - reference/features.md
-      - reference/custom-objects.md
+      - Reference:
+          - reference/features.md
+          - reference/crds.md
+          - reference/images.md
+          - reference/delivery-operator.md
+          - reference/vm-replication.md
+          - reference/vm-failover.md
+          - reference/recovery-points.md
+          - reference/file-transfer.md
+          - reference/etcd-members.md
+          - reference/regional-api.md
+          - reference/consensus-api.md
+          - reference/node-agent.md
+          - reference/metrics.md
+          - reference/alerts.md
+      - Runbooks:
+          - runbooks/novacron-api-down.md
+          - runbooks/novacron-api-error-budget.md
+          - runbooks/novacron-api-error-rate.md
+          - runbooks/novacron-api-latency.md
+          - runbooks/novacron-api-token-expiry.md
+          - runbooks/novacron-backup-failed.md
+          - runbooks/novacron-backup-late.md
+          - runbooks/novacron-backup-upload-failed.md
+          - runbooks/novacron-backup-without-consensus.md
+          - runbooks/novacron-consensus-certificate-expiry.md
+          - runbooks/novacron-consensus-commit-latency.md
+          - runbooks/novacron-consensus-error-budget.md
+          - runbooks/novacron-consensus-founded-anew.md
+          - runbooks/novacron-consensus-leader-elections.md
+          - runbooks/novacron-consensus-member-away.md
+          - runbooks/novacron-consensus-quorum-lost.md
+          - runbooks/novacron-consensus-snapshot-late.md
+          - runbooks/novacron-consensus-store-filling.md
+          - runbooks/novacron-copies-fail.md
+          - runbooks/novacron-cpu-high.md
+          - runbooks/novacron-crash-loop.md
+          - runbooks/novacron-drill-failed.md
+          - runbooks/novacron-drill-missed.md
+          - runbooks/novacron-dwcp-certificate-expiry.md
+          - runbooks/novacron-dwcp-compression-failures.md
+          - runbooks/novacron-dwcp-connections-degraded.md
+          - runbooks/novacron-dwcp-down.md
+          - runbooks/novacron-dwcp-packet-loss.md
+          - runbooks/novacron-dwcp-store-away.md
+          - runbooks/novacron-memory-high.md
+          - runbooks/novacron-node-lost.md
+          - runbooks/novacron-operator-down.md
+          - runbooks/novacron-out-of-memory.md
+          - runbooks/novacron-pod-not-starting.md
+          - runbooks/novacron-postgresql-archive-late.md
+          - runbooks/novacron-postgresql-replica-lag.md
+          - runbooks/novacron-postgresql-writes-blocked.md
+          - runbooks/novacron-redis-keys-unserved.md
+          - runbooks/novacron-region-not-ready.md
+          - runbooks/novacron-vm-copy-damaged.md
+          - runbooks/novacron-vm-copy-late.md
+          - runbooks/novacron-vm-copy-missing.md
+          - runbooks/novacron-vm-drill-late.md
+          - runbooks/novacron-vm-verification-late.md
+          - runbooks/novacron-volume-space.md
+          - runbooks/restore-consensus.md
+          - runbooks/undo-deleted-keys.md
+  - Help and upgrades:
+      - troubleshooting.md
+      - guides/upgrade-and-rollback.md
+      - guides/upgrade-notes.md
       - reference/cli.md
-      - reference/python-api.md
-      - reference/crds.md
-      - reference/validation-rules.md
-      - reference/diff-report.md
-      - reference/rendered-manifests.md
-      - reference/images.md
-      - reference/add-ons.md
-      - reference/delivery-operator.md
-      - reference/vm-replication.md
-      - reference/vm-failover.md
-      - reference/recovery-points.md
-      - reference/file-transfer.md
-      - reference/etcd-members.md
-      - reference/regional-api.md
-      - reference/consensus-api.md
-      - reference/node-agent.md
-      - reference/metrics.md
-      - reference/alerts.md
       - reference/support-matrix.md
       - reference/compatibility.md
       - reference/performance.md
-  - Troubleshooting: troubleshooting.md
-  - Runbooks:
-      - runbooks/novacron-api-down.md
-      - runbooks/novacron-api-error-budget.md
-      - runbooks/novacron-api-error-rate.md
-      - runbooks/novacron-api-latency.md
-      - runbooks/novacron-api-token-expiry.md
-      - runbooks/novacron-backup-failed.md
-      - runbooks/novacron-backup-late.md
-      - runbooks/novacron-backup-upload-failed.md
-      - runbooks/novacron-backup-without-consensus.md
-      - runbooks/novacron-consensus-certificate-expiry.md
-      - runbooks/novacron-consensus-commit-latency.md
-      - runbooks/novacron-consensus-error-budget.md
-      - runbooks/novacron-consensus-founded-anew.md
-      - runbooks/novacron-consensus-leader-elections.md
-      - runbooks/novacron-consensus-member-away.md
-      - runbooks/novacron-consensus-quorum-lost.md
-      - runbooks/novacron-consensus-snapshot-late.md
-      - runbooks/novacron-consensus-store-filling.md
-      - runbooks/novacron-copies-fail.md
-      - runbooks/novacron-cpu-high.md
-      - runbooks/novacron-crash-loop.md
-      - runbooks/novacron-drill-failed.md
-      - runbooks/novacron-drill-missed.md
-      - runbooks/novacron-dwcp-certificate-expiry.md
-      - runbooks/novacron-dwcp-compression-failures.md
-      - runbooks/novacron-dwcp-connections-degraded.md
-      - runbooks/novacron-dwcp-down.md
-      - runbooks/novacron-dwcp-packet-loss.md
-      - runbooks/novacron-dwcp-store-away.md
-      - runbooks/novacron-memory-high.md
-      - runbooks/novacron-node-lost.md
-      - runbooks/novacron-operator-down.md
-      - runbooks/novacron-out-of-memory.md
-      - runbooks/novacron-pod-not-starting.md
-      - runbooks/novacron-postgresql-archive-late.md
-      - runbooks/novacron-postgresql-replica-lag.md
-      - runbooks/novacron-postgresql-writes-blocked.md
-      - runbooks/novacron-redis-keys-unserved.md
-      - runbooks/novacron-region-not-ready.md
-      - runbooks/novacron-vm-copy-damaged.md
-      - runbooks/novacron-vm-copy-late.md
-      - runbooks/novacron-vm-copy-missing.md
-      - runbooks/novacron-vm-drill-late.md
-      - runbooks/novacron-vm-verification-late.md
-      - runbooks/novacron-volume-space.md
-      - runbooks/restore-consensus.md
-      - runbooks/undo-deleted-keys.md
+      - concepts/glossary.md
   - Development:
       - development/code-layout.md
       - development/add-a-component.md
