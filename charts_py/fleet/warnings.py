@@ -1,13 +1,14 @@
 """Warnings about fleet files that are valid but risky.
 
 They cover versions that are not pinned to a build, agents that cannot authenticate each other, replica
-stores whose history a host can erase, a Prometheus without a volume, and `checks` for a chart that does not
-exist. A warning about a single object is a validation rule instead, so that it also sees patches and the
-user's app.
+stores whose history a host can erase, a Prometheus without a volume, `checks` for a chart that does not
+exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single object is a validation rule
+instead, so that it also sees patches and the user's app.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -180,3 +181,19 @@ def unknown_chart_warnings(
                 path, mark = locate_setting(file.root, region.position, (CHECKS, "charts", name))
                 message = f"no chart has this name. The charts are: {', '.join(sorted(known)) or 'none'}"
                 yield file.source.problem(mark, path, message)
+
+
+def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield a warning for each HTTP URL without `.git` whose host name contains `gitlab`."""
+    for file in sources:
+        url = (file.environment.argocd.repo_url or "").rstrip("/")
+        entry = file.root.find(("argocd", "repoURL"))
+        if (
+            entry
+            and re.match(r"https?://[^/]*gitlab[^/@]*/", url, re.IGNORECASE)
+            and not url.endswith(".git")
+        ):
+            message = (
+                "GitLab redirects a URL without .git, and Argo CD does not follow the redirect. Append .git"
+            )
+            yield file.source.problem(entry.node.mark, ("argocd", "repoURL"), message)

@@ -3,7 +3,7 @@ from pathlib import Path
 import pytest
 
 from charts_py.fleet.read import read_sources
-from charts_py.fleet.warnings import prometheus_volume_warnings, trust_warnings
+from charts_py.fleet.warnings import gitlab_url_warnings, prometheus_volume_warnings, trust_warnings
 
 SIGNED = "security: {certificates: cert-manager, issuer: {name: ca}}"
 
@@ -65,3 +65,22 @@ def test_prometheus_add_on_is_reported_until_its_storage_is_decided(tmp_path, ad
         f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}}}\n"
     )
     assert [problem.line for problem in prometheus_volume_warnings(read_sources([file]))] == lines
+
+
+@pytest.mark.parametrize(
+    ("url", "lines"),
+    [
+        ("https://gitlab.example.com/acme/deploy", [3]),
+        ("https://gitlab.com/acme/team/deploy/", [3]),
+        ("https://gitlab.example.com/acme/deploy.git", []),
+        ("git@gitlab.com:acme/deploy", []),
+        ("https://github.com/gitlab/deploy", []),
+    ],
+)
+def test_gitlab_http_url_without_git_suffix_is_reported(tmp_path, url, lines):
+    file = tmp_path / "lab.yaml"
+    file.write_text(
+        f"environment: lab\nversion: 3.1.0\nargocd: {{mode: hub, repoURL: '{url}'}}\n"
+        "regions: [{name: one}]\n"
+    )
+    assert [problem.line for problem in gitlab_url_warnings(read_sources([file]))] == lines
