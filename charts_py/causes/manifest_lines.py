@@ -13,6 +13,7 @@ import yaml
 from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
+from charts_py.fleet.problem import format_path
 from charts_py.inputs.documents import as_json
 from charts_py.review.change import Change, changes
 from charts_py.review.images import Image, image_changes
@@ -47,16 +48,19 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
 
 def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verdict) -> Iterator[Cause]:
     """Yield the edited entries of a team's image file whose image an object gains or loses."""
-    before, after = (_parse_image_file(file, side or b"").entries for side in (old, new))
+    before, after = (_parse_image_file(file, side or b"").entries_by_path for side in (old, new))
     pairs = list(image_changes(configuration(verdict.old), configuration(verdict.new)))
     lost, gained = {pair[0] for pair in pairs}, {pair[1] for pair in pairs}
-    for name, entry in after.items():
-        is_edited = name not in before or before[name].reference != entry.reference
+    for key, entry in after.items():
+        is_edited = key not in before or before[key].reference != entry.reference
         if is_edited and Image.parse(entry.reference) in gained:
-            yield Cause(file=file, line=entry.mark.line, column=entry.mark.column, path=f"{name}.image")
-    for name, entry in before.items():
-        if name not in after and Image.parse(entry.reference) in lost:
-            yield Cause(file=file, line=entry.mark.line, column=entry.mark.column, path=f"{name} (removed)")
+            yield Cause(
+                file=file, line=entry.mark.line, column=entry.mark.column, path=format_path(entry.path)
+            )
+    for key, entry in before.items():
+        if key not in after and Image.parse(entry.reference) in lost:
+            path = f"{format_path(key[:-1])} (removed)"
+            yield Cause(file=file, line=entry.mark.line, column=entry.mark.column, path=path)
 
 
 def _locate_change(file: str, node: yaml.Node, change: Change) -> Cause:

@@ -172,6 +172,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
     from charts_py.generated_files.destination_files import read_destinations, with_moved_files
     from charts_py.review.fleet.files import other_files, review_files
     from charts_py.review.fleet.renamed_regions import overlap_warning
+    from charts_py.review.fleet.unchanged_images import unchanged_image_notes
     from charts_py.review.model import Report
 
     files = comparison.files()
@@ -194,6 +195,7 @@ def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) 
         other_files=other_files(files, verdicts),
         warning=". ".join(filter(None, (staleness, overlap))),
         base=base,
+        notes=unchanged_image_notes(verdicts, working_tree(root)),
     )
 
 

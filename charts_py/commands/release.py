@@ -18,11 +18,18 @@ from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.edit import set_values
 from charts_py.fleet.image_files import IMAGE_KEY, IMAGES_DIR, ImageFile, image_file_path, read_image_files
-from charts_py.fleet.image_promotion import edited_content, promoted_references
+from charts_py.fleet.image_promotion import (
+    RegionalPin,
+    edited_content,
+    is_older,
+    promoted_references,
+    regional_pins,
+)
 from charts_py.fleet.problem import FleetError, format_path
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.release import IMAGES, Release, release_values, running_release
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.review.images import Image
 from charts_py.synth.streams import print_diagnostic, print_output
 
 HELP = "set the version and image digests in the fleet files, or promote them from another environment"
@@ -96,6 +103,7 @@ def run(arguments: argparse.Namespace) -> int:
     targets = list(select_files(files, arguments.environment))
     edited: dict[Path, bytes] = {}
     changes: list[ValueChange] = []
+    pins: list[RegionalPin] = []
     if arguments.source is None:
         release = Release(version=arguments.version, digests=digests, registry=arguments.registry)
         changes += _edit_fleet_files(require_runtime(targets), release, edited)
@@ -111,16 +119,30 @@ def run(arguments: argparse.Namespace) -> int:
         if not arguments.namespace and _with_runtime([source]) and runtime_targets:
             release = _promoted_release(source, arguments, digests)
             changes += _edit_fleet_files(runtime_targets, release, edited)
-        changes += _edit_image_files(arguments, [file.environment.name for file in targets], edited)
+        changes += _edit_image_files(arguments, [file.environment.name for file in targets], edited, pins)
+    for change in filter(_is_downgrade, changes):
+        print_diagnostic(
+            f"warning: {change.file}: {change.path} moves to an older version ({change.before} -> "
+            f"{change.after}). To leave an environment unchanged, select the others with --environment"
+        )
     if not arguments.dry_run:
         _write_files(edited)
     if arguments.json:
-        print_output(
-            json.dumps({"changes": [asdict(each) for each in changes], "written": not arguments.dry_run})
-        )
+        result = {"changes": [*map(asdict, changes)], "pins": [*map(asdict, pins)]}
+        print_output(json.dumps({**result, "written": not arguments.dry_run}))
     else:
-        print_output(_format_text(changes, dry_run=arguments.dry_run))
+        print_output(_format_text(changes, pins, dry_run=arguments.dry_run))
     return exit_codes.OK
+
+
+def _is_downgrade(change: ValueChange) -> bool:
+    if change.before is None:
+        return False
+    if change.path == "version":
+        return is_older(change.after, change.before)
+    if change.path.endswith(f".{IMAGE_KEY}"):
+        return is_older(Image.parse(change.after).tag, Image.parse(change.before).tag)
+    return False
 
 
 def _edit_fleet_files(
@@ -139,13 +161,21 @@ def _edit_fleet_files(
 
 
 def _edit_image_files(
-    arguments: argparse.Namespace, environments: list[str], edited: dict[Path, bytes]
+    arguments: argparse.Namespace, environments: list[str], edited: dict[Path, bytes], pins: list[RegionalPin]
 ) -> list[ValueChange]:
-    """Add the new content of each team's image file that changes to `edited`, and return the changes."""
+    """Add the new content of each team's image file that changes to `edited`, and return the changes.
+
+    The regional pins that the promotion leaves in place are added to `pins`.
+    """
     fleet = arguments.root / "fleet"
     files = {file.path: file for file in read_image_files(fleet)[0]}
     changes = []
     for source in _source_image_files(files.values(), arguments.source, arguments.namespace):
+        for pin in regional_pins(source, source.entries):
+            print_diagnostic(
+                f"warning: {pin.file}:{pin.line}: region {pin.region} is pinned to {pin.image}, and pins are "
+                "not promoted. To promote that image, make it the image of the entry"
+            )
         for environment in environments:
             path = image_file_path(fleet, source.namespace, environment)
             if path not in files and not arguments.namespace:
@@ -157,6 +187,7 @@ def _edit_image_files(
                 continue
             target = files.get(path, ImageFile(path=path, entries={}))
             references = promoted_references(source, target)
+            pins += regional_pins(target, source.entries)
             if references:
                 edited[path] = edited_content(target, path.read_bytes() if path in files else b"", references)
             for name, reference in references.items():
@@ -301,8 +332,13 @@ def _write_files(edited: dict[Path, bytes]) -> None:
             temporary.unlink(missing_ok=True)
 
 
-def _format_text(changes: list[ValueChange], *, dry_run: bool) -> str:
-    if not changes:
-        return "nothing to change: the fleet files already have these values"
+def _format_text(changes: list[ValueChange], pins: list[RegionalPin], *, dry_run: bool) -> str:
     lines = [f"{each.file}: {each.path}: {each.before or 'new'} -> {each.after}" for each in changes]
+    lines += [
+        f"{pin.file}:{pin.line}: region {pin.region} stays pinned to {pin.image}; remove the pin to promote "
+        "that region too"
+        for pin in pins
+    ]
+    if not changes:
+        return "\n".join([*lines, "nothing to change: the fleet files already have these values"])
     return "\n".join([*lines, "nothing was written" if dry_run else "now run: novacron synth"])

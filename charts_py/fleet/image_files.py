@@ -1,30 +1,32 @@
 """Read the teams' container images from `fleet/images/NAMESPACE/ENVIRONMENT.yaml`.
 
-Each entry has the form `NAME: {image: REFERENCE}`, which Renovate's helm-values manager can update.
+Each entry has the form `NAME: {image: REFERENCE}`, which Renovate's helm-values manager can update. Its
+optional key `regions` pins another image in single regions: `regions: {REGION: {image: REFERENCE}}`.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.repository import GENERATED
 from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.manifest_directory import list_directory
-from charts_py.fleet.positions import Mark
-from charts_py.fleet.problem import Problem, quoted
+from charts_py.fleet.positions import KeyPath, Mark, Node
+from charts_py.fleet.problem import Problem, SourceFile, quoted
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 
 IMAGES_DIR: Final = "images"
 IMAGE_KEY: Final = "image"
+REGIONS_KEY: Final = "regions"
 _SUFFIX: Final = ".yaml"
 _FORM: Final = "NAME: {image: REPOSITORY:TAG}"
+_PIN_FORM: Final = "REGION: {image: REPOSITORY:TAG}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,6 +36,9 @@ class ImageEntry:
     reference: str
     """`REPOSITORY:TAG`, optionally followed by `@DIGEST`."""
     mark: Mark
+    path: KeyPath
+    pins: Mapping[str, ImageEntry] = field(default_factory=dict)
+    """The image that a region runs instead, by the region's name."""
 
     @property
     def repository(self) -> str:
@@ -61,15 +66,25 @@ class ImageFile:
         return self.path.stem
 
     @property
-    def references(self) -> dict[str, str]:
-        """The reference for each name that a container can use: an entry's name, or its unique repository."""
+    def entries_by_path(self) -> dict[KeyPath, ImageEntry]:
+        """The entries and their pins."""
+        return {each.path: each for entry in self.entries.values() for each in (entry, *entry.pins.values())}
+
+    def entries_in(self, region: str) -> dict[str, ImageEntry]:
+        """Return a region's image for each name that a container can use.
+
+        Such a name is an entry's name, or its repository if no other entry has the same one.
+        """
         counts = Counter(entry.repository for entry in self.entries.values())
         by_repository = {
-            entry.repository: entry.reference
-            for entry in self.entries.values()
-            if counts[entry.repository] == 1
+            entry.repository: entry for entry in self.entries.values() if counts[entry.repository] == 1
         }
-        return by_repository | {name: entry.reference for name, entry in self.entries.items()}
+        by_name = by_repository | dict(self.entries)
+        return {name: entry.pins.get(region, entry) for name, entry in by_name.items()}
+
+    def problem(self, entry: ImageEntry, message: str) -> Problem:
+        line, column = entry.mark.line, entry.mark.column
+        return Problem(file=self.path.as_posix(), line=line, column=column, path=entry.path, message=message)
 
 
 def image_file_path(fleet: Path, namespace: str, environment: str) -> Path:
@@ -86,10 +101,32 @@ def attach_team_images(
     result = []
     for source in sources:
         environment = source.environment
-        images = {file.namespace: file.references for file in files if file.environment == environment.name}
-        regions = tuple(replace(region, team_images=images) for region in environment.regions)
+        own_files = [file for file in files if file.environment == environment.name]
+        problems += _unknown_regions(own_files, tuple(region.name for region in environment.regions))
+        regions = tuple(
+            replace(region, team_images=_references(own_files, region.name)) for region in environment.regions
+        )
         result.append(replace(source, environment=replace(environment, regions=regions)))
     return result, problems
+
+
+def _references(files: Iterable[ImageFile], region: str) -> dict[str, dict[str, str]]:
+    references = {}
+    for file in files:
+        references[file.namespace] = {
+            name: entry.reference for name, entry in file.entries_in(region).items()
+        }
+    return references
+
+
+def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> Iterator[Problem]:
+    """Report pins of unknown regions. Otherwise, renaming a region would silently revert its hotfix."""
+    for file in files:
+        for entry in file.entries.values():
+            for region in entry.pins.keys() - regions:
+                message = f"{file.environment} has no region with this name, so the pin would be ignored"
+                problem = file.problem(entry.pins[region], message)
+                yield replace(problem, allowed=regions, nearest=closest_match(region, regions))
 
 
 def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
@@ -144,43 +181,43 @@ def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> Ima
     if root is not None and not isinstance(root.value, dict):
         problems.append(source.problem(root.mark, (), f"expected entries of the form {_FORM}"))
     elif root is not None:
-        for name, entry in root.entries.items():
-            image = entry.node.entries.get(IMAGE_KEY)
-            unknown = [child.mark for key, child in entry.node.entries.items() if key != IMAGE_KEY]
-            if image is None or unknown:
-                mark = unknown[0] if unknown else entry.node.mark
-                problems.append(
-                    source.problem(mark, (name,), f"expected the form {_FORM}, with no other key")
-                )
-            elif not isinstance(image.node.value, str) or not matches(IMAGE, image.node.value):
-                message = "expected REPOSITORY:TAG, optionally followed by @sha256: and 64 hexadecimal digits"
-                found = quoted(str(image.node.value))
-                problems.append(source.problem(image.node.mark, (name, IMAGE_KEY), message, found=found))
-            else:
-                entries[str(name)] = ImageEntry(reference=image.node.value, mark=image.node.mark)
+        for name, child in root.entries.items():
+            if entry := _parse_entry(source, (name,), child.node, problems):
+                pins = _parse_pins(source, name, child.node, problems)
+                entries[str(name)] = replace(entry, pins=pins)
     return ImageFile(path=path, entries=entries)
 
 
-def unused_image_warnings(fleet: Path, outputs: Mapping[str, Mapping[str, bytes]]) -> Iterator[Problem]:
-    """Yield a warning for each entry that no container uses. `outputs` has the files of each directory."""
-    for file in read_image_files(fleet)[0]:
-        prefix = f"{GENERATED}/{file.environment}/"
-        regions = [files for directory, files in outputs.items() if directory.startswith(prefix)]
-        for name, entry in file.entries.items() if regions else ():
-            if not _is_used(entry, file.namespace, regions):
-                yield Problem(
-                    file=file.path.as_posix(),
-                    line=entry.mark.line,
-                    column=entry.mark.column,
-                    path=(name, IMAGE_KEY),
-                    message=f"no container in namespace {file.namespace} uses this entry; set a container's "
-                    f"image to {entry.repository} or {name}, or remove the entry",
-                )
+def _parse_entry(source: SourceFile, path: KeyPath, node: Node, problems: list[Problem]) -> ImageEntry | None:
+    """Return the image of an entry or of a regional pin, or None if it is not valid."""
+    is_pin = len(path) > 1
+    allowed = (IMAGE_KEY,) if is_pin else (IMAGE_KEY, REGIONS_KEY)
+    image = node.entries.get(IMAGE_KEY)
+    unknown = [child.mark for key, child in node.entries.items() if key not in allowed]
+    if image is None or unknown:
+        form = f"{_PIN_FORM}, with no other key" if is_pin else f"{_FORM}, optionally with `{REGIONS_KEY}`"
+        problems.append(
+            source.problem(unknown[0] if unknown else node.mark, path, f"expected the form {form}")
+        )
+        return None
+    if not isinstance(image.node.value, str) or not matches(IMAGE, image.node.value):
+        message = "expected REPOSITORY:TAG, optionally followed by @sha256: and 64 hexadecimal digits"
+        found = quoted(str(image.node.value))
+        problems.append(source.problem(image.node.mark, (*path, IMAGE_KEY), message, found=found))
+        return None
+    return ImageEntry(reference=image.node.value, mark=image.node.mark, path=(*path, IMAGE_KEY))
 
 
-def _is_used(entry: ImageEntry, namespace: str, regions: Iterable[Mapping[str, bytes]]) -> bool:
-    reference = entry.reference.encode()
-    for files in regions:
-        if any(f"_{namespace}_" in path and reference in content for path, content in files.items()):
-            return True
-    return False
+def _parse_pins(source: SourceFile, name: str, node: Node, problems: list[Problem]) -> dict[str, ImageEntry]:
+    regions = node.entries.get(REGIONS_KEY)
+    if regions is None or regions.node.value is None:
+        return {}
+    if not isinstance(regions.node.value, dict):
+        message = f"expected entries of the form {_PIN_FORM}"
+        problems.append(source.problem(regions.node.mark, (name, REGIONS_KEY), message))
+        return {}
+    pins = {}
+    for region, child in regions.node.entries.items():
+        if pin := _parse_entry(source, (name, REGIONS_KEY, region), child.node, problems):
+            pins[str(region)] = pin
+    return pins

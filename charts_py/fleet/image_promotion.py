@@ -2,13 +2,54 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Final
 
 from charts_py.fleet.edit import format_scalar, set_values
 from charts_py.fleet.image_files import IMAGE_KEY, ImageFile
 from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.yaml_reader import detect_encoding, read_yaml
+
+_VERSION: Final = re.compile(r"v?(\d+(?:\.\d+)+|\d{1,6})(-(?:alpha|beta|rc|pre|dev)|-|$)")
+"""Matches the numbers of a version, and the start of its suffix. Seven digits or more could be a commit."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class RegionalPin:
+    """An image that one region runs instead of its entry's. The field names are keys of `--json` output."""
+
+    file: str
+    line: int
+    region: str
+    image: str
+
+
+def regional_pins(file: ImageFile, names: Collection[str]) -> Iterator[RegionalPin]:
+    """Yield the pins of the entries with these names."""
+    for name, entry in file.entries.items():
+        if name not in names:
+            continue
+        for region, pin in entry.pins.items():
+            yield RegionalPin(
+                file=file.path.as_posix(), line=pin.mark.line, region=region, image=pin.reference
+            )
+
+
+def is_older(tag: str, other: str) -> bool:
+    """Return whether both tags are versions, and `tag` is the older one."""
+    version, other_version = _VERSION.match(tag), _VERSION.match(other)
+    if version is None or other_version is None:
+        return False
+    # A floating tag such as 17 is neither older nor newer than 17.2.
+    for number, other_number in zip(version[1].split("."), other_version[1].split("."), strict=False):
+        if int(number) != int(other_number):
+            return int(number) < int(other_number)
+    is_prerelease = version[2] not in ("", "-")
+    return is_prerelease and other_version[2] == ""
 
 
 def promoted_references(source: ImageFile, target: ImageFile) -> dict[str, str]:

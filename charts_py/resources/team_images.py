@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import text
@@ -13,6 +13,24 @@ from charts_py.contract.region import Region
 
 _BUILD: Final = re.compile(r"(:[^:/@]*)?(@.*)?$")
 """Matches the tag and the digest at the end of a reference. A registry's port is followed by a slash."""
+_CONTAINER_KEYS: Final = ("containers", "initContainers")
+
+
+def without_build(image: str) -> str:
+    """Return an image reference without its tag and its digest."""
+    return _BUILD.sub("", image, count=1)
+
+
+def container_images(value: Any, *, is_container: bool = False) -> Iterator[str]:
+    """Yield the image of each container in a manifest."""
+    if isinstance(value, list):
+        for entry in value:
+            yield from container_images(entry, is_container=is_container)
+    elif isinstance(value, dict) and is_container:
+        yield text(value, "image")
+    elif isinstance(value, dict):
+        for key, entry in value.items():
+            yield from container_images(entry, is_container=key in _CONTAINER_KEYS)
 
 
 def with_team_images(region: Region, manifest: Manifest) -> Manifest:
@@ -30,9 +48,8 @@ def _replace(value: Any, references: Mapping[str, str], *, is_container: bool) -
     if not isinstance(value, dict):
         return value
     if is_container:
-        reference = references.get(_BUILD.sub("", text(value, "image"), count=1))
+        reference = references.get(without_build(text(value, "image")))
         return value if reference is None else {**value, "image": reference}
     return {
-        key: _replace(entry, references, is_container=key in ("containers", "initContainers"))
-        for key, entry in value.items()
+        key: _replace(entry, references, is_container=key in _CONTAINER_KEYS) for key, entry in value.items()
     }

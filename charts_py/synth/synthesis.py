@@ -12,10 +12,10 @@ from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.fleet_schema import fleet_schema_text
-from charts_py.fleet.image_files import unused_image_warnings
 from charts_py.fleet.problem import Problem
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.fleet.warnings import (
+    gitlab_url_warnings,
     min_age_warnings,
     prometheus_volume_warnings,
     trust_warnings,
@@ -34,6 +34,7 @@ from charts_py.synth.model import PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.session import BuildSession
+from charts_py.synth.team_image_warnings import team_image_warnings
 from charts_py.validation.checks.waivers import expiry_warnings
 from charts_py.validation.finding import Finding
 from charts_py.validation.warning_summary import summary_lines, warning_lines
@@ -74,7 +75,6 @@ def run_pipeline(
         if _write_tree(request, progress, tree, outcome, reviewer):
             record_up_to_date(request.root)
         outcome.warnings += _fleet_warnings(request, sources, tree)
-        outcome.warnings += (problem.headline() for problem in unused_image_warnings(fleet, tree.units))
         fleet_files = [each.source.file for each in sources]
         outcome.warnings += image_warnings(
             find_images(_selected_files(tree, request.environment)), fleet_files
@@ -183,6 +183,8 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *min_age_warnings(sources, lambda region: store_facts(files(region))),
         *prometheus_volume_warnings(sources),
         *unknown_chart_warnings(sources, tree.charts),
+        *gitlab_url_warnings(sources),
+        *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
     lines = [problem.headline() for problem in problems]
     for source in sources:

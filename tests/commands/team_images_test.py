@@ -67,6 +67,13 @@ def test_container_gets_the_listed_image_of_its_namespace(fleet, image, namespac
         ),
         (PRODUCTION, "web: {image: web}\n", "production.yaml:1:14: web.image: expected REPOSITORY:TAG"),
         (PRODUCTION, "web: {image: 'web:1@sha256:12'}\n", "64 hexadecimal digits"),
+        (PRODUCTION, "web: {image: 'web:1', regions: [west]}\n", "web.regions: expected entries of the form"),
+        (PRODUCTION, "web: {image: 'web:1', regions: {west: 'web:2'}}\n", "web.regions.west: expected the"),
+        (
+            PRODUCTION,
+            "web: {image: 'web:1', regions: {production-2: {image: 'web:2'}}}\n",
+            "has no region with this name, so the pin would be ignored; did you mean production-1?",
+        ),
         (PRODUCTION, "# Nothing yet.\n", "the file lists no image"),
         (PRODUCTION, "- web\n", "expected entries of the form"),
         ("fleet/images/shop/prodution.yaml", "", "did you mean production.yaml?"),
@@ -140,6 +147,102 @@ def test_refused_promotion_changes_nothing(fleet, arguments, message):
     assert {path: path.read_bytes() for path in before} == before
 
 
+@pytest.mark.parametrize(
+    ("current", "promoted", "is_older"),
+    [
+        ("3.0.0", "2.0.0", True),
+        ("v1.10.0-alpine", "v1.9.3-alpine", True),
+        ("2026.10.1", "2026.9.4", True),
+        ("2.0.0", "2.0.0-rc.1", True),
+        ("2.0.0-rc.1", "2.0.0", False),
+        ("1.9.3", "1.10.0", False),
+        ("17.2", "17", False),
+        ("9a1c2e4", "1b2c3d4", False),
+        ("9812345", "1234567", False),
+    ],
+)
+def test_promotion_warns_only_about_an_older_version(fleet, current, promoted, is_older):
+    write(fleet, STAGING, f"web: {{image: 'web:{promoted}'}}\n")
+    write(fleet, PRODUCTION, f"web: {{image: 'web:{current}'}}\n")
+    result = novacron(fleet, "release", "--from", "staging", "--namespace", "shop")
+    assert (result.returncode, read(fleet, PRODUCTION)) == (0, read(fleet, STAGING))
+    assert ("web.image moves to an older version" in result.stderr) is is_older
+
+
+def test_release_of_an_older_novacron_warns_for_each_newer_environment(fleet):
+    (warning,) = novacron(fleet, "release", "3.0.1").stderr.splitlines()
+    assert "staging.yaml: version moves to an older version (3.1.0 -> 3.0.1)" in warning
+
+
+def pinned(tag, pin, region="west"):
+    return f"web:\n  image: {WEB}:{tag}\n  regions:\n    {region}:\n      image: {WEB}:{pin}\n"
+
+
+def deployment(image):
+    web = workload("web", f"containers: [{{name: web, image: '{image}'}}]")
+    web["spec"]["selector"] = {"matchLabels": {"app": "web"}}
+    return web
+
+
+@pytest.fixture
+def two_regions(fleet):
+    """A fleet without the runtime, whose production has the regions east and west."""
+    for name, regions in (("staging", "{name: test}"), ("production", "{name: east}, {name: west}")):
+        write(fleet, f"fleet/{name}.yaml", f"environment: {name}\nruntime: false\nregions: [{regions}]\n")
+        (fleet.root / f"fleet/images/search/{name}.yaml").unlink()
+    write(
+        fleet, "fleet/manifests/_all/shop.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}"
+    )
+    write(fleet, "fleet/manifests/_all/web.yaml", yaml.dump(deployment(WEB)))
+    write(fleet, ".gitignore", "/.novacron/\n")
+    git(fleet.root, "init", "-qb", "main")
+    return fleet
+
+
+def test_promotion_leaves_a_pin_in_place_and_names_it(two_regions):
+    write(two_regions, STAGING, pinned("1.6.0", "1.7.0", region="test"))
+    write(two_regions, PRODUCTION, pinned("1.5.0", "1.5.1"))
+    result = novacron(two_regions, "release", "--from", "staging")
+    assert f"production.yaml:5: region west stays pinned to {WEB}:1.5.1" in result.stdout
+    assert f"region test is pinned to {WEB}:1.7.0, and pins are not promoted" in result.stderr
+    assert read(two_regions, PRODUCTION) == pinned("1.6.0", "1.5.1")
+    east, west = (region.team_images["shop"] for region in read_fleet(two_regions.root / "fleet")[0].regions)
+    assert (east[WEB], west[WEB], west["web"]) == (f"{WEB}:1.6.0", f"{WEB}:1.5.1", f"{WEB}:1.5.1")
+    again = json.loads(novacron_output(two_regions, "release", "--from", "staging", "--json"))
+    assert (again["changes"], [pin["region"] for pin in again["pins"]]) == ([], ["west"])
+
+
+@pytest.mark.slow
+def test_report_names_the_version_of_each_region(two_regions):
+    write(two_regions, PRODUCTION, pinned("1.4.2", "1.4.2"))
+    commit(two_regions)
+    write(two_regions, PRODUCTION, pinned("1.4.2", "1.4.3"))
+    (hotfix,) = verdicts(two_regions)
+    assert hotfix["clusters"] == ["production/west"]
+    assert hotfix["causes"] == [f"{PRODUCTION}:5:14: web.regions.west.image"]
+    commit(two_regions)
+
+    write(two_regions, PRODUCTION, pinned("1.5.0", "1.4.3"))
+    assert "fleet/images" not in novacron_output(two_regions, "synth")
+    report = novacron_output(two_regions, "diff")
+    assert f"image {WEB}: 1.4.2 -> 1.5.0 in production/east\n" in report
+    assert f"Deployment.apps shop/web keeps {WEB}:1.4.3 in production/west." in report
+    assert "staging/test" not in report
+
+
+@pytest.mark.slow
+def test_synth_warns_about_a_discarded_tag_and_about_a_patched_image(two_regions):
+    write(two_regions, "fleet/manifests/_all/web.yaml", yaml.dump(deployment(f"{WEB}:1.5.0")))
+    containers = f"[{{name: web, image: '{WEB}:1.4.3'}}]"
+    patch = f"{{Deployment/shop/web: {{spec: {{template: {{spec: {{containers: {containers}}}}}}}}}}}"
+    two_regions.change("fleet/production.yaml", "{name: west}", f"{{name: west, patches: {patch}}}")
+    lines = novacron_output(two_regions, "synth").splitlines()
+    discarded, patched = (line for line in lines if "fleet/images" in line)
+    assert f"production.yaml:2:10: web.image: this overrides {WEB}:1.5.0 in " in discarded
+    assert "fleet/manifests/_all/web.yaml:1." in discarded
+    assert f"shop/web runs {WEB}:1.4.3 in production/west" in patched
+
+
 def verdicts(repository):
     novacron_output(repository, "synth")
     return json.loads(novacron_output(repository, "diff", "--json"))["verdicts"]
@@ -147,8 +250,7 @@ def verdicts(repository):
 
 @pytest.mark.slow
 def test_diff_names_the_entry_and_notes_an_image_that_skips_staging(fleet):
-    web = workload("web", f"containers: [{{name: web, image: '{WEB}'}}]")
-    web["spec"]["selector"] = {"matchLabels": {"app": "web"}}
+    web = deployment(WEB)
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}
     write(fleet, "fleet/manifests/_all/web.yaml", yaml.dump_all([namespace, web]))
     write(fleet, ".gitignore", "/.novacron/\n")
