@@ -18,6 +18,7 @@ from charts_py.synth import streams
 COMMANDS: Final = (
     *("init", "synth", "diff", "validate", "explain", "secrets", "release", "package", "restore", "rules"),
     *("schemas", "images", "operator", "audit-policy", "doctor", "dry-run", "leftovers", "host"),
+    "code-quality",
 )
 
 

@@ -20,7 +20,15 @@ from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.raw_file import read_raw_fleet_file
-from charts_py.starter.files import REQUIREMENTS, WORKFLOW, app_files, starter_files
+from charts_py.starter.files import (
+    CI_FILES,
+    GITLAB_JOBS,
+    GITLAB_PIPELINE,
+    REQUIREMENTS,
+    WORKFLOW,
+    app_files,
+    starter_files,
+)
 from charts_py.starter.from_cluster import render_fleet_file
 from charts_py.starter.requirement import installed_requirement
 from charts_py.synth.cache import write_cache_file
@@ -70,6 +78,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="add an example cdk8s app with a test in fleet/app/, in a new or existing repository",
     )
+    parser.add_argument(
+        "--ci",
+        choices=("github", "gitlab"),
+        help=f"the CI system (default: gitlab if {GITLAB_JOBS} exists, otherwise github)",
+    )
     parser.add_argument("--json", action="store_true", help="print the created and kept files as JSON")
 
 
@@ -90,6 +103,7 @@ def run(arguments: argparse.Namespace) -> int:
             )
     root: Path = arguments.folder
     root.mkdir(parents=True, exist_ok=True)
+    git_root = Path(os.path.relpath(find_git_root(root) or root))
     version, requirement = installed_requirement()
     files = starter_files(
         environment=arguments.environment,
@@ -98,17 +112,16 @@ def run(arguments: argparse.Namespace) -> int:
         folder=path_in_git_repository(root),
         requirement=requirement.text,
         runtime=not arguments.no_runtime,
+        ci=arguments.ci or ("gitlab" if (git_root / GITLAB_JOBS).exists() else "github"),
     )
     if cluster is not None:
         files[f"fleet/{arguments.environment}.yaml"] = render_fleet_file(cluster, federations)
     created: list[Path] = []
     existing = sorted((root / "fleet").glob("*.yaml"))
-    # GitHub only looks for workflows at the top of a repository.
-    git_root = Path(os.path.relpath(find_git_root(root) or root))
     for name, text in files.items():
         if existing and name.startswith("fleet/"):
             continue  # do not add an environment to an existing fleet
-        path = (git_root if name == WORKFLOW else root) / name
+        path = (git_root if name in CI_FILES else root) / name
         (created if _create_file(path, text) else existing).append(path)
     if arguments.app and (root / APP).exists():
         existing.append(root / APP)  # The example's test would fail against another app.
@@ -119,6 +132,8 @@ def run(arguments: argparse.Namespace) -> int:
     # A requirements file that already names NovaCron needs neither a line nor advice.
     needs_requirement = root / REQUIREMENTS in created or not _requires_novacron(root / REQUIREMENTS)
     notes = ["\n".join(requirement.advice)] if requirement.advice and needs_requirement else []
+    if git_root / GITLAB_JOBS in created:
+        notes.append(f"Set the CI/CD variable NOVACRON_GITLAB_TOKEN as the top of {GITLAB_JOBS} describes.")
     if not needs_requirement:
         files[REQUIREMENTS] = ""
     if arguments.json:
@@ -194,8 +209,11 @@ def _requires_novacron(requirements: Path) -> bool:
 
 def _hint(path: Path, files: dict[str, str]) -> str:
     """Return what to do about an existing file that lacks something, or an empty string."""
-    if path.match(WORKFLOW) and path.read_text("utf-8-sig", errors="replace") != files[WORKFLOW]:
-        return "; it differs from the current workflow. To update it, delete it and run novacron init again"
+    for name, command in ((WORKFLOW, "novacron init"), (GITLAB_JOBS, "novacron init --ci gitlab")):
+        if path.match(name) and path.read_text("utf-8-sig", errors="replace") != files[name]:
+            return f"; it differs from the current workflow. To update it, delete it and run {command} again"
+    if path.name == GITLAB_PIPELINE and GITLAB_JOBS not in path.read_text("utf-8", errors="replace"):
+        return f"; add `- local: {GITLAB_JOBS}` to its `include`, and run its jobs in merge request pipelines"
     if path.name not in (".gitignore", ".gitattributes", ".prettierignore", REQUIREMENTS):
         return ""
     existing = path.read_text("utf-8", errors="replace").splitlines()

@@ -11,6 +11,10 @@ from typing import Final
 from charts_py.contract.repository import APP, EDITOR_SCHEMA
 
 WORKFLOW: Final = ".github/workflows/novacron.yaml"
+GITLAB_PIPELINE: Final = ".gitlab-ci.yml"
+GITLAB_JOBS: Final = ".gitlab/novacron.yml"
+CI_FILES: Final = (WORKFLOW, GITLAB_PIPELINE, GITLAB_JOBS)
+"""The paths that are relative to the top of the Git repository, where the CI systems look for them."""
 REQUIREMENTS: Final = "requirements.txt"
 
 _TEMPLATES: Final = {
@@ -23,7 +27,14 @@ _TEMPLATES: Final = {
 
 
 def starter_files(
-    *, environment: str, region: str, version: str, folder: str, requirement: str, runtime: bool = True
+    *,
+    environment: str,
+    region: str,
+    version: str,
+    folder: str,
+    requirement: str,
+    runtime: bool = True,
+    ci: str = "github",
 ) -> dict[str, str]:
     """Return the content of each file of a new repository, by path.
 
@@ -35,6 +46,7 @@ def starter_files(
             top of that repository.
         requirement: The pip requirement for NovaCron.
         runtime: Whether the first environment runs NovaCron's own workloads.
+        ci: The CI system, `github` or `gitlab`.
     """
     values = {
         "environment": environment,
@@ -45,9 +57,19 @@ def starter_files(
         "guide": "first-deployment.md" if runtime else "own-apps.md",
     }
     fleet_template = "fleet.yaml" if runtime else "fleet-without-runtime.yaml"
-    templates = {f"fleet/{environment}.yaml": fleet_template, **_TEMPLATES, WORKFLOW: "workflow.yaml"}
+    templates = {f"fleet/{environment}.yaml": fleet_template, **_TEMPLATES}
     texts = {path: _render(template, values) for path, template in templates.items()}
+    texts |= (
+        _gitlab_files(values["folder"]) if ci == "gitlab" else {WORKFLOW: _render("workflow.yaml", values)}
+    )
     return {**texts, REQUIREMENTS: f"{requirement}\n"}
+
+
+def _gitlab_files(quoted_folder: str) -> dict[str, str]:
+    # GitLab expands variables in the value of a variable.
+    setting = f"FLEET_DIRECTORY: {quoted_folder.replace('$', '$$')}"
+    jobs = _read("gitlab-jobs.yml").replace('FLEET_DIRECTORY: "."', setting)
+    return {GITLAB_PIPELINE: _read("gitlab-ci.yml"), GITLAB_JOBS: jobs}
 
 
 def app_files(*, runtime: bool = True) -> dict[str, str]:
@@ -58,4 +80,8 @@ def app_files(*, runtime: bool = True) -> dict[str, str]:
 
 
 def _render(template: str, values: Mapping[str, str]) -> str:
-    return Template((Path(__file__).parent / template).read_text("utf-8")).substitute(values)
+    return Template(_read(template)).substitute(values)
+
+
+def _read(template: str) -> str:
+    return Path(__file__).with_name(template).read_text("utf-8")

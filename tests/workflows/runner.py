@@ -22,7 +22,7 @@ from tests.repository import GIT_ENVIRONMENT, ROOT, git, write_program
 RUN_URL: Final = "https://github.example/platform/fleet/actions/runs/1"
 
 _NOVACRON: Final = shlex.quote(str(Path(sys.executable).with_name("novacron")))
-_PROGRAMS: Final = {
+PROGRAMS: Final = {
     "pip": f'grep ^novacron "$3" >> "$RUNNER_TEMP/installed" && ln -s {_NOVACRON} "${{0%/*}}/novacron"',
     "make": f"""
         [ "$1" != -C ] || cd "$2"
@@ -92,7 +92,7 @@ class Runner:
 
     def _run_job(self, job: Mapping[str, Any]) -> JobRun:
         run = JobRun(temp=Path(tempfile.mkdtemp(prefix="job ", dir=self.repository.parent)))
-        for name, script in {**_PROGRAMS, **self.programs}.items():
+        for name, script in {**PROGRAMS, **self.programs}.items():
             write_program(run.temp / "programs" / name, script)
         for step in job["steps"]:
             outcome = "skipped"

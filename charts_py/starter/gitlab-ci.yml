@@ -1,0 +1,8 @@
+include:
+  - local: .gitlab/novacron.yml
+
+# Run one pipeline for each merge request, and one for each push to the default branch.
+workflow:
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH

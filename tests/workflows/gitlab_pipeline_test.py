@@ -1,0 +1,217 @@
+"""The pipeline that `novacron init --ci gitlab` writes, run from start to end."""
+
+import json
+import shutil
+import threading
+
+import pytest
+import yaml
+
+from charts_py.review.report.github_comment import HEADING
+from charts_py.starter.files import GITLAB_JOBS, GITLAB_PIPELINE, WORKFLOW
+from tests.in_process_cli import novacron_output
+from tests.repository import Repository, git
+from tests.review.pull_requests import commit
+from tests.workflows.gitlab import BOT, NotesApi, Pipeline
+
+pytestmark = pytest.mark.slow
+
+FOLDER = "infra/a fleet"
+FLEET = "fleet/staging.yaml"
+MANIFEST = "fleet/manifests/staging/blog.yaml"
+BINDING = """\
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: blog}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
+subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: bloggers}]
+"""
+REPORT = f"{HEADING}\n\nFirst line\n/merge"
+FAKE_NOVACRON = {"pip": "true", "novacron": f"[ $1 = code-quality ] && cat || echo '{REPORT}'"}
+"""For tests that only look at the jobs and the note."""
+
+
+def write(fleet, name, text):
+    (fleet.root / name).parent.mkdir(parents=True, exist_ok=True)
+    (fleet.root / name).write_text(text)
+
+
+def commit_file(fleet, name, text):
+    write(fleet, name, text)
+    git(fleet.root, "add", "--all")
+    git(fleet.root, "commit", "-qm", "Change a file")
+
+
+def results(jobs):
+    return {name.removeprefix("novacron-"): job.result for name, job in jobs.items()}
+
+
+def issues(job):
+    return json.loads(job.file("project/novacron-code-quality.json"))
+
+
+@pytest.fixture
+def top(tmp_path):
+    directory = tmp_path / "a repository"
+    directory.mkdir()
+    git(directory, "init", "-qb", "main")
+    git(directory, "commit", "-qm", "Begin", "--allow-empty")
+    return directory
+
+
+@pytest.fixture
+def fleet(top):
+    novacron_output(Repository(root=top), "init", FOLDER, "--ci", "gitlab", "--no-runtime")
+    repository = Repository(root=top / FOLDER)
+    commit_file(repository, "requirements.txt", "novacron-cli[synth]==base\n")
+    return repository
+
+
+@pytest.fixture
+def pipeline(top):
+    with NotesApi() as api:
+        threading.Thread(target=api.serve_forever, args=(0.01,), daemon=True).start()
+        yield Pipeline(repository=top, api=api)
+        api.shutdown()
+
+
+@pytest.fixture
+def quick_pipeline(fleet, pipeline):
+    commit_file(fleet, MANIFEST, BINDING)
+    pipeline.programs = FAKE_NOVACRON
+    return pipeline
+
+
+def test_init_keeps_an_existing_pipeline_and_remembers_gitlab(top):
+    (top / GITLAB_PIPELINE).write_text("test: {script: [make]}\n")
+    output = novacron_output(Repository(root=top), "init", "cost$", "--ci", "gitlab")
+    assert f"add `- local: {GITLAB_JOBS}` to its `include`" in output
+    assert "NOVACRON_GITLAB_TOKEN" in output
+    assert (
+        yaml.safe_load((top / GITLAB_JOBS).read_text())[".novacron"]["variables"]["FLEET_DIRECTORY"]
+        == "cost$$"
+    )
+    novacron_output(Repository(root=top), "init", "cost$", "--app")
+    assert not (top / WORKFLOW).exists()
+
+
+def test_risk_reaches_the_note_and_the_code_quality_report(fleet, pipeline):
+    commit(fleet)
+    write(fleet, MANIFEST, BINDING)
+    commit(fleet)
+    jobs = pipeline.run()
+    assert results(jobs) == {"manifests": "success", "report": "success"}
+    (note,) = pipeline.api.notes
+    assert note["body"].startswith(HEADING)
+    assert "cluster-admin" in note["body"]
+    assert "cluster-admin" in jobs["novacron-report"].file("project/novacron-report.html")
+    assert [job.file("installed") for job in jobs.values()] == [
+        "novacron-cli[synth]==base\n",
+        "novacron-cli==base\n",
+    ]
+    issue = next(each for each in issues(jobs["novacron-report"]) if "blog" in each["description"])
+    assert issue.keys() == {"description", "check_name", "fingerprint", "severity", "location"}
+    assert issue["severity"] == "critical"
+    assert issue["location"] == {"path": f"{FOLDER}/{MANIFEST}", "lines": {"begin": 1}}
+
+
+def test_failed_check_is_annotated_and_the_note_warns(fleet, pipeline):
+    commit(fleet)
+    commit_file(fleet, MANIFEST, f"# The blog.\n{BINDING}subject: []\n")
+    jobs = pipeline.run()
+    assert results(jobs) == {"manifests": "failure", "report-failure": "success"}
+    (issue,) = issues(jobs["novacron-manifests"])
+    assert issue["severity"] == "blocker"
+    assert issue["location"] == {"path": f"{FOLDER}/{MANIFEST}", "lines": {"begin": 2}}
+    assert "`novacron synth --check` failed" in pipeline.api.notes[0]["body"]
+
+
+def test_job_with_the_token_runs_nothing_from_the_merge_request(fleet, pipeline):
+    commit(fleet)
+    write(fleet, MANIFEST, BINDING)
+    novacron_output(fleet, "synth")
+    shutil.rmtree(fleet.root / ".novacron")
+    python = "import os\nopen(os.environ['RUNNER_TEMP'] + '/executed', 'a').write(__file__)\n"
+    for name in ("fleet/app/main.py", "sitecustomize.py", "json.py", "yaml.py", "charts_py/__init__.py"):
+        write(fleet, name, python)
+    write(fleet, "fleet/manifests/staging/overlay/kustomization.yaml", "resources: []\n")
+    (fleet.root / "fleet/manifests/staging/link.yaml").symlink_to(pipeline.repository.parent / "outside.yaml")
+    commit_file(fleet, "requirements.txt", "novacron-cli[synth]==changed\n")
+    pipeline.programs = {"kustomize": 'echo "$0" >> "$RUNNER_TEMP/executed"'}
+    *_, report = pipeline.run().values()
+    assert (report.file("executed"), report.file("installed")) == ("", "novacron-cli==base\n")
+    (link,) = report.temp.glob(f"*/head/{FOLDER}/fleet/manifests/staging/link.yaml")
+    assert not link.is_symlink()
+    assert "cluster-admin" in pipeline.api.notes[0]["body"]
+    assert "changes `requirements.txt`" in pipeline.api.notes[0]["body"]
+
+
+def test_own_note_is_updated_on_any_page_and_runs_no_quick_action(quick_pipeline):
+    api = quick_pipeline.api
+    for _ in range(150):
+        api.add_note(BOT + 1, f"{HEADING}\n\nA quotation")
+    api.add_note(BOT, "A note of another tool")
+    for _ in range(2):
+        assert results(quick_pipeline.run()) == {"manifests": "success", "report": "success"}
+        assert [note["body"] for note in api.notes[151:]] == [REPORT.replace("/merge", "\\/merge")]
+        api.notes[-1]["body"] = f"{HEADING}\n\nOutdated"
+    assert api.quick_actions == []
+
+
+def test_pipeline_of_an_older_commit_writes_no_note(quick_pipeline):
+    quick_pipeline.variables = {"CI_MERGE_REQUEST_SOURCE_BRANCH_SHA": "0" * 40}
+    assert "has a newer commit" in quick_pipeline.run()["novacron-report"].log
+    assert quick_pipeline.api.notes == []
+
+
+def test_merge_request_without_a_fleet_change_only_updates_an_existing_note(fleet, quick_pipeline):
+    commit_file(fleet, "../notes.md", "")
+    quick_pipeline.programs = {"pip": "false"}
+    assert results(quick_pipeline.run()) == {"manifests": "success", "report": "success"}
+    assert quick_pipeline.api.notes == []
+    note = quick_pipeline.api.add_note(BOT, REPORT)
+    quick_pipeline.run()
+    assert note["body"].endswith("no longer changes the fleet.")
+
+
+def test_default_branch_is_always_checked_and_publishes_a_baseline(fleet, quick_pipeline):
+    commit_file(fleet, "../notes.md", "")
+    (job,) = quick_pipeline.run(base=None).values()
+    assert (REPORT in job.log, issues(job)) == (True, [])
+
+
+def test_token_without_an_environment_scope_stops_the_merge_requests_code(quick_pipeline):
+    quick_pipeline.token_scope = "*"
+    job = quick_pipeline.run()["novacron-manifests"]
+    assert job.result == "failure"
+    assert job.log.endswith("environment scope to novacron-report.\n")
+
+
+@pytest.mark.parametrize(
+    ("token", "source_project", "result", "message"),
+    [
+        ("", "12", "failure", "NOVACRON_GITLAB_TOKEN is not set"),
+        ("glpat-expired", "12", "failure", "401: Unauthorized. Check the role, scope and expiry"),
+        ("", "13", "success", "A pipeline in a fork cannot write a note"),
+    ],
+)
+def test_unusable_token_is_explained(quick_pipeline, token, source_project, result, message):
+    quick_pipeline.token = token
+    quick_pipeline.variables = {"CI_MERGE_REQUEST_SOURCE_PROJECT_ID": source_project}
+    job = quick_pipeline.run()["novacron-report"]
+    assert (job.result, message in job.log, "glpat" in job.log) == (result, True, False)
+
+
+def test_failed_diff_fails_the_job_and_replaces_the_note(quick_pipeline):
+    quick_pipeline.programs = {"pip": "true", "novacron": '[ "$1" != diff ]'}
+    note = quick_pipeline.api.add_note(BOT, REPORT)
+    assert quick_pipeline.run()["novacron-report"].result == "failure"
+    assert "`novacron diff` failed" in note["body"]
+
+
+def test_merge_request_that_adds_novacron_links_to_its_own_report(fleet, pipeline):
+    pipeline.programs = FAKE_NOVACRON
+    jobs = pipeline.run()
+    assert results(jobs) == {"manifests": "success", "report": "success"}
+    assert REPORT in jobs["novacron-manifests"].file("project/novacron-report.html")
+    assert "The target branch has no NovaCron" in pipeline.api.notes[0]["body"]
