@@ -183,7 +183,7 @@ def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> Ima
     elif root is not None:
         for name, child in root.entries.items():
             if entry := _parse_entry(source, (name,), child.node, problems):
-                pins = _parse_pins(source, name, child.node, problems)
+                pins = _parse_pins(source, str(name), child.node, problems)
                 entries[str(name)] = replace(entry, pins=pins)
     return ImageFile(path=path, entries=entries)
 
