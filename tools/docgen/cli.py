@@ -11,8 +11,9 @@ import os
 import re
 import tempfile
 import textwrap
-from collections.abc import Iterator
-from typing import Final
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from typing import Final, NamedTuple
 from unittest.mock import patch
 
 from charts_py import cli as novacron
@@ -21,10 +22,13 @@ from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
 NovaCron installs three commands. This page has the same content as their `--help`. Every command also accepts
-`--help` and `--version`.
+`--help` and `--version`. Options and exit codes that several commands share are described once.
 """
 
 _OPTION: Final = re.compile(r"(`[^`]+`)|(?<![\w-])(--[a-z][a-z0-9-]*[a-z0-9])")
+_MIN_SHARING_COMMANDS: Final = 3
+
+_Row = tuple[str, str]
 
 
 def parsers() -> list[argparse.ArgumentParser]:
@@ -46,39 +50,95 @@ def page() -> str:
     )
 
 
-def command(parser: argparse.ArgumentParser, name: str, parent_exit_codes: str = "") -> Iterator[str]:
-    """Yield the section of a command, followed by the sections of its subcommands."""
-    is_program = " " not in name
-    yield f"{'##' if is_program else '###'} `{name}`"
+class _Shared(NamedTuple):
+    """The table rows that several commands of a program have in common."""
+
+    options: list[_Row]
+    exit_codes: list[_Row]
+
+
+def command(parser: argparse.ArgumentParser, program: str) -> Iterator[str]:
+    """Yield the section of a program, followed by the sections of its commands."""
+    commands = list(_descendants(parser, program))
+    own_codes = _exit_codes(parser)
+    common_codes = _common_rows(_exit_codes(each) for _, each in commands)
+    shared = _Shared(
+        options=_common_rows(_argument_rows(each, name) for name, each in commands),
+        exit_codes=own_codes or common_codes,
+    )
+    yield f"## `{program}`"
+    yield from _usage_blocks(parser, program, _argument_rows(parser, program))
+    yield from _examples(parser)
+    if shared.options:
+        yield markdown.table(("Shared option", "Description"), shared.options)
+    if shared.exit_codes:
+        yield markdown.table(("Shared exit code", "Meaning"), shared.exit_codes)
+    for name, subparser in commands:
+        yield from _command_section(subparser, name, shared)
+
+
+def _command_section(parser: argparse.ArgumentParser, name: str, shared: _Shared) -> Iterator[str]:
+    anchor = name.partition(" ")[0]
+    arguments, codes = _argument_rows(parser, name), _exit_codes(parser)
+    yield f"### `{name}`"
+    yield from _usage_blocks(parser, name, [row for row in arguments if row not in shared.options])
+    if labels := [label for label, text in arguments if (label, text) in shared.options]:
+        yield f"[Shared options](#{anchor}): {', '.join(labels)}."
+    yield from _examples(parser)
+    if own_codes := [row for row in codes if row not in shared.exit_codes]:
+        yield markdown.table(("Exit code", "Meaning"), own_codes)
+    if f"see {anchor} --help" in (parser.epilog or ""):
+        numbers = [code for code, _ in shared.exit_codes if code not in dict(own_codes)]
+    else:
+        numbers = [code for code, meaning in codes if (code, meaning) in shared.exit_codes]
+    if numbers:
+        yield f"[Shared exit codes](#{anchor}): {', '.join(numbers)}."
+
+
+def _usage_blocks(parser: argparse.ArgumentParser, name: str, arguments: list[_Row]) -> Iterator[str]:
     yield _description(parser.description or "")
     yield markdown.code_block("text", [" ".join((name, *_synopsis(parser)))])
-    if arguments := [(_label(each), _argument_help(each, name)) for each in _arguments(parser)]:
+    if arguments:
         yield markdown.table(("Argument", "Description"), arguments)
-    subcommands = list(_subcommands(parser))
+    subcommands = [
+        (_link(f"{name} {names[0]}") + _aliases(names), _help(summary))
+        for names, summary, _ in _subcommands(parser)
+    ]
     if subcommands:
-        rows = (
-            (_link(f"{name} {names[0]}") + _aliases(names), _help(summary))
-            for names, summary, _ in subcommands
-        )
-        yield markdown.table(("Command", "Description"), rows)
-    epilog = _epilog(parser.epilog or "")
-    exit_codes = epilog.pop("exit codes", "")
-    for title, body in epilog.items():
-        yield f"{title.capitalize()}:"
-        yield markdown.code_block("bash" if title.startswith("example") else "text", body.splitlines())
-    program = name.partition(" ")[0]
-    codes = re.findall(r"^(\d+) +(.*(?:\n .*)*)", exit_codes, re.MULTILINE)
-    if f"see {program} --help" in exit_codes:
-        own_codes = [(code, _help(meaning)) for code, meaning in codes if code == "1"]
-        if own_codes:
-            yield markdown.table(("Exit code", "Meaning"), own_codes)
-        yield f"For the {'other ' if own_codes else ''}exit codes, see {_link(program)}."
-    elif exit_codes and exit_codes != parent_exit_codes:
-        yield markdown.table(("Exit code", "Meaning"), ((code, _help(meaning)) for code, meaning in codes))
-    elif exit_codes:
-        yield f"The exit codes are the same as for {_link(name.rpartition(' ')[0])}."
-    for names, _, subparser in subcommands:
-        yield from command(subparser, f"{name} {names[0]}", exit_codes)
+        yield markdown.table(("Command", "Description"), subcommands)
+
+
+def _examples(parser: argparse.ArgumentParser) -> Iterator[str]:
+    for title, body in _epilog(parser.epilog or "").items():
+        if title != "exit codes":
+            yield f"{title.capitalize()}:"
+            yield markdown.code_block("bash" if title.startswith("example") else "text", body.splitlines())
+
+
+def _exit_codes(parser: argparse.ArgumentParser) -> list[_Row]:
+    section = _epilog(parser.epilog or "").get("exit codes", "")
+    codes = re.findall(r"^(\d+) +(.*(?:\n .*)*)", section, re.MULTILINE)
+    return [(code, _help(meaning)) for code, meaning in codes]
+
+
+def _argument_rows(parser: argparse.ArgumentParser, name: str) -> list[_Row]:
+    return [(_label(each), _argument_help(each, name)) for each in _arguments(parser)]
+
+
+def _common_rows(tables: Iterable[list[_Row]]) -> list[_Row]:
+    """Return the rows that several tables have. A label keeps only its most frequent description."""
+    counts = Counter(row for table in tables for row in table)
+    common: dict[str, str] = {}
+    for (label, text), count in counts.most_common():
+        if count >= _MIN_SHARING_COMMANDS and (label.startswith("`-") or label.isdecimal()):
+            common.setdefault(label, text)
+    return sorted(common.items(), key=lambda row: row[0].zfill(3))
+
+
+def _descendants(parser: argparse.ArgumentParser, name: str) -> Iterator[tuple[str, argparse.ArgumentParser]]:
+    for names, _, subparser in _subcommands(parser):
+        yield f"{name} {names[0]}", subparser
+        yield from _descendants(subparser, f"{name} {names[0]}")
 
 
 def _subcommands(parser: argparse.ArgumentParser) -> Iterator[tuple[list[str], str, argparse.ArgumentParser]]:

@@ -22,3 +22,15 @@ def test_command_documents_arguments_aliases_example_and_exit_codes():
     assert "```bash\ntool copy a\n```" in page
     assert "| 4 | Disk full. |" in page
     assert "--version" not in page
+
+
+def test_option_is_shared_only_by_the_commands_in_which_it_means_the_same():
+    parser = CommandParser(prog="tool", description="A tool.")
+    commands = parser.add_subparsers(required=True)
+    for name, meaning in (("a", "print JSON"), ("b", "print JSON"), ("c", "print JSON"), ("d", "read JSON")):
+        subparser = commands.add_parser(name, help=name, example=f"tool {name}")
+        subparser.add_argument("--json", action="store_true", help=meaning)
+    program, *sections = "\n".join(command(parser, "tool")).split("### ")
+    assert "| `--json` | Print JSON. |" in program
+    assert ["[Shared options](#tool): `--json`." in section for section in sections] == [True] * 3 + [False]
+    assert "| `--json` | Read JSON. |" in sections[-1]
