@@ -23,6 +23,7 @@ from tests.e2e.existing_cluster import ExistingCluster, UnusableClusterError, ru
 from tests.e2e.existing_cluster_scenario import run_with_kubeconfig
 from tests.e2e.federation_scenario import run_federation
 from tests.e2e.helm_scenario import run_helm
+from tests.e2e.history.bad_days import CASES, run_bad_days
 from tests.e2e.history.scenario import DEFAULT_SEEDS, run_history
 from tests.e2e.history.upgrade_scenario import run_upgrade
 from tests.e2e.operator_scenario import run_operator
@@ -52,9 +53,14 @@ SCENARIOS: Final = {
     "app": (run_app,),
     "history": (run_history,),
     "upgrade": (run_upgrade,),
+    "bad-days": (run_bad_days,),
     "review": (run_review, run_region_rename),
 }
-"""Scenarios by `--only` value. The last entry runs only on request, because `regions` covers most of it."""
+"""Scenarios by `--only` value."""
+ON_REQUEST: Final = ("bad-days", "review")
+"""The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
+WITH_OWN_FLEETS: Final = ("history", "upgrade", "bad-days")
+"""The scenarios that do not use this repository's fleet."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -74,23 +80,30 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--only", choices=SCENARIOS, help="run only this scenario")
     parser.add_argument("--seed", type=int, action="append", help="seed of a random history; repeatable")
     parser.add_argument("--commits", type=int, default=8, help="commits per history (default: %(default)s)")
+    parser.add_argument("--case", choices=CASES, action="append", help="history of bad-days; repeatable")
     parser.add_argument("--crds", metavar="DIR", help="directory of upstream CRDs (or NOVACRON_CRDS)")
     parser.add_argument("--keep", action="store_true", help="keep the logs and kubeconfigs")
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
             toolchain = find_toolchain("e2e")
-            trees = read_regions((options.tree or runnable_fleet(Path(directory)).root) / "generated")
-            selected = [tree for tree in trees if not options.region or tree.name in options.region]
-            if not selected:
-                names = ", ".join(tree.name for tree in trees) or "none"
-                raise LookupError(f"no such region; available regions: {names}")
+            needs_trees = options.only not in WITH_OWN_FLEETS or os.environ.get("KUBECONFIG")
+            selected = _selected_trees(options, Path(directory)) if needs_trees else []
             mirror = mirror_directory(options.crds)
             run = partial(_run, toolchain=toolchain, mirror=mirror, trees=selected, options=options)
             return run_suite(run, toolchain.versions, keep=options.keep)
         except (MissingToolError, UnusableClusterError, LookupError, OSError, RuntimeError) as error:
             print(f"error: {error}", file=sys.stderr)
             return 2
+
+
+def _selected_trees(options: argparse.Namespace, directory: Path) -> list[RegionTree]:
+    trees = read_regions((options.tree or runnable_fleet(directory).root) / "generated")
+    selected = [tree for tree in trees if not options.region or tree.name in options.region]
+    if not selected:
+        names = ", ".join(tree.name for tree in trees) or "none"
+        raise LookupError(f"no such region; available regions: {names}")
+    return selected
 
 
 def _run(
@@ -116,11 +129,12 @@ def _run(
         trees=trees,
         seeds=options.seed or DEFAULT_SEEDS,
         commits=options.commits,
+        cases=options.case or (),
     )
     if options.region and options.only in (None, "regions"):
         run_regions(suite, report)
         return
-    for name in [options.only] if options.only else list(SCENARIOS)[:-1]:
+    for name in [options.only] if options.only else [name for name in SCENARIOS if name not in ON_REQUEST]:
         for scenario in SCENARIOS[name]:
             scenario(suite, report)
 

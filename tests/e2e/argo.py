@@ -6,12 +6,17 @@ import base64
 import json
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.error import HTTPError
+
+import yaml
 
 from tests import worker
 from tests.e2e.apply import apply_crds
 from tests.e2e.control_plane import ControlPlane
+from tests.e2e.crds import module_directory
 from tests.e2e.kubectl import Kubectl, Object, run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
@@ -19,6 +24,7 @@ from tests.harness.wait import responds_ok, wait_until
 from tests.repository import write_program
 
 NAMESPACE = "argocd"
+APPLICATIONS = f"/apis/argoproj.io/v1alpha1/namespaces/{NAMESPACE}/applications"
 
 # How often Argo CD polls Git. Production installations poll every 2 to 3 minutes or use a webhook.
 POLL_INTERVAL = "5s"
@@ -86,6 +92,33 @@ def is_settled(app: Object, revision: str | None = None) -> bool:
         and not running
         and (revision is None or sync.get("revision") == revision)
     )
+
+
+def operation_revision(app: Object) -> str:
+    """Return the commit that the latest sync operation applies, or "" if it has not resolved one yet."""
+    return str(app.get("status", {}).get("operationState", {}).get("syncResult", {}).get("revision", ""))
+
+
+def is_outdated(app: Object) -> bool:
+    """Return whether a sync operation is running at an older commit than Argo CD has since compared."""
+    revision = operation_revision(app)
+    if "operation" not in app or not revision or app["status"]["operationState"]["phase"] != "Running":
+        return False
+    return bool(revision != app["status"].get("sync", {}).get("revision"))
+
+
+def patch_application(hub: ControlPlane, name: str, patch: Object) -> bool:
+    """Send a merge patch. Return False if Argo CD has just changed or deleted the Application."""
+    with suppress(HTTPError):
+        hub.request(f"{APPLICATIONS}/{name}", patch)
+        return True
+    return False
+
+
+def patch_if_unchanged(hub: ControlPlane, app: Object, patch: Object) -> bool:
+    """Patch an Application unless it has changed since it was read, and return whether it was patched."""
+    metadata = {**patch.get("metadata", {}), "resourceVersion": app["metadata"]["resourceVersion"]}
+    return patch_application(hub, app["metadata"]["name"], {**patch, "metadata": metadata})
 
 
 def describe(app: Object | None, name: str) -> str:
@@ -166,6 +199,12 @@ def start_argo(
     supervisor.wait_ready(server, lambda: responds_ok(f"http://127.0.0.1:{api}/healthz"), seconds=90)
     supervisor.assert_all_running()
     return Argo(kubectl=kubectl, server=f"127.0.0.1:{api}", environment=environment)
+
+
+def standard_settings(go: Path | None) -> dict[str, str]:
+    """Return the `argocd-cm` entries of Argo CD's own installation, which exclude and ignore some updates."""
+    source = module_directory("github.com/argoproj/argo-cd/v3", go)
+    return dict(yaml.safe_load((source / "manifests/base/config/argocd-cm.yaml").read_text())["data"])
 
 
 def cluster_secret(name: str, cluster: ControlPlane) -> Object:

@@ -121,28 +121,33 @@ def _kubevirt_crds(source: str) -> str:
 
 
 def _read_go_modules(groups: Collection[str], go: Path | None) -> Iterator[str]:
+    for module in json.loads(MODULES.read_text()):
+        if any(fnmatch(group, pattern) for group in groups for pattern in module["groups"]):
+            yield from _read_files(sorted(module_directory(module["path"], go).glob(module["files"])))
+
+
+def module_directory(path: str, go: Path | None) -> Path:
+    """Return the source directory of a Go module that `crds.json` pins. Download the module if necessary."""
     if go is None:
         raise LookupError("third-party CRDs come from Go modules, but Go is not installed; see --crds")
-    for module in json.loads(MODULES.read_text()):
-        if not any(fnmatch(group, pattern) for group in groups for pattern in module["groups"]):
-            continue
-        module_version = f"{module['path']}@{module['version']}"
-        try:
-            download = json.loads(
-                run(
-                    [go, "mod", "download", "-json", module_version],
-                    environment={"GOTOOLCHAIN": "local"},
-                    cwd=Path("/"),
-                )
+    module = next(module for module in json.loads(MODULES.read_text()) if module["path"] == path)
+    module_version = f"{module['path']}@{module['version']}"
+    try:
+        download = json.loads(
+            run(
+                [go, "mod", "download", "-json", module_version],
+                environment={"GOTOOLCHAIN": "local"},
+                cwd=Path("/"),
             )
-        except CommandError as error:
-            raise LookupError(
-                f"{module_version} could not be downloaded; check the network or GOPROXY, or supply "
-                f"CRDs with --crds\n{error}"
-            ) from None
-        if download["Sum"] != module["sum"]:
-            raise LookupError(f"{module_version} is not what {MODULES.name} pins: {download['Sum']}")
-        yield from _read_files(sorted(Path(download["Dir"]).glob(module["files"])))
+        )
+    except CommandError as error:
+        raise LookupError(
+            f"{module_version} could not be downloaded; check the network or GOPROXY, or supply "
+            f"CRDs with --crds\n{error}"
+        ) from None
+    if download["Sum"] != module["sum"]:
+        raise LookupError(f"{module_version} is not what {MODULES.name} pins: {download['Sum']}")
+    return Path(download["Dir"])
 
 
 def _parse_crds(text: str, groups: Collection[str]) -> Iterator[dict[str, Any]]:

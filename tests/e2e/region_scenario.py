@@ -41,6 +41,8 @@ class Suite:
     """The seeds of the random histories."""
     commits: int = 0
     """The number of commits in each history."""
+    cases: Sequence[str] = ()
+    """The names of the fixed histories to run. If there are none, all of them run."""
     _crds: CrdSet | None = field(default=None, init=False)
 
     def start_cluster(self, name: str, *, controllers: bool = True) -> ControlPlane:

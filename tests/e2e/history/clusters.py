@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import tarfile
+import tempfile
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -26,6 +27,7 @@ from tests.e2e.fake_metrics_api import FakeMetricsApi
 from tests.e2e.git_repository import GitRepository
 from tests.e2e.history import sources
 from tests.e2e.history.comparison import Key
+from tests.e2e.history.model import EAST, WEST, Fleet
 from tests.e2e.kubectl import Object
 from tests.e2e.kwok import nodes, start_nodes
 from tests.e2e.region_scenario import Suite
@@ -44,7 +46,7 @@ _KARMADA_CRDS: Final = {
 
 @dataclass(frozen=True, kw_only=True)
 class Clusters:
-    """The clusters by their names in Argo CD, which runs in the cluster of the first region."""
+    """The clusters by their names in Argo CD, which runs in the first cluster."""
 
     planes: Mapping[str, ControlPlane]
     git: GitRepository
@@ -58,18 +60,9 @@ class Clusters:
     def hub_name(self) -> str:
         return next(iter(self.planes))
 
-    def read_tree(self) -> dict[Key, Object]:
-        """Return the manifests in `generated/` and `argocd/`, by the cluster that should have them."""
-        tree: dict[Key, Object] = {}
-        for region in read_regions(self.git.work / "generated"):
-            for file in region.files:
-                layer = file.path.relative_to(self.git.work).parts[3]
-                cluster = sources.KARMADA if layer == names.FEDERATION else region.region
-                tree[cluster, ObjectId.of(file.object)] = file.object
-        for path in sorted((self.git.work / "argocd").rglob("*.yaml")):
-            for manifest in yaml.load_all(path.read_bytes(), yaml.CSafeLoader):
-                tree[self.hub_name, ObjectId.of(manifest)] = manifest
-        return tree
+    @property
+    def region_planes(self) -> dict[str, ControlPlane]:
+        return {name: plane for name, plane in self.planes.items() if name != sources.KARMADA}
 
     def read_live(self, examples: Mapping[Key, Object]) -> dict[Key, Object]:
         """Return all live objects that have the cluster and the kind of one of the examples."""
@@ -80,6 +73,21 @@ class Clusters:
                 manifest = {"apiVersion": api_version, "kind": kind, **item}
                 live[cluster, ObjectId.of(manifest)] = manifest
         return live
+
+
+def read_tree(root: Path, fleet: Fleet) -> dict[Key, Object]:
+    """Return the manifests in `generated/` and `argocd/`, by the cluster that should have them."""
+    cluster_by_region = {region.name: region.cluster for region in fleet.regions}
+    tree: dict[Key, Object] = {}
+    for region in read_regions(root / "generated"):
+        for file in region.files:
+            layer = file.path.relative_to(root).parts[3]
+            cluster = sources.KARMADA if layer == names.FEDERATION else cluster_by_region[region.region]
+            tree[cluster, ObjectId.of(file.object)] = file.object
+    for path in sorted((root / "argocd").rglob("*.yaml")):
+        for manifest in yaml.load_all(path.read_bytes(), yaml.CSafeLoader):
+            tree[EAST.cluster, ObjectId.of(manifest)] = manifest
+    return tree
 
 
 def _list(plane: ControlPlane, api_version: str, kind: str) -> list[Object]:
@@ -94,49 +102,59 @@ def _list(plane: ControlPlane, api_version: str, kind: str) -> list[Object]:
     return items
 
 
-def start_clusters(suite: Suite, name: str, setup: sources.Setup, stack: ExitStack) -> Clusters:
-    """Start a cluster for each region, one for Karmada if the setup needs it, and Argo CD."""
-    features = {*setup.features, *setup.toggles}
+def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], stack: ExitStack) -> Clusters:
+    """Start Argo CD and the clusters that these setups need. Without the runtime, also start the nodes."""
+    features = {feature for setup in setups for feature in (*setup.features, *setup.toggles)}
+    has_runtime = any(setup.runtime for setup in setups)
+    has_west = any(setup.changes_regions or WEST in setup.regions for setup in setups)
     planes = {}
-    for region in setup.regions:
-        plane = planes[region] = suite.start_cluster(f"{name}-{region}")
+    for region in (EAST, WEST) if has_west else (EAST,):
+        plane = planes[region.cluster] = suite.start_cluster(f"{name}-{region.cluster}")
         for feature in features & _CRDS_BY_FEATURE.keys():
             apply.apply_crds(plane.kubectl, _load_crds(suite, _CRDS_BY_FEATURE[feature]))
         plane.kubectl.apply(sources.neighbours())
-        stack.enter_context(FakeMetricsApi.serving(plane))
+        if has_runtime:
+            stack.enter_context(FakeMetricsApi.serving(plane))
     if sources.FEDERATION in features:
         planes[sources.KARMADA] = suite.start_cluster(f"{name}-{sources.KARMADA}")
         apply.apply_crds(planes[sources.KARMADA].kubectl, _load_crds(suite, _KARMADA_CRDS))
-    directory = suite.supervisor.directory / f"{name}-fleet"
-    directory.mkdir()
-    charts_url = stack.enter_context(_chart_repository(directory / "charts"))
-    clusters = Clusters(planes=planes, git=GitRepository(directory), charts_url=charts_url)
-    crds = _load_crds(suite, _ARGO_CRDS)
-    variables = {
-        "ARGOCD_RECONCILIATION_TIMEOUT": "1h",  # the test refreshes the Applications itself
-        "ARGOCD_APPLICATION_CONTROLLER_SELF_HEAL_BACKOFF_CAP_SECONDS": "2",
-    }
-    if len(setup.regions) == 1:
-        variables["ARGOCD_SYNC_WAVE_DELAY"] = "0"  # only the order of regions depends on the delay
-    argo.start_argo(suite.supervisor, clusters.hub.kubectl, crds, name=f"{name}-argo", variables=variables)
-    if setup.mode == "hub":
+    charts_url = stack.enter_context(_chart_repository(suite.supervisor.directory / f"{name}-charts"))
+    clusters = Clusters(planes=planes, git=new_repository(suite, name), charts_url=charts_url)
+    argo.start_argo(
+        suite.supervisor,
+        clusters.hub.kubectl,
+        _load_crds(suite, _ARGO_CRDS),
+        argo.standard_settings(suite.toolchain.go),
+        name=f"{name}-argo",
+        variables={
+            "ARGOCD_RECONCILIATION_TIMEOUT": "1h",  # the test refreshes the Applications itself
+            "ARGOCD_APPLICATION_CONTROLLER_SELF_HEAL_BACKOFF_CAP_SECONDS": "2",
+            "ARGOCD_SYNC_WAVE_DELAY": "1" if has_west else "0",  # the order of regions needs a delay
+        },
+    )
+    if any(setup.mode == "hub" for setup in setups):
         clusters.hub.kubectl.apply([argo.cluster_secret(cluster, plane) for cluster, plane in planes.items()])
+    if not has_runtime:
+        start_simulated_nodes(suite, clusters, {})
     return clusters
 
 
-def start_simulated_nodes(suite: Suite, clusters: Clusters, regions: Collection[str]) -> None:
+def new_repository(suite: Suite, name: str) -> GitRepository:
+    return GitRepository(Path(tempfile.mkdtemp(prefix=f"{name}-fleet-", dir=suite.supervisor.directory)))
+
+
+def start_simulated_nodes(suite: Suite, clusters: Clusters, tree: Mapping[Key, Object]) -> None:
     """Start KWOK in each region, after creating NovaCron's CRDs, whose objects it also marks as ready."""
-    tree = clusters.read_tree()
-    for region in regions:
+    for name, plane in clusters.region_planes.items():
         crds = [
             manifest
             for (cluster, identity), manifest in tree.items()
-            if cluster == region
+            if cluster == name
             and identity.name.endswith(f"s.{names.API_GROUP}")
             and "names" in manifest["spec"]
         ]
-        apply.apply_crds(clusters.planes[region].kubectl, crds)
-        start_nodes(suite.supervisor, clusters.planes[region], nodes(region, [f"{region}-a"])[:2])
+        apply.apply_crds(plane.kubectl, crds)
+        start_nodes(suite.supervisor, plane, nodes(name, [f"{name}-a"])[:2])
 
 
 def _load_crds(suite: Suite, kinds_by_group: Mapping[str, Collection[str]]) -> list[Object]:

@@ -1,224 +1,161 @@
-"""Make up a seeded sequence of valid changes to a fleet."""
+"""Make up a seeded sequence of pull requests that follow the guides, on good days and on bad days."""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
-NAMESPACE, CRD, CUSTOM_KIND = "Namespace", "CustomResourceDefinition", "Widget"
-NAMESPACED_KINDS: Final = (
-    *("ConfigMap", "CronJob", "Deployment", "PersistentVolumeClaim", "Role", "ServiceAccount"),
-    CUSTOM_KIND,
-)
-CLUSTER_KINDS: Final = ("ClusterRole", "ClusterRoleBinding", "PriorityClass", NAMESPACE, CRD)
+from tests.e2e.history.model import SEPARATE, Fleet, Pace, PullRequest
+from tests.e2e.history.operations import OPERATIONS, is_valid
+from tests.e2e.history.sources import Setup
 
-NAMES: Final = ("amber", "birch", "cedar", "delta")
-"""There are few names, so that a removed object often returns and a kind often loses its last object."""
-CRD_NAME: Final = "widgets.history.example.com"
-SHARED_NAMESPACE: Final = "default"
-"""A namespace that the fleet uses but does not own."""
-
-OWNERS: Final = ("manifests/blog", "manifests/wiki", "charts/shop", "charts/search", "charts/mail")
-"""The directories of custom manifests, and the charts of the cdk8s app."""
-
-SEPARATE: Final = "separate Applications"
-"""The feature that gives each chart its own Application."""
-FORGET: Final = ("forget", "removed objects")
-
-
-@dataclass(frozen=True, kw_only=True, order=True)
-class Item:
-    """One object of the user."""
-
-    kind: str
-    namespace: str
-    name: str
-    owner: str
-    version: int = 0
-    never_pruned: bool = False
-
-    @property
-    def key(self) -> tuple[str, str, str]:
-        return self.kind, self.namespace, self.name
-
-
-@dataclass(frozen=True, kw_only=True)
-class Fleet:
-    """The user's objects, and the features that the fleet file enables."""
-
-    items: tuple[Item, ...] = ()
-    features: frozenset[str] = frozenset()
-
-
-@dataclass(frozen=True, kw_only=True)
-class Commit:
-    """The fleet after a commit, and the name and subject of each operation in the commit."""
-
-    fleet: Fleet
-    operations: tuple[tuple[str, str], ...]
-
-    @property
-    def forgets_removed(self) -> bool:
-        """Whether the commit is generated with `novacron synth --forget-removed`."""
-        return FORGET in self.operations
-
-    def __str__(self) -> str:
-        return "; ".join(f"{operation} {subject}" for operation, subject in self.operations)
-
-
-def is_valid(items: Sequence[Item]) -> bool:
-    """Return whether the objects are distinct, and have the namespace and the CRD that they need."""
-    return len({item.key for item in items}) == len(items) and len(_without_orphans(items)) == len(items)
-
-
-def may_follow(old: Fleet, new: Fleet) -> bool:
-    """Return False for a commit that `novacron synth` refuses: it changes the layout and removes objects."""
-    removed = {item.key for item in old.items} - {item.key for item in new.items}
-    return not removed or SEPARATE not in old.features ^ new.features
-
-
-def _without_orphans(items: Sequence[Item]) -> list[Item]:
-    namespaces = {"", SHARED_NAMESPACE, *(item.name for item in items if item.kind == NAMESPACE)}
-    has_crd = any(item.kind == CRD for item in items)
-    return [item for item in items if item.namespace in namespaces and (has_crd or item.kind != CUSTOM_KIND)]
-
-
-_Proposal = tuple[str, list[Item]]
-"""The subject of an operation and the objects after it, which may be invalid."""
-
-
-def _describe(item: Item) -> str:
-    return f"{item.kind} {item.namespace}/{item.name}".replace(" /", " ")
-
-
-def _replaced(items: Sequence[Item], old: Item, new: Item) -> list[Item]:
-    return [new if item == old else item for item in items]
-
-
-def _add(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    kind = rng.choice((*NAMESPACED_KINDS, *CLUSTER_KINDS, NAMESPACE, CRD))
-    namespaces = [SHARED_NAMESPACE, *(item.name for item in items if item.kind == NAMESPACE)]
-    item = Item(
-        kind=kind,
-        namespace=rng.choice(namespaces) if kind in NAMESPACED_KINDS else "",
-        name=CRD_NAME if kind == CRD else rng.choice(NAMES),
-        owner=rng.choice(OWNERS),
-        never_pruned=kind == "ClusterRole" and rng.random() < 0.3,
-    )
-    return f"{_describe(item)} to {item.owner}", [*items, item]
-
-
-def _edit(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    item = rng.choice(items)
-    return _describe(item), _replaced(items, item, replace(item, version=item.version + 1))
-
-
-def _rename(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    item = rng.choice(items)
-    name = item.name if item.kind == CRD else rng.choice(NAMES)
-    renamed = _replaced(items, item, replace(item, name=name))
-    if item.kind == NAMESPACE:
-        renamed = [
-            replace(other, namespace=name) if other.namespace == item.name else other for other in renamed
-        ]
-    return f"{_describe(item)} to {name}", renamed
-
-
-def _move(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    item, owner = rng.choice(items), rng.choice(OWNERS)
-    subject = f"{_describe(item)} from {item.owner} to {owner}"
-    return subject, _replaced(items, item, replace(item, owner=owner))
-
-
-def _remove(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    item = rng.choice(items)
-    return _describe(item), _without_orphans([other for other in items if other != item])
-
-
-def _rename_chart(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    old, new = rng.sample(OWNERS, 2)
-    return f"{old} to {new}", [replace(item, owner=new) if item.owner == old else item for item in items]
-
-
-def _remove_chart(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    owner = rng.choice(OWNERS)
-    return owner, _without_orphans([item for item in items if item.owner != owner])
-
-
-def _remove_app(items: Sequence[Item], rng: random.Random) -> _Proposal:
-    return "with all charts", _without_orphans(
-        [item for item in items if item.owner.startswith("manifests/")]
-    )
-
-
-_OBJECT_OPERATIONS: Final[dict[str, Callable[[Sequence[Item], random.Random], _Proposal]]] = {
-    "add": _add,
-    "edit": _edit,
-    "rename": _rename,
-    "move": _move,
-    "remove": _remove,
-    "rename chart": _rename_chart,
-    "remove chart": _remove_chart,
-    "remove app": _remove_app,
-}
 WEIGHTS: Final = {
-    "add": 18,
-    "edit": 5,
+    "add": 14,
+    "add hook": 3,
+    "edit": 4,
+    "break": 5,
+    "fix": 25,
     "rename": 4,
-    "move": 5,
-    "remove": 5,
+    "move": 6,
+    "remove": 8,
     "rename chart": 2,
     "remove chart": 2,
     "remove app": 1,
+    "add region": 10,
+    "rename region": 2,
+    "remove region": 3,
     "toggle": 5,
     "restore": 1,
 }
-"""How often each operation is tried. `toggle` switches a feature, and `restore` returns to an old commit."""
+"""How often each operation is tried. `toggle` switches a feature, and `restore` returns to old sources."""
 
-_INITIAL_OBJECTS: Final = 10
+_INITIAL_OPERATIONS: Final = ("add",) * 14 + ("add hook",) * 2
 _MAX_OPERATIONS: Final = 4
-_FORGET_SHARE: Final = 0.15
+_MAX_UNSYNCED: Final = 3
+"""How many pull requests in a row can be merged before every region is in sync again."""
+_REVERT_SHARE, _OUTDATED_SHARE, _DRAFTS_SHARE, _FORGET_SHARE = 0.12, 0.12, 0.25, 0.15
+_HEALTHY_PACES: Final = (Pace.SYNCED,) * 4 + (Pace.UNSEEN, Pace.UNCONFIRMED)
+_UNHEALTHY_PACES: Final = (Pace.HELD,) * 3 + (Pace.UNSEEN, Pace.UNCONFIRMED)
 
 
-def history(seed: int, initial_features: Collection[str], toggles: Sequence[str]) -> Iterator[Commit]:
-    """Yield commits without end. The first one creates the fleet, and each later one changes it.
-
-    Args:
-        seed: The same seed gives the same commits.
-        initial_features: The features that the first commit enables.
-        toggles: The features that later commits can enable and disable.
-    """
+def history(seed: int, setup: Setup, count: int) -> list[PullRequest]:
+    """Return the first commit and `count` pull requests. After the last one, every region is in sync."""
     rng = random.Random(seed)
-    fleet = Fleet(features=frozenset(initial_features))
-    past: list[Fleet] = []
-    while True:
-        operations: list[tuple[str, str]] = []
-        count = rng.randint(1, _MAX_OPERATIONS) if past else _INITIAL_OBJECTS
-        while len(operations) < count or (past and fleet == past[-1]):
-            (name,) = rng.choices(list(WEIGHTS), list(WEIGHTS.values())) if past and fleet.items else ["add"]
-            operation, changed = _attempt(name, fleet, past, toggles, rng)
-            if changed != fleet and is_valid(changed.items) and (not past or may_follow(past[-1], changed)):
-                fleet = changed
-                operations.append(operation)
-        if past and rng.random() < _FORGET_SHARE:
-            operations.append(FORGET)
-        past.append(fleet)
-        yield Commit(fleet=fleet, operations=tuple(operations))
+    fleet = Fleet(features=frozenset(setup.features), regions=setup.regions)
+    for name in _INITIAL_OPERATIONS:
+        _, changed = OPERATIONS[name](fleet, rng)
+        fleet = changed if is_valid(changed.items) else fleet
+    past = [PullRequest(fleet=fleet)]
+    while len(past) <= count:
+        request = _propose(past, setup, rng)
+        request = replace(
+            request, pace=rng.choice(_HEALTHY_PACES if request.fleet.is_healthy else _UNHEALTHY_PACES)
+        )
+        if may_follow(past, request) and (len(past) < count or request.pace == Pace.SYNCED):
+            past.append(request)
+    return past
+
+
+def may_follow(past: Sequence[PullRequest], request: PullRequest) -> bool:
+    """Return whether a pull request is valid, and waits for each sync that the guides require."""
+    old, new = past[-1].fleet, request.fleet
+    last_synced = max(index for index, earlier in enumerate(past) if earlier.pace == Pace.SYNCED)
+    synced, unsynced = past[last_synced].fleet, past[last_synced + 1 :]
+    if new == old or not all(is_valid(fleet.items) for fleet in (*request.drafts, new)):
+        return False
+    if request.pace != Pace.SYNCED and len(unsynced) >= _MAX_UNSYNCED:
+        return False
+    if request.forgets_removed and unsynced:
+        return False
+    fleets = (synced, *(earlier.fleet for earlier in unsynced), *request.drafts, new)
+    if _replaces_applications(fleets) and any(map(_has_argo_delete_hook, fleets)):
+        return False
+    if any(SEPARATE in old.features ^ fleet.features for fleet in (*request.drafts, new)):
+        removes_objects = bool({item.key for item in old.items} - {item.key for item in new.items})
+        if removes_objects or unsynced or request.drafts or request.pace != Pace.SYNCED:
+            return False
+    if new.regions != old.regions:
+        # Change one region at a time. A removed region's cluster is emptied before it can return.
+        is_removal = not set(old.clusters) <= set(new.clusters)
+        changed_clusters = {region.cluster for region in set(old.regions) ^ set(new.regions)}
+        if synced.regions != old.regions or len(changed_clusters) != 1:
+            return False
+        return request.pace == Pace.SYNCED or not is_removal
+    return True
+
+
+def _replaces_applications(fleets: Sequence[Fleet]) -> bool:
+    """Return whether these fleets differ in the setting `applications` or in the name of a region."""
+    regions = {region for fleet in fleets for region in fleet.regions}
+    is_renamed = len(regions) > len({region.cluster for region in regions})
+    return is_renamed or len({SEPARATE in fleet.features for fleet in fleets}) > 1
+
+
+def _has_argo_delete_hook(fleet: Fleet) -> bool:
+    return any(item.hook in ("PreDelete", "PostDelete") for item in fleet.items)
+
+
+def _propose(past: Sequence[PullRequest], setup: Setup, rng: random.Random) -> PullRequest:
+    merged = len(past) - 1
+    if merged and rng.random() < _REVERT_SHARE:
+        reverts = rng.randint(1, min(2, merged))
+        operations = (("revert", f"the last {reverts}"),)
+        return PullRequest(fleet=past[-1 - reverts].fleet, operations=operations, reverts=reverts)
+    if merged and rng.random() < _OUTDATED_SHARE:
+        branch = _change(past[:-1], setup, rng)
+        return PullRequest(
+            fleet=_three_way_merge(past[-2].fleet, branch.fleet, past[-1].fleet),
+            operations=(*branch.operations, ("merge", "main into the branch")),
+            drafts=(branch.fleet,),
+            is_outdated=True,
+        )
+    request = _change(past, setup, rng)
+    if rng.random() < _FORGET_SHARE:
+        operations = (*request.operations, ("forget", "removed objects"))
+        return replace(request, drafts=(), operations=operations, forgets_removed=True)
+    return request if rng.random() < _DRAFTS_SHARE else replace(request, drafts=())
+
+
+def _change(past: Sequence[PullRequest], setup: Setup, rng: random.Random) -> PullRequest:
+    """Return a pull request that has one commit for each of a few random operations."""
+    fleets, operations = [past[-1].fleet], list[tuple[str, str]]()
+    count = rng.randint(1, _MAX_OPERATIONS)
+    while len(operations) < count:
+        (name,) = rng.choices(list(WEIGHTS), list(WEIGHTS.values())) if fleets[-1].items else ["add"]
+        operation, changed = _attempt(name, fleets[-1], past, setup, rng)
+        # A fix belongs in a later pull request than the fault.
+        is_premature = name == "fix" and past[-1].fleet.is_healthy
+        if changed != fleets[-1] and is_valid(changed.items) and not is_premature:
+            fleets.append(changed)
+            operations.append(operation)
+    return PullRequest(fleet=fleets[-1], operations=tuple(operations), drafts=tuple(fleets[1:-1]))
 
 
 def _attempt(
-    name: str, fleet: Fleet, past: Sequence[Fleet], toggles: Sequence[str], rng: random.Random
+    name: str, fleet: Fleet, past: Sequence[PullRequest], setup: Setup, rng: random.Random
 ) -> tuple[tuple[str, str], Fleet]:
-    if name == "toggle" and not toggles:
+    if (name == "toggle" and not setup.toggles) or (name.endswith("region") and not setup.changes_regions):
         return (name, ""), fleet
     if name == "toggle":
-        feature = rng.choice(toggles)
+        feature = rng.choice(setup.toggles)
         operation = "disable" if feature in fleet.features else "enable"
         return (operation, feature), replace(fleet, features=fleet.features ^ {feature})
     if name == "restore":
         number = rng.randrange(len(past))
-        return (name, f"commit {number}"), past[number]
-    subject, items = _OBJECT_OPERATIONS[name](fleet.items, rng)
-    return (name, subject), replace(fleet, items=tuple(sorted(items)))
+        return (name, f"commit {number}"), past[number].fleet
+    subject, changed = OPERATIONS[name](fleet, rng)
+    return (name, subject), changed
+
+
+def _three_way_merge(base: Fleet, branch: Fleet, main: Fleet) -> Fleet:
+    """Apply the changes of a branch to the main branch. In a conflict, the branch wins."""
+    merged = main.without(*set(base.items) - set(branch.items)).with_items(
+        *set(branch.items) - set(base.items)
+    )
+    return replace(
+        merged,
+        features=main.features if branch.features == base.features else branch.features,
+        regions=main.regions if branch.regions == base.regions else branch.regions,
+    )

@@ -5,7 +5,7 @@ This module shares no logic with `novacron diff`, so that it does not repeat the
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -37,7 +37,26 @@ class Snapshot:
 
 def observed_effects(before: Snapshot, after: Snapshot) -> dict[Key, str]:
     """Return what happened to each object that is in Git before or after a commit."""
-    return {key: _effect(key, before, after) for key in sorted(before.tree.keys() | after.tree.keys())}
+    manifests = {**before.tree, **after.tree}
+    return {key: _effect(key, before, after) for key in sorted(manifests) if not _is_hook(manifests[key])}
+
+
+def _is_hook(manifest: Object) -> bool:
+    """Return whether the object is a hook. Argo CD neither compares nor prunes a hook."""
+    annotations = manifest["metadata"].get("annotations", {})
+    return "argocd.argoproj.io/hook" in annotations or "helm.sh/hook" in annotations
+
+
+def changed_repeatedly(keys: Collection[Key], reviews: Sequence[Collection[Key]]) -> set[Key]:
+    """Return the objects that several reviews list, directly or through their Namespace.
+
+    No single review predicts their outcome, which depends on the commits that Argo CD happened to sync.
+    """
+    return {key for key in keys if sum(key in review or _namespace(key) in review for review in reviews) > 1}
+
+
+def _namespace(key: Key) -> Key:
+    return key[0], ObjectId(group="", kind="Namespace", namespace="", name=key[1].namespace)
 
 
 def _effect(key: Key, before: Snapshot, after: Snapshot) -> str:
@@ -77,8 +96,8 @@ def wrong_predictions(
 ) -> Iterator[str]:
     """Yield each object whose effect differs from the prediction.
 
-    If the setting `applications` changes, the diff shows the new Applications, but does not list the objects
-    that they take over in unchanged files.
+    If the setting `applications` or a region's name changes, the diff shows the new Applications, but does
+    not list the objects that they take over in unchanged files.
     """
     takeover_predictions = (Effect.PATCHED, UNCHANGED) if switches_layout else (Effect.PATCHED,)
     for key, effect in observed.items():
@@ -96,13 +115,16 @@ def differences_from_git(before: Snapshot, after: Snapshot, others: Collection[K
         others: The objects that may exist although Git does not have them.
     """
     for key, desired in after.tree.items():
+        if _is_hook(desired):
+            continue
         if key not in after.live:
             yield f"{_name(key)}: in Git, but not in the cluster"
             continue
         for field in _differing_fields(before.tree.get(key), desired, after.live[key]):
             yield f"{_name(key)}: {field.lstrip('.')} differs from Git"
     for key, live in after.live.items():
-        if (key in before.tree or _application(live)) and key not in after.tree and key not in others:
+        is_ours = (key in before.tree or _application(live)) and not _is_hook(live)
+        if is_ours and key not in after.tree and key not in others:
             yield f"{_name(key)}: in the cluster, but not in Git"
 
 
@@ -132,10 +154,8 @@ def unconfirmed_deletions(
         announced: The objects for which the diff mentions a confirmation.
     """
     for key, effect in observed.items():
-        cluster, identity = key
-        namespace = cluster, ObjectId(group="", kind="Namespace", namespace="", name=identity.namespace)
-        needs_confirmation = identity.kind in _DATA_HOLDERS or key in announced
-        if effect == Effect.PRUNED and needs_confirmation and not {key, namespace} & {*confirmed}:
+        needs_confirmation = key[1].kind in _DATA_HOLDERS or key in announced
+        if effect == Effect.PRUNED and needs_confirmation and not {key, _namespace(key)} & {*confirmed}:
             yield f"{_name(key)}: deleted without a confirmation"
         if key in confirmed and key not in announced:
             yield f"{_name(key)}: Argo CD asked to confirm its deletion, but the diff did not say so"

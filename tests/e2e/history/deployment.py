@@ -1,184 +1,234 @@
-"""Merge one commit into a fleet that Argo CD syncs, and check its outcome."""
+"""Merge pull requests into a fleet that Argo CD syncs, and check their outcome."""
 
 from __future__ import annotations
 
-import json
 import random
-import shutil
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from unittest import mock
+from pathlib import Path
 
-from charts_py.contract import labels, names
 from charts_py.contract.manifest import ObjectId
 from tests.e2e import argo
-from tests.e2e.history import comparison, sources
-from tests.e2e.history.clusters import Clusters
-from tests.e2e.history.commits import SEPARATE, Fleet
-from tests.e2e.history.comparison import Key, Snapshot
+from tests.e2e.history import cleanup, comparison, sources
+from tests.e2e.history.administrator import Administrator
+from tests.e2e.history.clusters import Clusters, read_tree
+from tests.e2e.history.comparison import Key, Objects, Snapshot
+from tests.e2e.history.consent import Ledger
+from tests.e2e.history.disturbances import RolloutMonitor
+from tests.e2e.history.model import SEPARATE, Fleet, Pace, PullRequest
+from tests.e2e.history.pull_requests import FleetRepository
 from tests.e2e.history.sources import ADD_ON, Setup
 from tests.e2e.history.syncing import Sync
+from tests.e2e.history.watch import Recorder
 from tests.e2e.kubectl import Object
-from tests.in_process_cli import novacron_output
-from tests.repository import Repository, git
+from tests.harness.report import CheckError
+from tests.repository import git
 
 
 @dataclass(kw_only=True)
-class Deployment:
-    """A fleet that Argo CD syncs, with the state after its latest commit.
+class _Pending:
+    """What has been merged since every region was last in sync.
 
     Attributes:
-        projects_first: The share of commits for which Argo CD updates the AppProjects first. In that order, a
+        trees: The manifests by commit, from the oldest to the newest.
+        reviews: The verdicts of each pull request, or None for a commit without a review.
+        confirmed: The objects that were waiting when the administrator confirmed a deletion.
+        abandoned: The Argo CD objects of a layer whose root Application has been deleted.
+    """
+
+    fleets: list[Fleet] = field(default_factory=list)
+    trees: dict[str, Objects] = field(default_factory=dict)
+    reviews: list[dict[Key, Object] | None] = field(default_factory=list)
+    changed_paths: set[str] = field(default_factory=set)
+    confirmed: set[Key] = field(default_factory=set)
+    abandoned: set[Key] = field(default_factory=set)
+
+
+class Deployment:
+    """A fleet that Argo CD syncs.
+
+    Attributes:
+        projects_first: The share of syncs in which Argo CD updates the AppProjects first. In that order, a
             project that is too narrow prevents pruning.
         refresh_all: Whether to also refresh the Applications whose files and project are unchanged.
+        state: The manifests and the live objects when every region was last in sync.
         left: The objects that are no longer in Git, and are expected to stay in the clusters.
         effects: How often each effect has been observed.
     """
 
-    clusters: Clusters
-    setup: Setup
-    rng: random.Random
-    projects_first: float = 0.9
-    refresh_all: bool = False
-    state: Snapshot = field(default_factory=lambda: Snapshot(tree={}, live={}))
-    left: set[Key] = field(default_factory=set)
-    effects: Counter[str] = field(default_factory=Counter)
-    _features: frozenset[str] = frozenset()
-    _neighbours: dict[Key, Object] = field(default_factory=dict)
-    _known: dict[Key, Object] = field(default_factory=dict)
-    _applied: dict[str, bytes] = field(default_factory=dict)
-
-    def __post_init__(self) -> None:
-        self._known = self._in_regions(sources.neighbours())
-        live = self.clusters.read_live(self._known)
+    def __init__(self, clusters: Clusters, recorder: Recorder, setup: Setup, seed: int = 0) -> None:
+        self.clusters = clusters
+        self.repository = FleetRepository(git=clusters.git, setup=setup, charts_url=clusters.charts_url)
+        self.administrator = Administrator(clusters=clusters)
+        self.ledger = Ledger()
+        self.projects_first = 0.9
+        self.refresh_all = False
+        self.state = Snapshot(tree={}, live={})
+        self.left: set[Key] = set()
+        self.effects = Counter[str]()
+        self._recorder = recorder
+        self._monitor = RolloutMonitor()
+        self._rng = random.Random(seed)
+        self._pending = _Pending()
+        self._synced_fleet = Fleet(regions=setup.regions)
+        self._known = _in_clusters(sources.neighbours(), clusters.region_planes)
+        live = clusters.read_live(self._known)
         self._neighbours = {key: live[key] for key in self._known}
+        recorder.take_events()
 
     @property
-    def repository(self) -> Repository:
-        return Repository(root=self.clusters.git.work)
+    def tree(self) -> Objects:
+        """The manifests of the newest commit."""
+        return [self.state.tree, *self._pending.trees.values()][-1]
 
-    def write_sources(self, fleet: Fleet) -> None:
-        root = self.repository.root
-        shutil.rmtree(root / "fleet", ignore_errors=True)
-        files = sources.source_files(fleet, self.setup, self.clusters.git.url, self.clusters.charts_url)
-        for name, text in files.items():
-            (root / name).parent.mkdir(parents=True, exist_ok=True)
-            (root / name).write_text(text)
+    def push_directly(self, fleet: Fleet, release: Path | None = None) -> None:
+        """Push a commit without a review. `release` has the code of another NovaCron version."""
+        self.repository.push_directly(fleet, release)
+        self._record_commit(fleet, None)
 
-    def synth(self, *options: str) -> None:
-        # This check would build the app again in a new process, which takes longer than the rest of the run.
-        with mock.patch("charts_py.synth.region_build._nondeterminism_findings", return_value=()):
-            novacron_output(self.repository, "synth", *options)
+    def merge(self, request: PullRequest) -> None:
+        """Merge a pull request, let Argo CD proceed at the pace of that request, and check the outcome."""
+        verdicts = self.repository.merge(request)
+        self.ledger.record_review(verdicts)
+        self._record_commit(request.fleet, self._by_key(verdicts))
+        if request.pace == Pace.SYNCED:
+            self.sync()
+        elif request.pace != Pace.UNSEEN:
+            self.rest(confirms=request.pace == Pace.HELD)
 
-    def check_commit(self, message: str, fleet: Fleet, *synth_options: str) -> None:
-        """Generate the manifests, ask `novacron diff` for its prediction, and merge them."""
-        self.write_sources(fleet)
-        self.synth(*synth_options)
-        report = json.loads(novacron_output(self.repository, "diff", "HEAD", "--json"))
-        self.merge(message, fleet, report["verdicts"])
+    def rest(self, *, confirms: bool) -> None:
+        """Let Argo CD sync as much as it can, and check that nothing happens without consent."""
+        self._start_sync(confirms=confirms, releases=False).rest()
+        self._check_events()
 
-    def merge(self, message: str, fleet: Fleet, verdicts: list[Object] | None) -> None:
-        """Push the working tree, let Argo CD sync it, and check the outcome.
-
-        Args:
-            message: The commit message.
-            fleet: What the working tree was generated from.
-            verdicts: The prediction of `novacron diff`, or None to only compare the clusters with Git.
-        """
-        verdict_by_key = self._by_key(verdicts or [])
-        predicted = {key: verdict["effect"] for key, verdict in verdict_by_key.items()}
-        announced = {key for key, verdict in verdict_by_key.items() if "confirm" in verdict["words"]}
-        tree = self.clusters.read_tree()
-        if ADD_ON in fleet.features:
-            tree |= self._in_regions(sources.add_on_objects())
-        # Git has only the Application of an add-on, so the diff does not list the objects of its chart.
-        chart = self._in_regions(sources.add_on_objects()).keys()
-        self._known |= tree
-        before = self.state
-        switches_layout = SEPARATE in self._features ^ fleet.features
-        self._features = fleet.features
-        self.left |= {key for key in before.tree.keys() - tree.keys() if _may_stay(before.tree[key])}
-        revision = self.clusters.git.push(message)
-        changed_paths = git(self.repository.root, "show", "--name-only", "--no-renames", "--format=").split()
-        sync = Sync(
-            clusters=self.clusters,
-            revision=revision,
-            changed_paths=None if self.refresh_all else changed_paths,
-            previous=before.live,
-        )
-        self._apply_root_files()
-        abandoned = self._delete_root_applications(before.tree.keys() - tree.keys())
-        self.left |= abandoned
+    def sync(self) -> None:
+        """Let every region sync, and compare the clusters with Git and with the predictions of the diff."""
+        before, fleet = self.state, self._pending.fleets[-1]
+        sync = self._start_sync(confirms=True, releases=True)
 
         def problems() -> list[str]:
-            self.state = Snapshot(tree=tree, live=self.clusters.read_live(self._known))
-            # Applications that an ApplicationSet or a rollout creates are not files in Git.
-            generated = {key for key in self.state.live if key[1].kind == "Application"} - before.tree.keys()
-            messages = [
-                *comparison.differences_from_git(before, self.state, self.left | generated),
-                *comparison.disturbed(self._neighbours, self.state.live),
-            ]
-            if verdicts is not None:
-                observed = comparison.observed_effects(before, self.state)
-                observed = {
-                    key: effect for key, effect in observed.items() if key not in {*chart, *abandoned}
-                }
-                messages += comparison.wrong_predictions(observed, predicted, switches_layout=switches_layout)
-                messages += comparison.unconfirmed_deletions(observed, sync.confirmed, announced)
-            return messages
+            self.state = Snapshot(tree=self.tree, live=self.clusters.read_live(self._known))
+            return [*self._differences_from_git(before), *self._wrong_predictions(before)]
 
-        sync.run(self.rng, problems, parents_first=self.rng.random() < self.projects_first)
-        if verdicts is not None:
+        sync.run(self._rng, problems, parents_first=self._rng.random() < self.projects_first)
+        self._check_events()
+        if None not in self._pending.reviews:
             self.effects.update(comparison.observed_effects(before, self.state).values())
-            self.effects["deletions confirmed"] += len(sync.confirmed)
+            self.effects["deletions confirmed"] += len(self._pending.confirmed)
+        self._empty_clusters(self._departed_clusters())
+        self.left -= self.tree.keys()
+        self._synced_fleet, self._pending = fleet, _Pending()
+        self.ledger.expire()
+        self._monitor.expire()
 
-    def _apply_root_files(self) -> None:
-        """Apply the new and changed files that no Application syncs, as the Argo CD guide instructs."""
-        directory = self.repository.root / "argocd"
-        patterns = ("install/*.yaml", "novacron-*.yaml", f"{sources.ENVIRONMENT}/*/novacron-*.yaml")
-        contents = {}
-        for pattern in patterns:
-            contents |= {str(file): file.read_bytes() for file in sorted(directory.glob(pattern))}
-        changed = [f"--filename={path}" for path in contents if self._applied.get(path) != contents[path]]
-        self._applied = contents
-        if changed:
-            self.clusters.hub.kubectl("apply", "--server-side", "--field-manager=novacron", *changed)
+    def _record_commit(self, fleet: Fleet, review: dict[Key, Object] | None) -> None:
+        root, previous_tree = self.repository.root, self.tree
+        tree = read_tree(root, fleet)
+        if ADD_ON in fleet.features:
+            tree |= _in_clusters(sources.add_on_objects(), fleet.clusters)
+        self._known |= tree
+        self.left |= {key for key in previous_tree.keys() - tree.keys() if _may_stay(previous_tree[key])}
+        self._monitor.record_commit(fleet.clusters[0])
+        self._pending.fleets.append(fleet)
+        self._pending.trees[self.clusters.git.head] = tree
+        self._pending.reviews.append(review)
+        changed_paths = git(root, "show", "--first-parent", "--name-only", "--no-renames", "--format=")
+        self._pending.changed_paths.update(changed_paths.split())
 
-    def _delete_root_applications(self, removed: Collection[Key]) -> set[Key]:
-        """Delete the root Applications whose files are gone, as the guide to removing objects instructs.
+    def _start_sync(self, *, confirms: bool, releases: bool) -> Sync:
+        self.administrator.apply_root_files()
+        removed = set(self.state.tree).union(*self._pending.trees.values()) - self.tree.keys()
+        self._pending.abandoned |= self.administrator.delete_root_applications(removed)
+        self.left |= self._pending.abandoned
+        return Sync(
+            clusters=self.clusters,
+            revision=self.clusters.git.head,
+            changed_paths=None if self.refresh_all else self._pending.changed_paths,
+            attend=partial(self._attend, confirms=confirms, releases=releases),
+        )
 
-        Returns:
-            The removed Argo CD objects if there is such a root Application, because nothing prunes them.
-        """
-        abandoned = set()
-        for layer in (*names.ALL_PARTS, names.ADD_ONS):
-            name = names.argocd_application(layer)
-            if not any(key[1].kind == "Application" and key[1].name == name for key in removed):
-                continue
-            delete = partial(self.clusters.hub.kubectl, "delete", "--namespace", argo.NAMESPACE)
-            delete("application", name)
-            delete("applicationset,application", "--selector", f"{labels.PART}={layer}")
-            abandoned |= {key for key in removed if key[1].namespace == argo.NAMESPACE}
-        return abandoned
+    def _attend(self, application: Object, *, confirms: bool, releases: bool) -> None:
+        # Judge the earlier events first, so that a confirmation cannot excuse a deletion that preceded it.
+        self._check_events()
+        waiting = self.administrator.confirm(application, self._pending.trees) if confirms else {}
+        self._pending.confirmed |= waiting.keys()
+        self.ledger.confirmed |= {live["metadata"]["uid"] for live in waiting.values()}
+        if releases and not waiting:
+            self.administrator.release(application)
+
+    def _check_events(self) -> None:
+        events = self._recorder.take_events()
+        violations = [*self.ledger.violations(events), *self._monitor.violations(events)]
+        if violations:
+            raise CheckError("\n".join(dict.fromkeys(violations)))
+
+    def _departed_clusters(self) -> set[str]:
+        used = {
+            cluster for fleet in (self._synced_fleet, *self._pending.fleets) for cluster in fleet.clusters
+        }
+        return used.difference(self._pending.fleets[-1].clusters)
+
+    def _empty_clusters(self, names: set[str]) -> None:
+        """Delete the objects of removed regions, as the guide to managing regions instructs."""
+        if names:
+            cleanup.delete_made_up_objects([self.clusters.planes[name] for name in names])
+            events = [event for event in self._recorder.take_events() if event.cluster not in names]
+            if violations := list(self.ledger.violations(events)):
+                raise CheckError("\n".join(violations))
+            self.state = Snapshot(tree=self.tree, live=self.clusters.read_live(self._known))
+
+    def _differences_from_git(self, before: Snapshot) -> Iterable[str]:
+        departed = self._departed_clusters()
+        others = set(self.left)
+        for key, live in self.state.live.items():
+            cluster, identity = key
+            # Applications that an ApplicationSet or a rollout creates are not files in Git.
+            is_generated = identity.kind == "Application" and key not in before.tree
+            if is_generated or (cluster in departed and identity.namespace != argo.NAMESPACE):
+                others.add(key)
+            if identity.kind == "Application" and live["spec"]["destination"].get("name") in departed:
+                yield f"{identity}: still exists, although its region has been removed"
+        yield from comparison.differences_from_git(before, self.state, others)
+        yield from comparison.disturbed(self._neighbours, self.state.live)
+
+    def _wrong_predictions(self, before: Snapshot) -> Iterable[str]:
+        reviews = [review for review in self._pending.reviews if review is not None]
+        if len(reviews) < len(self._pending.reviews):
+            return
+        # Git has only the Application of an add-on, so the diff does not list the objects of its chart.
+        unpredicted = {
+            *_in_clusters(sources.add_on_objects(), self.clusters.planes),
+            *self._pending.abandoned,
+        }
+        observed = comparison.observed_effects(before, self.state)
+        unpredicted |= comparison.changed_repeatedly(observed, reviews)
+        observed = {key: effect for key, effect in observed.items() if key not in unpredicted}
+        verdicts = {key: verdict for review in reviews for key, verdict in review.items()}
+        predicted = {key: verdict["effect"] for key, verdict in verdicts.items()}
+        announced = {key for key, verdict in verdicts.items() if "confirm" in verdict["words"]}
+        fleets = (self._synced_fleet, *self._pending.fleets)
+        layouts = {(SEPARATE in fleet.features, fleet.regions) for fleet in fleets}
+        yield from comparison.wrong_predictions(observed, predicted, switches_layout=len(layouts) > 1)
+        yield from comparison.unconfirmed_deletions(observed, self._pending.confirmed, announced)
 
     def _by_key(self, verdicts: Iterable[Object]) -> dict[Key, Object]:
         by_key = {}
         for verdict in verdicts:
             identity = ObjectId.read(verdict["object"])
             assert identity, verdict["object"]
-            for cluster in (
-                [self.clusters.hub_name] if verdict["clusters"] == ["argocd"] else verdict["places"]
-            ):
+            is_on_hub = verdict["clusters"] == ["argocd"]
+            for cluster in [self.clusters.hub_name] if is_on_hub else verdict["places"]:
                 by_key[cluster, identity] = verdict
         return by_key
 
-    def _in_regions(self, manifests: Iterable[Object]) -> dict[Key, Object]:
-        objects = {}
-        for manifest in manifests:
-            objects |= {(region, ObjectId.of(manifest)): manifest for region in self.setup.regions}
-        return objects
+
+def _in_clusters(manifests: Iterable[Object], clusters: Iterable[str]) -> dict[Key, Object]:
+    objects = {}
+    for manifest in manifests:
+        objects |= {(cluster, ObjectId.of(manifest)): manifest for cluster in clusters}
+    return objects
 
 
 def _may_stay(manifest: Object) -> bool:

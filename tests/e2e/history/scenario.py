@@ -1,70 +1,76 @@
-"""Check that after every random commit, the clusters equal Git and `novacron diff` predicted each effect."""
+"""Check that random histories delete nothing without consent, and end as Git and `novacron diff` say."""
 
 from __future__ import annotations
 
-import random
 from collections import Counter
 from collections.abc import Mapping
-from contextlib import ExitStack
 from functools import partial
-from itertools import islice
 from typing import Final
 
-from tests.e2e.history.clusters import start_clusters, start_simulated_nodes
-from tests.e2e.history.commits import SEPARATE, history
-from tests.e2e.history.deployment import Deployment
+from tests.e2e.history.commits import history
+from tests.e2e.history.model import EAST, SEPARATE, WEST
 from tests.e2e.history.sources import ACCESS, ADD_ON, FEDERATION, LARGER_API, MONITORING, Setup
+from tests.e2e.history.testbed import Testbed, open_testbed
 from tests.e2e.region_scenario import Suite
 from tests.harness.report import Report
 
 SETUPS: Final = (
     Setup(toggles=(MONITORING, ADD_ON, ACCESS, LARGER_API)),
-    Setup(runtime=False, features=(SEPARATE,)),
+    Setup(runtime=False, changes_regions=True, features=(SEPARATE,)),
     Setup(runtime=False, mode="per-cluster", toggles=(SEPARATE,)),
     Setup(features=(FEDERATION, SEPARATE), toggles=(FEDERATION, MONITORING, LARGER_API)),
-    Setup(runtime=False, regions=("east", "west"), features=(SEPARATE,), toggles=(SEPARATE,)),
+    Setup(
+        runtime=False, changes_regions=True, regions=(EAST, WEST), features=(SEPARATE,), toggles=(SEPARATE,)
+    ),
     Setup(runtime=False, toggles=(SEPARATE,)),
+    Setup(runtime=False, changes_regions=True, regions=(EAST, WEST)),
+    Setup(runtime=False, features=(SEPARATE,)),
 )
 """Consecutive seeds use these in turn."""
 
 DEFAULT_SEEDS: Final = (0, 1)
 
 
+def setup_of(seed: int) -> Setup:
+    return SETUPS[seed % len(SETUPS)]
+
+
 def run_history(suite: Suite, report: Report) -> None:
-    for seed in suite.seeds:
-        with suite.supervisor.scope(), ExitStack() as stack:
-            _run_seed(suite, report, seed, stack)
+    totals = Counter[str]()
+    reusable = [seed for seed in suite.seeds if not setup_of(seed).runtime]
+    groups = [[seed] for seed in suite.seeds if seed not in reusable]
+    for seeds in filter(None, [*groups, reusable]):
+        with open_testbed(suite, f"history-{seeds[0]}", *map(setup_of, seeds)) as testbed:
+            for seed in seeds:
+                counts = _run_seed(testbed, report, seed)
+                report.log(f"history {seed}: {_format_counts(counts)}")
+                totals += counts
+    report.log(f"all histories: {_format_counts(totals)}")
 
 
-def _run_seed(suite: Suite, report: Report, seed: int, stack: ExitStack) -> None:
-    setup = SETUPS[seed % len(SETUPS)]
-    first, *commits = islice(history(seed, setup.features, setup.toggles), suite.commits + 1)
-
-    def start() -> Deployment:
-        clusters = start_clusters(suite, f"history-{seed}", setup, stack)
-        deployment = Deployment(clusters=clusters, setup=setup, rng=random.Random(seed))
-        deployment.write_sources(first.fleet)
-        deployment.synth()
-        start_simulated_nodes(suite, clusters, setup.regions)
-        deployment.merge(str(first), first.fleet, None)
-        return deployment
-
-    deployment = report.step_with_result(f"history {seed}: Argo CD syncs the first commit", start)
+def _run_seed(testbed: Testbed, report: Report, seed: int) -> Counter[str]:
+    """Run a history until its first failure, and count what its successful steps did."""
+    counts = Counter[str]()
+    first, *requests = history(seed, setup_of(seed), testbed.suite.commits)
+    deploy = partial(testbed.deploy, first.fleet, setup_of(seed), seed=seed)
+    deployment = report.step_with_result(f"history {seed}: Argo CD syncs the first commit", deploy)
     if deployment is None:
-        return
-    operations = Counter[str]()
-    for number, commit in enumerate(commits, start=1):
-        options = ["--forget-removed"] if commit.forgets_removed else []
-        check = partial(deployment.check_commit, str(commit), commit.fleet, *options)
-        if not report.step(f"history {seed}.{number}: {commit}", check):
+        return counts
+    for number, request in enumerate(requests, start=1):
+        # At the end, a refresh shows that the Applications that were skipped to save time are in sync too.
+        deployment.refresh_all = number == len(requests)
+        if not report.step(
+            f"history {seed}.{number}, {request.pace}: {request}", partial(deployment.merge, request)
+        ):
             break
-        operations.update(operation for operation, _ in commit.operations)
-    else:
-        deployment.refresh_all = True
-        last_step = partial(deployment.check_commit, "Change nothing", commits[-1].fleet)
-        report.step(f"history {seed}: a refresh of all Applications changes nothing", last_step)
-    report.log(f"history {seed}, operations: {_format_counts(operations)}")
-    report.log(f"history {seed}, objects: {_format_counts(deployment.effects)}")
+        counts.update(f"operation: {name}" for name, _ in request.operations)
+        counts.update(["commits", f"commits {request.pace}"])
+        counts["commits with two regions"] += len(request.fleet.regions) == 2
+    counts.update({f"objects {effect}": count for effect, count in deployment.effects.items()})
+    counts["data holders deleted with consent"] = len(deployment.ledger.lost)
+    counts["delete hooks run with consent"] = len(deployment.ledger.hook_runs)
+    counts["syncs terminated"] = deployment.administrator.terminations
+    return counts
 
 
 def _format_counts(counts: Mapping[str, int]) -> str:

@@ -7,17 +7,20 @@ from typing import Any, Final
 
 import yaml
 
-from tests.e2e.history.commits import (
+from tests.e2e.history.model import (
     CRD,
     CRD_NAME,
     CUSTOM_KIND,
+    EAST,
     NAMES,
     SEPARATE,
     SHARED_NAMESPACE,
     Fleet,
     Item,
+    Region,
 )
 from tests.e2e.kubectl import Object
+from tests.harness.toolchain import BINARIES
 
 ENVIRONMENT: Final = "lab"
 KARMADA: Final = "karmada"
@@ -26,12 +29,16 @@ KARMADA: Final = "karmada"
 MONITORING, ADD_ON, FEDERATION = "monitoring layer", "add-on", "federation"
 ACCESS, LARGER_API = "break-glass binding", "larger API"
 
+FLEET_LABEL: Final = "history.example.com/in-fleet"
+"""The label of the made-up objects and their claims, by which they are deleted after a history."""
+
 _GROUP: Final = CRD_NAME.partition(".")[2]
 _RBAC: Final = "rbac.authorization.k8s.io"
 
-_APP: Final = '''\
-"""One chart for each file in charts/."""
+_APP: Final = f'''\
+"""One chart for each directory in charts/ and helm/. The objects of a file depend on the file before it."""
 
+from itertools import pairwise
 from pathlib import Path
 
 import cdk8s
@@ -41,8 +48,14 @@ from charts_py import RegionApp
 
 def build(region):
     app = RegionApp(region)
-    for file in sorted(Path(__file__).with_name("charts").iterdir()):
-        cdk8s.Include(cdk8s.Chart(app, file.stem), "objects", url=str(file))
+    for directory in sorted(Path(__file__).parent.glob("charts/*")):
+        chart = cdk8s.Chart(app, directory.name)
+        files = [cdk8s.Include(chart, file.stem, url=str(file)) for file in sorted(directory.iterdir())]
+        for earlier, later in pairwise(files):
+            later.node.add_dependency(earlier)
+    for directory in sorted(Path(__file__).parent.glob("helm/*")):
+        chart = cdk8s.Chart(app, directory.name, namespace={SHARED_NAMESPACE!r})
+        cdk8s.Helm(chart, "release", chart=str(directory), helm_executable={str(BINARIES / "helm")!r})
     return app
 '''
 
@@ -52,13 +65,16 @@ class Setup:
     """What stays the same during one history.
 
     Attributes:
+        regions: The regions of the first commit.
+        changes_regions: Whether later commits can add, rename and remove regions.
         features: The features that the first commit enables.
         toggles: The features that later commits can enable and disable.
     """
 
     mode: str = "hub"
     runtime: bool = True
-    regions: tuple[str, ...] = ("east",)
+    regions: tuple[Region, ...] = (EAST,)
+    changes_regions: bool = False
     features: tuple[str, ...] = ()
     toggles: tuple[str, ...] = ()
 
@@ -66,13 +82,21 @@ class Setup:
 def source_files(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> dict[str, str]:
     """Return the content of every file under `fleet/`, by its path in the repository."""
     files = {f"fleet/{ENVIRONMENT}.yaml": yaml.safe_dump(_fleet_file(fleet, setup, git_url, charts_url))}
-    for owner in sorted({item.owner for item in fleet.items}):
-        text = yaml.safe_dump_all(manifest(item) for item in fleet.items if item.owner == owner)
-        source, name = owner.split("/")
-        if source == "charts":
-            files |= {"fleet/app/main.py": _APP, f"fleet/app/charts/{name}.yaml": text}
+    items_by_path: dict[str, list[Item]] = {}
+    for item in fleet.items:
+        source, name = item.owner.split("/")
+        if source == "manifests":
+            path = f"fleet/manifests/{ENVIRONMENT}/{name}/objects.yaml"
+        elif source == "charts":
+            path = f"fleet/app/charts/{name}/{'awaited' if item.awaited else 'objects'}.yaml"
         else:
-            files[f"fleet/manifests/{ENVIRONMENT}/{name}/objects.yaml"] = text
+            path = f"fleet/app/helm/{name}/templates/objects.yaml"
+            files[f"fleet/app/helm/{name}/Chart.yaml"] = f"apiVersion: v2\nname: {name}\nversion: 1.0.0\n"
+        if source != "manifests":
+            files["fleet/app/main.py"] = _APP
+        items_by_path.setdefault(path, []).append(item)
+    for path, items in items_by_path.items():
+        files[path] = yaml.safe_dump_all(map(manifest, items))
     return files
 
 
@@ -80,7 +104,7 @@ def _fleet_file(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> Ob
     content: Object = {
         "environment": ENVIRONMENT,
         "argocd": {"mode": setup.mode, "repoURL": git_url},
-        "regions": [{"name": name} for name in setup.regions],
+        "regions": [{"name": region.name, "cluster": region.cluster} for region in fleet.regions],
     }
     if SEPARATE in fleet.features:
         content["applications"] = "separate"
@@ -121,24 +145,53 @@ def manifest(item: Item) -> Object:
     """Return the object. Each version replaces one label, so that an edit also removes a field."""
     api_version, body = _content(item)
     metadata: Object = {"name": item.name, "labels": {f"version-{item.version}": "true"}}
+    if item.owner:
+        metadata["labels"][FLEET_LABEL] = "true"
     if item.namespace:
         metadata["namespace"] = item.namespace
-    if item.never_pruned:
-        metadata["annotations"] = {"argocd.argoproj.io/sync-options": "Prune=false"}
+    annotations = {}
+    if item.sync_options:
+        annotations["argocd.argoproj.io/sync-options"] = item.sync_options
+    if item.hook:
+        annotations["helm.sh/hook" if item.hook.islower() else "argocd.argoproj.io/hook"] = item.hook
+    if annotations:
+        metadata["annotations"] = annotations
     return {"apiVersion": api_version, "kind": item.kind, "metadata": metadata, **body}
+
+
+def _pod_spec(item: Item) -> Object:
+    # Every second version of a workload keeps its image, and so restarts no pod. A Job's pods cannot change.
+    minor = 0 if item.kind == "Job" else item.version // 2
+    spec: Object = {
+        "containers": [{"name": "main", "image": f"registry.example.com/{item.name}:1.{minor}.0"}]
+    }
+    if item.broken:
+        spec["nodeSelector"] = {"pool": "missing"}
+    return spec
 
 
 def _content(item: Item) -> tuple[str, Object]:
     version = str(item.version)
-    # Every second version of a workload keeps its image, and so restarts no pod.
-    container = {"name": "main", "image": f"registry.example.com/{item.name}:1.{item.version // 2}.0"}
-    labels = {"app": item.name}
-    deployment = {
+    labels = {"app": f"{item.name}-{item.kind.lower()}", FLEET_LABEL: "true"}
+    workload = {
         "selector": {"matchLabels": labels},
-        "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}},
+        "template": {"metadata": {"labels": labels}, "spec": _pod_spec(item)},
     }
-    job = {"spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [container]}}}}
+    job: Object = {"spec": {"template": {"spec": {"restartPolicy": "Never", **_pod_spec(item)}}}}
+    if item.broken and item.hook:
+        job["spec"]["activeDeadlineSeconds"] = 1
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    stateful_set = {
+        **workload,
+        "serviceName": item.name,
+        # With the default policy, a fix does not replace a pod that has never been ready.
+        "podManagementPolicy": "Parallel",
+        "persistentVolumeClaimRetentionPolicy": {
+            "whenDeleted": "Delete" if item.deletes_claims else "Retain"
+        },
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
+    }
+    service = {"selector": {"app": f"{item.name}-deployment"}, "ports": [{"port": 8000 + item.version}]}
     rules = [{"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [version], "verbs": ["get"]}]
     binding = {
         "roleRef": {"apiGroup": _RBAC, "kind": "ClusterRole", "name": "cluster-admin"},
@@ -151,12 +204,15 @@ def _content(item: Item) -> tuple[str, Object]:
         "CronJob": ("batch/v1", {"spec": {"schedule": "0 3 29 2 *", "jobTemplate": job}}),
         CRD: ("apiextensions.k8s.io/v1", {"spec": _crd_spec()}),
         CUSTOM_KIND: (f"{_GROUP}/v1", {"spec": {"size": item.version + 1}}),
-        "Deployment": ("apps/v1", {"spec": deployment}),
+        "Deployment": ("apps/v1", {"spec": workload}),
+        "Job": ("batch/v1", job),
         "Namespace": ("v1", {}),
         "PersistentVolumeClaim": ("v1", {"spec": claim}),
         "PriorityClass": ("scheduling.k8s.io/v1", {"value": 10, "description": f"Version {version}"}),
         "Role": (f"{_RBAC}/v1", {"rules": rules}),
+        "Service": ("v1", {"spec": service}),
         "ServiceAccount": ("v1", {}),
+        "StatefulSet": ("apps/v1", {"spec": stateful_set}),
     }
     return contents[item.kind]
 

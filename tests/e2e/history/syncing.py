@@ -1,56 +1,53 @@
-"""Make Argo CD sync one commit, and confirm deletions as an administrator would."""
+"""Make Argo CD sync the newest commit, without waiting for its polls and backoffs."""
 
 from __future__ import annotations
 
 import datetime
 import random
-from collections.abc import Callable, Collection, Mapping
+import time
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
-from urllib.error import HTTPError
 
-from charts_py.contract.accessors import mappings, value_at
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.accessors import value_at
 from tests.e2e import argo
 from tests.e2e.history.clusters import Clusters
-from tests.e2e.history.comparison import Key, Objects
 from tests.e2e.kubectl import Object
 from tests.harness.wait import WaitTimeoutError, wait_until
 
-_APPLICATIONS: Final = f"/apis/argoproj.io/v1alpha1/namespaces/{argo.NAMESPACE}/applications"
 _REFRESH: Final = "argocd.argoproj.io/refresh"
-_APPROVED: Final = "argocd.argoproj.io/deletion-approved"
 _LONG_AGO: Final = "2020-01-01T00:00:00Z"
 
 _SYNC_SECONDS: Final = 150
 _SETTLE_SECONDS: Final = 90
-_HEAD_START_SECONDS: Final = 30
+_HEAD_START_SECONDS: Final = 15
 """An Application may be unable to finish before the others have started, so its head start is limited."""
-_POLL_SECONDS: Final = 0.5
-_BACKOFF_SECONDS: Final = 4
+_REST_SECONDS: Final = 30
+_QUIET_SECONDS: Final = 3
+"""Argo CD is at rest if no Application has changed for this long."""
+_POLL_SECONDS: Final = 0.4
+_BACKOFF_SECONDS: Final = 2
+_REFRESH_SECONDS: Final = 4
 _EARLY_RETRIES: Final = 6
 """Fewer than the retry limit of a rollout's Applications, so that they keep some retries of normal length."""
 
 
 @dataclass(kw_only=True)
 class Sync:
-    """The sync of one commit.
+    """The sync of the newest commit.
 
     Attributes:
-        changed_paths: The files that the commit changes. To save time, only the Applications that depend on
-            them are refreshed. With None, all are.
-        previous: The live objects before the commit. With None, the caller confirms the deletions.
-        confirmed: The objects that still existed when Argo CD asked to confirm their deletion.
+        changed_paths: The files that have changed since the last complete sync. To save time, only the
+            Applications that depend on them are refreshed. With None, all are.
+        attend: Called with each Application at every poll. It can act on the Application, or raise an error.
     """
 
     clusters: Clusters
     revision: str
-    changed_paths: Collection[str] | None
-    previous: Objects | None
-    confirmed: set[Key] = field(default_factory=set)
+    changed_paths: Collection[str] | None = None
+    attend: Callable[[Object], None] = lambda application: None
     _refreshed: set[str] = field(default_factory=set)
-    _approved: set[tuple[str, str]] = field(default_factory=set)
 
     def run(self, rng: random.Random, problems: Callable[[], list[str]], *, parents_first: bool) -> None:
         """Refresh the Applications in a random order, and wait until they are Synced and no problem is left.
@@ -81,28 +78,48 @@ class Sync:
         ):
             wait_until(description, probe, seconds=seconds, details=state, interval=_POLL_SECONDS)
 
+    def rest(self) -> None:
+        """Refresh the Applications, and wait until Argo CD has synced as much as it can.
+
+        An Application that keeps failing may never come to rest, so running out of time is not an error.
+        """
+        last_progress, changed_at = None, time.monotonic()
+
+        def is_at_rest() -> bool:
+            nonlocal last_progress, changed_at
+            unfinished = self._advance(None, hurries=False)
+            progress = {name: _progress(application) for name, application in unfinished.items()}
+            if progress != last_progress or not all(map(_is_waiting, unfinished.values())):
+                last_progress, changed_at = progress, time.monotonic()
+            return time.monotonic() - changed_at > _QUIET_SECONDS
+
+        with suppress(WaitTimeoutError):
+            wait_until("Argo CD is at rest", is_at_rest, seconds=_REST_SECONDS, interval=_POLL_SECONDS)
+
     def _give_head_start(self, names: Collection[str]) -> None:
         def has_tried() -> bool:
-            return all(_is_retrying(application) for application in self._advance(names).values())
+            unfinished = self._advance(names).values()
+            return all(_is_retrying(app) or "waiting for" in _message(app) for app in unfinished)
 
         with suppress(WaitTimeoutError):
             wait_until("a head start", has_tried, seconds=_HEAD_START_SECONDS, interval=_POLL_SECONDS)
 
-    def _advance(self, names: Collection[str] | None) -> dict[str, Object]:
-        """Confirm deletions, refresh the named Applications or all, and return the unfinished ones."""
+    def _advance(self, names: Collection[str] | None, *, hurries: bool = True) -> dict[str, Object]:
+        """Refresh the named Applications or all, and return the unfinished ones."""
         unfinished = {}
         for name, application in self._applications().items():
-            self._confirm_deletions(name, application)
+            self.attend(application)
             if names is not None and name not in names:
                 continue
             if name not in self._refreshed and self._is_affected(application):
                 self._refreshed.add(name)
-                self._annotate(name, _REFRESH, "normal")
+                self._refresh(name)
             elif self._is_synced(application):
                 continue
             elif names is None:
-                self._poll(name, application)
-                self._shorten_backoff(name, application)
+                if hurries:
+                    self._poll(name, application)
+                self._shorten_backoff(name, application, _EARLY_RETRIES if hurries else 1)
             unfinished[name] = application
         return unfinished
 
@@ -128,54 +145,28 @@ class Sync:
         )
         return not is_busy and is_current and sync["status"] == "Synced"
 
-    def _confirm_deletions(self, name: str, application: Object) -> None:
-        """Confirm once for each sync operation that asks for it, and record the objects that were waiting."""
-        operation = value_at(application, "status", "operationState") or {}
-        is_waiting = operation.get("phase") == "Running" and "pruning confirmation" in operation.get(
-            "message", ""
-        )
-        if self.previous is None or not is_waiting or (name, operation["startedAt"]) in self._approved:
-            return
-        self._approved.add((name, operation["startedAt"]))
-        cluster = application["spec"]["destination"].get("name", self.clusters.hub_name)
-        waiting = {}
-        for resource in mappings(application, "status", "resources"):
-            key = cluster, _identity(resource)
-            if resource.get("requiresPruning") and resource.get("requiresDeletionConfirmation"):
-                waiting[key] = self.previous[key]
-        live = self.clusters.read_live(waiting)
-        self.confirmed |= {
-            key for key in waiting if key in live and "deletionTimestamp" not in live[key]["metadata"]
-        }
-        self._annotate(name, _APPROVED, datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
-
     def _poll(self, name: str, application: Object) -> None:
         """Refresh an idle Application again, as Argo CD's polling would. Its project may have changed."""
         reconciled = value_at(application, "status", "reconciledAt") or _LONG_AGO
-        if "operation" not in application and _seconds_since(reconciled) > _BACKOFF_SECONDS:
-            self._annotate(name, _REFRESH, "normal")
+        if "operation" not in application and _seconds_since(reconciled) > _REFRESH_SECONDS:
+            self._refresh(name)
 
-    def _shorten_backoff(self, name: str, application: Object) -> None:
+    def _shorten_backoff(self, name: str, application: Object, early_retries: int) -> None:
         """Start the next retry early. A sync often fails only because it runs before another one."""
         operation = value_at(application, "status", "operationState") or {}
         if not _is_retrying(application) or "finishedAt" not in operation:
             return
-        if (
-            operation["retryCount"] <= _EARLY_RETRIES
-            and _seconds_since(operation["finishedAt"]) > _BACKOFF_SECONDS
-        ):
-            version = {"resourceVersion": application["metadata"]["resourceVersion"]}
-            self._patch(name, {"metadata": version, "status": {"operationState": {"finishedAt": _LONG_AGO}}})
+        is_early = operation["retryCount"] <= early_retries or argo.is_outdated(application)
+        if is_early and _seconds_since(operation["finishedAt"]) > _BACKOFF_SECONDS:
+            argo.patch_if_unchanged(
+                self.clusters.hub, application, {"status": {"operationState": {"finishedAt": _LONG_AGO}}}
+            )
 
     def _applications(self) -> dict[str, Object]:
-        return {app["metadata"]["name"]: app for app in self.clusters.hub.request(_APPLICATIONS)["items"]}
+        return {app["metadata"]["name"]: app for app in self.clusters.hub.request(argo.APPLICATIONS)["items"]}
 
-    def _annotate(self, name: str, annotation: str, value: str) -> None:
-        self._patch(name, {"metadata": {"annotations": {annotation: value}}})
-
-    def _patch(self, name: str, patch: Object) -> None:
-        with suppress(HTTPError):  # Argo CD may have just changed or deleted the Application
-            self.clusters.hub.request(f"{_APPLICATIONS}/{name}", patch)
+    def _refresh(self, name: str) -> None:
+        argo.patch_application(self.clusters.hub, name, {"metadata": {"annotations": {_REFRESH: "normal"}}})
 
 
 def _seconds_since(timestamp: str) -> float:
@@ -188,10 +179,23 @@ def _is_retrying(application: Object) -> bool:
     )
 
 
+def _message(application: Object) -> str:
+    """Return the message of the running sync operation, if there is one."""
+    message = value_at(application, "status", "operationState", "message")
+    return str(message or "") if "operation" in application else ""
+
+
+def _is_waiting(application: Object) -> bool:
+    """Return whether Argo CD has done for an unfinished Application what it can do now."""
+    if "operation" not in application:
+        return _REFRESH not in application["metadata"].get("annotations", {})
+    return "waiting for" in _message(application) or "Retrying attempt" in _message(application)
+
+
+def _progress(application: Object) -> tuple[object, ...]:
+    sync = value_at(application, "status", "sync") or {}
+    return application["spec"], sync.get("status"), sync.get("revision"), _message(application)
+
+
 def _manages_argo_objects(application: Object) -> bool:
     return bool(application["spec"]["destination"].get("namespace") == argo.NAMESPACE)
-
-
-def _identity(resource: Mapping[str, str]) -> ObjectId:
-    group, namespace = resource.get("group", ""), resource.get("namespace", "")
-    return ObjectId(group=group, kind=resource["kind"], namespace=namespace, name=resource["name"])

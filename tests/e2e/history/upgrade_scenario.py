@@ -1,49 +1,114 @@
-"""Check that the upgrade from 3.1.0 deletes none of the objects that 3.1.0 never pruned."""
+"""Check that the upgrade of an unchanged fleet from an earlier release deletes and restarts nothing."""
 
 from __future__ import annotations
 
 import json
-import random
-import sys
-from contextlib import ExitStack
-from pathlib import Path
+from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
+from tests.e2e import argo
 from tests.e2e.history import sources
-from tests.e2e.history.clusters import start_clusters, start_simulated_nodes
-from tests.e2e.history.commits import Fleet, Item
 from tests.e2e.history.comparison import disturbed
 from tests.e2e.history.deployment import Deployment
+from tests.e2e.history.model import CLAIM, CRD, CRD_NAME, EAST, SEPARATE, WEST, Fleet, Item, PullRequest
+from tests.e2e.history.sources import Setup
+from tests.e2e.history.testbed import Testbed, open_testbed
 from tests.e2e.region_scenario import Suite
-from tests.harness.report import Report, StepSkippedError, check_equal
+from tests.harness.report import Report, check_equal
 from tests.harness.toolchain import BINARIES
-from tests.repository import ROOT, git, program_output, run_program
+from tests.harness.wait import wait_until
+from tests.repository import Repository
 
-RELEASE: Final = "17b25c95"
-"""The commit of NovaCron 3.1.0."""
+RELEASE_3_1: Final = "17b25c95"
+RELEASE_3_2: Final = "709c6304"
 
-_SETUP: Final = sources.Setup()
+_WITH_RUNTIME: Final = Setup()
+_WITHOUT_RUNTIME: Final = Setup(runtime=False, changes_regions=True)
+
 _REMAINING: Final = (
-    Item(kind="ClusterRoleBinding", namespace="", name="amber", owner="manifests/blog"),
+    Item(kind="ClusterRoleBinding", name="amber", owner="manifests/blog"),
     Item(kind="ConfigMap", namespace="default", name="amber", owner="manifests/blog"),
     Item(kind="ConfigMap", namespace="default", name="birch", owner="charts/shop"),
 )
 _LEFT_BEHIND: Final = (
-    Item(kind="ClusterRoleBinding", namespace="", name="birch", owner="manifests/blog"),
+    Item(kind="ClusterRoleBinding", name="birch", owner="manifests/blog"),
     Item(kind="CronJob", namespace="default", name="amber", owner="charts/shop"),
-    Item(kind="Namespace", namespace="", name="cedar", owner="charts/mail"),
+    Item(kind="Namespace", name="cedar", owner="charts/mail"),
     Item(kind="Deployment", namespace="cedar", name="amber", owner="charts/mail"),
-    Item(kind="PersistentVolumeClaim", namespace="cedar", name="amber", owner="charts/mail"),
+    Item(kind=CLAIM, namespace="cedar", name="amber", owner="charts/mail"),
 )
 """A cluster-scoped object, the last object of a kind, and a whole chart with its namespace and data."""
-_KEYS: Final = {(_SETUP.regions[0], ObjectId.of(sources.manifest(item))) for item in _LEFT_BEHIND}
+_KEYS: Final = {(EAST.cluster, ObjectId.of(sources.manifest(item))) for item in _LEFT_BEHIND}
+
+_in_chart: Final = partial(Item, namespace="default", owner="helm/storage")
+_WITH_DELETE_HOOKS: Final = (
+    _in_chart(kind="Deployment", name="manager"),
+    _in_chart(kind="StatefulSet", name="volumes", deletes_claims=True),
+    _in_chart(kind="Job", name="uninstall", hook="pre-delete"),
+    _in_chart(kind="Job", name="clean-up", hook="post-delete"),
+    Item(kind=CRD, name=CRD_NAME, owner="manifests/blog"),
+    Item(kind="Namespace", name="blog", owner="manifests/blog"),
+    Item(kind="Deployment", namespace="blog", name="web", owner="manifests/blog"),
+    Item(kind=CLAIM, namespace="blog", name="uploads", owner="manifests/blog"),
+    Item(kind="Job", namespace="blog", name="farewell", owner="manifests/blog", hook="PreDelete"),
+)
+"""A Helm chart with Helm's delete hooks, and custom manifests with one of Argo CD's."""
 
 
 def run_upgrade(suite: Suite, report: Report) -> None:
-    with suite.supervisor.scope(), ExitStack() as stack:
+    _run_from_3_1(suite, report)
+    shared = Fleet(items=_WITH_DELETE_HOOKS)
+    separate = replace(shared, features=frozenset([SEPARATE]))
+    description = "upgrade: from 3.2.0, {}, nothing is deleted or restarted"
+    with open_testbed(suite, "upgrade-runtime", _WITH_RUNTIME) as testbed:
+        check = partial(_check_unchanged, testbed, shared, _WITH_RUNTIME)
+        report.step(description.format("with the runtime in one region"), check)
+    with open_testbed(suite, "upgrade-teams", _WITHOUT_RUNTIME) as testbed:
+        for condition, fleet in (
+            ("with separate Applications in one region", separate),
+            ("with separate Applications in two regions", replace(separate, regions=(EAST, WEST))),
+            ("with shared Applications in two regions", replace(shared, regions=(EAST, WEST))),
+        ):
+            setup = replace(_WITHOUT_RUNTIME, regions=fleet.regions)
+            report.step(description.format(condition), partial(_check_unchanged, testbed, fleet, setup))
+
+
+def _check_unchanged(testbed: Testbed, fleet: Fleet, setup: Setup) -> None:
+    deployment = testbed.deploy(fleet, setup, release=RELEASE_3_2)
+    deployment.refresh_all = True
+    wait_until("the Applications are Healthy", lambda: _is_healthy(deployment), seconds=90)
+    before = _uids(deployment)
+    deployment.merge(PullRequest(fleet=fleet))
+    check_equal("objects that were deleted or replaced", set(), before - _uids(deployment))
+    check_equal("delete hooks that ran", [], deployment.ledger.hook_runs)
+    check_equal("pod templates that changed", 0, deployment.effects["rolling restart"])
+
+
+def _is_healthy(deployment: Deployment) -> bool:
+    return all(map(argo.is_settled, deployment.clusters.hub.request(argo.APPLICATIONS)["items"]))
+
+
+def _uids(deployment: Deployment) -> set[tuple[str, str, str]]:
+    """Return the cluster, name and UID of the pods, the claims, the objects in Git and their Applications."""
+    examples = {key: manifest for key, manifest in deployment.tree.items() if key[1].kind != "ApplicationSet"}
+    for cluster in deployment.clusters.region_planes:
+        for kind in ("Pod", CLAIM):
+            example = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "example"}}
+            examples[cluster, ObjectId.of(example)] = example
+    return {
+        (cluster, str(identity), live["metadata"]["uid"])
+        for (cluster, identity), live in deployment.clusters.read_live(examples).items()
+        if "deletionTimestamp" not in live["metadata"]
+    }
+
+
+def _run_from_3_1(suite: Suite, report: Report) -> None:
+    """Check that the upgrade deletes none of the objects that 3.1.0 never pruned."""
+    with open_testbed(suite, "upgrade", _WITH_RUNTIME) as testbed:
         first_step = "upgrade: with 3.1.0, removed objects stay in the cluster"
-        deployment = report.step_with_result(first_step, lambda: _leave_objects_behind(suite, stack))
+        deployment = report.step_with_result(first_step, lambda: _leave_objects_behind(testbed))
         if deployment is None:
             return
         upgrade_step = "upgrade: the upgrade deletes none of them, and novacron diff predicts its effects"
@@ -60,47 +125,24 @@ def run_upgrade(suite: Suite, report: Report) -> None:
         )
 
 
-def _export_release(directory: Path) -> None:
-    if run_program("git", "cat-file", "-e", RELEASE).returncode:
-        raise StepSkippedError(f"this clone lacks commit {RELEASE}; run git fetch --unshallow")
-    directory.mkdir()
-    git(ROOT, "archive", f"--output={directory / 'release.tar'}", RELEASE, "charts_py", "schemas")
-    program_output("tar", "-xf", "release.tar", cwd=directory)
-
-
-def _leave_objects_behind(suite: Suite, stack: ExitStack) -> Deployment:
-    release = suite.supervisor.directory / "release"
-    _export_release(release)
-    clusters = start_clusters(suite, "upgrade", _SETUP, stack)
-    deployment = Deployment(
-        clusters=clusters, setup=_SETUP, rng=random.Random(0), projects_first=1, refresh_all=True
-    )
-
-    def synth_with_release(fleet: Fleet) -> None:
-        deployment.write_sources(fleet)
-        program_output(
-            sys.executable, "-m", "charts_py.cli", "synth", cwd=clusters.git.work, PYTHONPATH=str(release)
-        )
-
-    before, after = Fleet(items=(*_REMAINING, *_LEFT_BEHIND)), Fleet(items=_REMAINING)
-    synth_with_release(before)
-    start_simulated_nodes(suite, clusters, _SETUP.regions)
-    deployment.merge("Add the objects", before, None)
-    synth_with_release(after)
+def _leave_objects_behind(testbed: Testbed) -> Deployment:
+    deployment = testbed.deploy(Fleet(items=(*_REMAINING, *_LEFT_BEHIND)), _WITH_RUNTIME, release=RELEASE_3_1)
+    deployment.projects_first, deployment.refresh_all = 1, True
+    deployment.push_directly(Fleet(items=_REMAINING), testbed.code_of(RELEASE_3_1))
     deployment.left |= _KEYS
-    deployment.merge("Remove the objects", after, None)
+    deployment.sync()
     check_equal("objects that were pruned", set(), _KEYS - deployment.state.live.keys())
     return deployment
 
 
 def _check_kept(deployment: Deployment, fleet: Fleet) -> None:
     leftovers = {key: deployment.state.live[key] for key in _KEYS}
-    deployment.check_commit("Regenerate with the current version", fleet)
+    deployment.merge(PullRequest(fleet=fleet))
     check_equal("changes", [], list(disturbed(leftovers, deployment.state.live)))
 
 
 def _check_listed(deployment: Deployment) -> None:
-    result = deployment.repository.novacron(
+    result = Repository(root=deployment.repository.root).novacron(
         "leftovers",
         "--json",
         KUBECONFIG=str(deployment.clusters.hub.kubeconfig),

@@ -56,7 +56,7 @@ class Federation:
     def sync(self, problems: Callable[[], list[str]]) -> None:
         """Wait until Argo CD has synced the last commit and no problem is left."""
         revision = self.clusters.git.head
-        sync = Sync(clusters=self.clusters, revision=revision, changed_paths=None, previous=None)
+        sync = Sync(clusters=self.clusters, revision=revision)
         sync.run(self._rng, problems, parents_first=True)
 
     def wait_for_confirmation_prompt(self, application: str) -> None:

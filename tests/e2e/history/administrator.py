@@ -1,0 +1,120 @@
+"""Perform the manual steps that the guides ask of an administrator."""
+
+from __future__ import annotations
+
+import datetime
+import time
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import mappings, value_at
+from charts_py.contract.manifest import ObjectId
+from tests.e2e import argo
+from tests.e2e.history import sources
+from tests.e2e.history.clusters import Clusters
+from tests.e2e.history.comparison import Key, Objects
+from tests.e2e.kubectl import Object
+
+_APPROVED: Final = "argocd.argoproj.io/deletion-approved"
+_PATIENCE_SECONDS: Final = 3
+"""How long a sync of an outdated commit may wait for an object before the administrator terminates it."""
+_PATIENCE_RETRIES: Final = 2
+"""A failed sync is terminated only after a complete retry that did not move it to the newest commit."""
+
+
+@dataclass(kw_only=True)
+class Administrator:
+    """The person who looks after Argo CD.
+
+    Attributes:
+        terminations: How many sync operations had to be terminated, because they blocked a newer commit.
+    """
+
+    clusters: Clusters
+    terminations: int = 0
+    _applied: dict[str, bytes] = field(default_factory=dict)
+    _outdated_since: dict[tuple[str, ...], tuple[float, int]] = field(default_factory=dict)
+
+    def apply_root_files(self) -> None:
+        """Apply the new and changed files that no Application syncs, as the Argo CD guide instructs."""
+        directory = self.clusters.git.work / "argocd"
+        patterns = ("install/*.yaml", "novacron-*.yaml", f"{sources.ENVIRONMENT}/*/novacron-*.yaml")
+        contents = {}
+        for pattern in patterns:
+            contents |= {str(file): file.read_bytes() for file in sorted(directory.glob(pattern))}
+        changed = [f"--filename={path}" for path in contents if self._applied.get(path) != contents[path]]
+        self._applied = contents
+        if changed:
+            self.clusters.hub.kubectl("apply", "--server-side", "--field-manager=novacron", *changed)
+
+    def delete_root_applications(self, removed: Collection[Key]) -> set[Key]:
+        """Delete the root Applications whose files are gone, as the guide to removing objects instructs.
+
+        Returns:
+            The removed Argo CD objects if there is such a root Application, because nothing prunes them.
+        """
+        abandoned = set()
+        for layer in (*names.ALL_PARTS, names.ADD_ONS):
+            name = names.argocd_application(layer)
+            if not any(key[1].kind == "Application" and key[1].name == name for key in removed):
+                continue
+            delete = partial(self.clusters.hub.kubectl, "delete", "--namespace", argo.NAMESPACE)
+            delete("application", name, "--ignore-not-found")
+            delete("applicationset,application", "--selector", f"{labels.PART}={layer}")
+            abandoned |= {key for key in removed if key[1].namespace == argo.NAMESPACE}
+        return abandoned
+
+    def confirm(self, application: Object, trees: Mapping[str, Objects]) -> dict[Key, Object]:
+        """Do what `argocd app confirm-deletion` does, if a sync waits only for objects that are not in Git.
+
+        Args:
+            application: Any Application.
+            trees: The manifests by commit, from the oldest to the newest.
+
+        Returns:
+            The live objects that were waiting for this confirmation.
+        """
+        operation = value_at(application, "status", "operationState") or {}
+        approved_at = value_at(application, "metadata", "annotations", _APPROVED) or ""
+        is_asking = "operation" in application and "pruning confirmation" in operation.get("message", "")
+        if not is_asking or approved_at >= operation["startedAt"]:
+            return {}
+        newest_tree = list(trees.values())[-1]
+        waiting = self._waiting(application, trees.get(argo.operation_revision(application), newest_tree))
+        if not waiting or waiting.keys() & newest_tree.keys():
+            return {}
+        now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        patch = {"metadata": {"annotations": {_APPROVED: now}}}
+        return waiting if argo.patch_if_unchanged(self.clusters.hub, application, patch) else {}
+
+    def _waiting(self, application: Object, tree: Objects) -> dict[Key, Object]:
+        """Return the Application's protected objects that exist, and that the synced commit lacks."""
+        cluster = application["spec"]["destination"].get("name", self.clusters.hub_name)
+        examples = {}
+        for resource in mappings(application, "status", "resources"):
+            group, namespace = resource.get("group", ""), resource.get("namespace", "")
+            identity = ObjectId(
+                group=group, kind=resource["kind"], namespace=namespace, name=resource["name"]
+            )
+            if resource.get("requiresDeletionConfirmation") and (cluster, identity) not in tree:
+                api_version = f"{group}/{resource['version']}".removeprefix("/")
+                examples[cluster, identity] = {"apiVersion": api_version, "kind": resource["kind"]}
+        live = self.clusters.read_live(examples)
+        return {key: live[key] for key in examples if key in live}
+
+    def release(self, application: Object) -> None:
+        """Do what `argocd app terminate-op` does, if the sync of an older commit blocks the newest one."""
+        if not argo.is_outdated(application):
+            return
+        operation = application["status"]["operationState"]
+        retries = operation.get("retryCount", 0)
+        attempt = application["metadata"]["uid"], operation["startedAt"], argo.operation_revision(application)
+        since, first_retries = self._outdated_since.setdefault(attempt, (time.monotonic(), retries))
+        is_waiting = operation.get("message", "").startswith(("waiting for healthy", "waiting for pruning"))
+        has_waited = is_waiting and time.monotonic() - since > _PATIENCE_SECONDS
+        if has_waited or retries >= first_retries + _PATIENCE_RETRIES:
+            patch = {"status": {"operationState": {"phase": "Terminating"}}}
+            self.terminations += argo.patch_if_unchanged(self.clusters.hub, application, patch)

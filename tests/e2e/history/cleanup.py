@@ -1,0 +1,54 @@
+"""Delete what a fleet has deployed, so that its clusters can be used again."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from tests.e2e import argo
+from tests.e2e.control_plane import ControlPlane
+from tests.e2e.history.clusters import Clusters
+from tests.e2e.history.sources import FLEET_LABEL
+from tests.harness.wait import wait_until
+
+_KINDS: Final = (
+    "clusterroles,clusterrolebindings,configmaps,cronjobs,customresourcedefinitions,deployments,jobs,namespaces,"
+    "persistentvolumeclaims,priorityclasses,roles,serviceaccounts,services,statefulsets"
+)
+_NO_FINALIZERS: Final = {"metadata": {"finalizers": None}}
+_SECONDS: Final = 90
+
+
+def reset(clusters: Clusters) -> None:
+    """Delete the Argo CD objects and the made-up objects of a fleet that has no runtime."""
+    hub = clusters.hub
+
+    def delete_applications() -> bool:
+        hub.kubectl("delete", "applicationsets,applications", "--all", "--wait=false", "-n", argo.NAMESPACE)
+        remaining = hub.request(argo.APPLICATIONS)["items"]
+        for application in remaining:
+            argo.patch_application(hub, application["metadata"]["name"], _NO_FINALIZERS)
+        return not remaining
+
+    wait_until("the Applications are deleted", delete_applications, seconds=_SECONDS)
+    hub.kubectl("delete", "appprojects", "--all", "-n", argo.NAMESPACE)
+    delete_made_up_objects(clusters.region_planes.values())
+    # A sync that was still running may have created an Application again.
+    wait_until("the Applications are deleted", delete_applications, seconds=_SECONDS)
+
+
+def delete_made_up_objects(planes: Collection[ControlPlane]) -> None:
+    def delete(plane: ControlPlane) -> bool:
+        # Argo CD keeps a finalizer on a hook until the end of the sync.
+        for job in plane.request("/apis/batch/v1/jobs")["items"]:
+            if job["metadata"].get("finalizers"):
+                path = "/apis/batch/v1/namespaces/{namespace}/jobs/{name}".format(**job["metadata"])
+                plane.request(path, _NO_FINALIZERS)
+        options = ("--all-namespaces", "--wait=false", "--output=name", f"--selector={FLEET_LABEL}")
+        return not plane.kubectl("delete", _KINDS, *options).strip()
+
+    def are_empty() -> bool:
+        results = [delete(plane) for plane in planes]
+        return all(results)
+
+    wait_until("the fleet's objects are deleted", are_empty, seconds=_SECONDS, interval=2)

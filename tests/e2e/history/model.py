@@ -1,0 +1,125 @@
+"""Describe a made-up fleet, and a pull request that changes it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from typing import Final
+
+NAMESPACE, CRD, CUSTOM_KIND = "Namespace", "CustomResourceDefinition", "Widget"
+CLAIM: Final = "PersistentVolumeClaim"
+NAMESPACED_KINDS: Final = (
+    *("ConfigMap", "CronJob", "Deployment", "Job", "Role", "Service", "ServiceAccount", "StatefulSet"),
+    *(CLAIM, CUSTOM_KIND),
+)
+CLUSTER_KINDS: Final = ("ClusterRole", "ClusterRoleBinding", "PriorityClass", NAMESPACE, CRD)
+
+NAMES: Final = ("amber", "birch", "cedar", "delta")
+"""There are few names, so that a removed object often returns and a kind often loses its last object."""
+CRD_NAME: Final = "widgets.history.example.com"
+SHARED_NAMESPACE: Final = "default"
+"""A namespace that the fleet uses but does not own."""
+
+SEPARATE: Final = "separate Applications"
+"""The feature that gives each chart its own Application."""
+
+
+@dataclass(frozen=True, kw_only=True, order=True)
+class Item:
+    """One object of the user, which every region gets.
+
+    Attributes:
+        owner: `manifests/NAME` for custom manifests, `charts/NAME` for a chart of the cdk8s app, or
+            `helm/NAME` for a Helm chart that the app renders.
+        hook: A phase in Argo CD's spelling, such as `PreSync`, or in Helm's, such as `pre-delete`.
+        broken: Whether no node can run the pods. A workload then stays Progressing, and a hook fails.
+        awaited: Whether the other objects of its cdk8s chart depend on it.
+        deletes_claims: Whether a StatefulSet has `whenDeleted: Delete`.
+    """
+
+    kind: str
+    namespace: str = ""
+    name: str
+    owner: str
+    version: int = 0
+    sync_options: str = ""
+    hook: str = ""
+    broken: bool = False
+    awaited: bool = False
+    deletes_claims: bool = False
+
+    @property
+    def key(self) -> tuple[str, str, str]:
+        return self.kind, self.namespace, self.name
+
+
+@dataclass(frozen=True)
+class Region:
+    name: str
+    cluster: str
+
+
+EAST, WEST = Region("east", "east"), Region("west", "west")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Fleet:
+    """The user's objects, the features that the fleet file enables, and the regions in rollout order."""
+
+    items: tuple[Item, ...] = ()
+    features: frozenset[str] = frozenset()
+    regions: tuple[Region, ...] = (EAST,)
+
+    @property
+    def clusters(self) -> tuple[str, ...]:
+        return tuple(region.cluster for region in self.regions)
+
+    @property
+    def is_healthy(self) -> bool:
+        return not any(item.broken for item in self.items)
+
+    def with_items(self, *items: Item) -> Fleet:
+        """Return the fleet with these objects. Each replaces the object that has the same identity."""
+        return replace(self, items=tuple(sorted((*self.without(*items).items, *items))))
+
+    def without(self, *items: Item) -> Fleet:
+        keys = {item.key for item in items}
+        return replace(self, items=tuple(item for item in self.items if item.key not in keys))
+
+
+class Pace(StrEnum):
+    """What happens between a merge and the next one."""
+
+    SYNCED = "synced"
+    """Every region syncs the commit, and an administrator confirms the deletions."""
+    UNSEEN = "unseen"
+    """Argo CD does not poll Git."""
+    UNCONFIRMED = "unconfirmed"
+    """Argo CD syncs as far as it can without a confirmation."""
+    HELD = "held"
+    """An administrator confirms the deletions, but something is unhealthy."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class PullRequest:
+    """A change to the main branch.
+
+    Attributes:
+        fleet: The fleet after the merge.
+        operations: The name and the subject of each operation in the change.
+        drafts: The fleet after each earlier commit of the branch.
+        is_outdated: Whether the branch starts before the previous pull request, and then merges `main`.
+        reverts: How many of the latest pull requests the branch undoes with `git revert`.
+        forgets_removed: Whether the manifests are generated with `novacron synth --forget-removed`.
+    """
+
+    fleet: Fleet
+    operations: tuple[tuple[str, str], ...] = ()
+    drafts: tuple[Fleet, ...] = ()
+    is_outdated: bool = False
+    reverts: int = 0
+    forgets_removed: bool = False
+    pace: Pace = Pace.SYNCED
+
+    def __str__(self) -> str:
+        return "; ".join(f"{name} {subject}" for name, subject in self.operations) or "Change the fleet"

@@ -1,0 +1,96 @@
+"""Make pull requests with real Git branches, reverts and merges, and run NovaCron as CI would."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from unittest import mock
+
+from tests.e2e.git_repository import BRANCH, GitRepository
+from tests.e2e.history import sources
+from tests.e2e.history.model import Fleet, PullRequest
+from tests.e2e.kubectl import Object
+from tests.harness.report import StepSkippedError
+from tests.in_process_cli import novacron_output
+from tests.repository import GIT_ENVIRONMENT, ROOT, Repository, git, program_output, run_program
+
+_TOPIC = "topic"
+
+
+@dataclass(frozen=True, kw_only=True)
+class FleetRepository:
+    """The repository of a made-up fleet."""
+
+    git: GitRepository
+    setup: sources.Setup
+    charts_url: str = ""
+
+    @property
+    def root(self) -> Path:
+        return self.git.work
+
+    def push_directly(self, fleet: Fleet, release: Path | None = None) -> None:
+        """Commit to the main branch without a review. `release` has the code of another NovaCron version."""
+        self._write_sources(fleet)
+        if release:
+            command = (sys.executable, "-m", "charts_py.cli", "synth")
+            program_output(*command, cwd=self.root, PYTHONPATH=str(release))
+        else:
+            self._novacron("synth")
+        self.git.push("Change the fleet without a review")
+
+    def merge(self, request: PullRequest) -> list[Object]:
+        """Merge and push a pull request, and return the verdicts that `novacron diff` showed for it."""
+        self._git("checkout", "--quiet", "-B", _TOPIC, f"{BRANCH}^" if request.is_outdated else BRANCH)
+        for draft in request.drafts:
+            self._commit(draft, "Prepare the change")
+        if request.is_outdated:
+            # This can end in conflicts. The next commit resolves them by writing and generating the files.
+            merge = ("git", "merge", "--no-commit", "--no-ff", "--strategy-option=ours", BRANCH)
+            run_program(*merge, cwd=self.root, **GIT_ENVIRONMENT)
+            self._git("rev-parse", "--verify", "MERGE_HEAD")
+        for age in range(request.reverts):
+            self._git("revert", "--no-edit", "--mainline=1", f"{BRANCH}~{age}")
+        self._commit(request.fleet, str(request), *(["--forget-removed"] if request.forgets_removed else []))
+        report = json.loads(self._novacron("diff", "--json"))
+        self._git("checkout", "--quiet", BRANCH)
+        self._git("merge", "--quiet", "--no-ff", "--message", f"Merge: {request}", _TOPIC)
+        self._git("push", "--quiet", "origin", BRANCH)
+        if request.drafts or request.reverts or request.forgets_removed:
+            self._novacron("synth", "--check")
+        return list(report["verdicts"])
+
+    def _commit(self, fleet: Fleet, message: str, *synth_options: str) -> None:
+        self._write_sources(fleet)
+        self._novacron("synth", *synth_options)
+        self._git("add", "--all")
+        self._git("commit", "--quiet", "--allow-empty", "--message", message)
+
+    def _write_sources(self, fleet: Fleet) -> None:
+        shutil.rmtree(self.root / "fleet", ignore_errors=True)
+        for name, text in sources.source_files(fleet, self.setup, self.git.url, self.charts_url).items():
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.root / name).write_text(text)
+
+    def _novacron(self, *arguments: str) -> str:
+        # This check would build the app again in a new process, which takes longer than the rest of the run.
+        with mock.patch("charts_py.synth.region_build._nondeterminism_findings", return_value=()):
+            return novacron_output(Repository(root=self.root), *arguments)
+
+    def _git(self, *arguments: str) -> None:
+        git(self.root, *arguments)
+
+
+def export_release(commit: str, parent: Path) -> Path:
+    """Return a directory in `parent` that has the generator of this commit."""
+    directory = parent / f"release-{commit}"
+    if run_program("git", "cat-file", "-e", commit).returncode:
+        raise StepSkippedError(f"this clone lacks commit {commit}; run git fetch --unshallow")
+    if not directory.exists():
+        directory.mkdir()
+        git(ROOT, "archive", f"--output={directory / 'release.tar'}", commit, "charts_py", "schemas")
+        program_output("tar", "-xf", "release.tar", cwd=directory)
+    return directory
