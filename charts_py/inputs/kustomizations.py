@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import yaml
 
-from charts_py.contract.accessors import text, walk
+from charts_py.contract.accessors import mappings, text, walk
 from charts_py.inputs.documents import as_json
 
 FILE_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -28,6 +28,13 @@ _PLUGIN_FILE_FIELDS: Final = (
     "path|env|valuesfile|targetfilepath paths|files|envs|additionalvaluesfiles[] replacements[].path"
 )
 """The fields in which the configuration of a built-in transformer or generator names files."""
+_CHART_FIELDS: Final = "helmglobals charthome name repo version releasename kind"
+_FIELD_NAMES: Final = frozenset(
+    re.findall(
+        r"\w+", f"{_RESOURCE_FIELDS} {_PLUGIN_FIELDS} {_FILE_FIELDS} {_PLUGIN_FILE_FIELDS} {_CHART_FIELDS}"
+    )
+)
+_DATA_FIELDS: Final = ("valuesinline", "commonlabels", "commonannotations", "pairs", "labels", "annotations")
 _DEFAULT_CHART_HOME: Final = "charts"
 _REMOTE: Final = re.compile(r"git::|[a-z+]+://|[a-z][\w-]*@|github\.com[/:]", re.IGNORECASE)
 
@@ -45,6 +52,10 @@ class References:
     """Resources, patches and other inputs. A base that does not exist is listed here too."""
     chart_directories: set[str] = field(default_factory=set)
     """The directories in which `helmCharts` looks for charts."""
+    charts: list[tuple[str, Mapping[str, Any]]] = field(default_factory=list)
+    """The settings of each chart, with the directory from which kustomize reads it."""
+    opaque: set[str] = field(default_factory=set)
+    """The files whose references are unknown: invalid ones, and those that compute or download plugins."""
     remotes: set[str] = field(default_factory=set)
     """The URLs of remote bases and files, as they are written."""
 
@@ -87,9 +98,9 @@ def read_settings(content: bytes | str) -> list[Mapping[str, Any]]:
     """Return the documents of a file with field names in lower case. The build reports an invalid file."""
     try:
         documents = [as_json(each, len(content) + 1) for each in yaml.load_all(content, yaml.CSafeLoader)]
+        return [_with_lower_case_keys(document) for document in documents if isinstance(document, dict)]
     except (yaml.YAMLError, ValueError, RecursionError):
         return []
-    return [_with_lower_case_keys(document) for document in documents if isinstance(document, dict)]
 
 
 def is_remote(reference: str) -> bool:
@@ -121,7 +132,7 @@ class _Walker:
                 return
         self.references.files.update((path, directory))
         if plugin_directory is not None:
-            self._add_plugins(self._read(path) or b"", plugin_directory)
+            self._add_plugins(self._read(path) or b"", plugin_directory, path)
 
     def _add_if_alias(self, path: str, real_path: str) -> None:
         if posixpath.normpath(path) != real_path:
@@ -131,6 +142,14 @@ class _Walker:
         directory = posixpath.dirname(file)
         settings = next(iter(read_settings(content)), {})
         self.references.kustomizations[file] = settings
+        computes_plugins = plugin_directory is not None and settings.keys() - {
+            "apiversion",
+            "kind",
+            "resources",
+        }
+        plugin_sources = _PLUGIN_FIELDS if plugin_directory is None else _RESOURCE_FIELDS
+        if not settings or computes_plugins or _has_remote(settings, plugin_sources):
+            self.references.opaque.add(file)
         self.references.files.update(self._local_paths(settings, _FILE_FIELDS, directory))
         for path in self._local_paths(settings, _RESOURCE_FIELDS, directory):
             self.pending.append((path, plugin_directory))
@@ -138,21 +157,31 @@ class _Walker:
             self.pending.append((path, directory))
         for _, entry in walk(settings, _PLUGIN_FIELDS):
             if isinstance(entry, str) and _is_inline(entry):
-                self._add_plugins(entry, directory)
-        if settings.get("helmcharts"):
-            self._add_chart_home(text(settings, "helmglobals", "charthome"), directory)
-        for _, chart in walk(settings, "helmchartinflationgenerator[]"):
-            self._add_chart_home(text(chart, "charthome"), directory)
+                self._add_plugins(entry, directory, file)
+        for chart in mappings(settings, "helmcharts"):
+            self._add_chart(chart, text(settings, "helmglobals", "charthome"), directory)
+        for chart in mappings(settings, "helmchartinflationgenerator"):
+            self._add_chart({}, text(chart, "charthome"), directory)
+            self.references.opaque.add(file)
 
-    def _add_plugins(self, content: bytes | str, directory: str) -> None:
-        for plugin in read_settings(content):
+    def _add_plugins(self, content: bytes | str, directory: str, file: str) -> None:
+        plugins = read_settings(content)
+        if (content and not plugins) or any(
+            "items" in p or _has_remote(p, _PLUGIN_FILE_FIELDS) for p in plugins
+        ):
+            self.references.opaque.add(file)
+        for plugin in plugins:
             self.references.files.update(self._local_paths(plugin, _PLUGIN_FILE_FIELDS, directory))
             if plugin.get("kind") == "HelmChartInflationGenerator":
-                self._add_chart_home(text(plugin, "charthome"), directory)
+                self._add_chart(plugin, text(plugin, "charthome"), directory)
 
-    def _add_chart_home(self, chart_home: str, directory: str) -> None:
+    def _add_chart(self, chart: Mapping[str, Any], chart_home: str, directory: str) -> None:
         path = posixpath.join(directory, chart_home or _DEFAULT_CHART_HOME)
         self.references.chart_directories.add(posixpath.normpath(path))
+        name, version = text(chart, "name"), text(chart, "version")
+        if version and text(chart, "repo"):
+            path = f"{path}/{name}-{version}"
+        self.references.charts.append((posixpath.normpath(f"{path}/{name}"), chart))
 
     def _local_paths(self, settings: Mapping[str, Any], fields: str, directory: str) -> Iterator[str]:
         """Yield the paths that the fields name, and record their URLs."""
@@ -167,6 +196,13 @@ class _Walker:
                 yield posixpath.normpath(posixpath.join(directory, reference))
 
 
+def _has_remote(settings: Mapping[str, Any], fields: str) -> bool:
+    entries = [
+        entry for _, entry in walk(settings, fields) if isinstance(entry, str) and not _is_inline(entry)
+    ]
+    return any("://" in entry or is_remote(entry) for entry in entries)
+
+
 def _is_inline(entry: str) -> bool:
     """Return whether an entry is a YAML document instead of a path."""
     return "\n" in entry or "\0" in entry or entry.startswith("{")
@@ -174,7 +210,13 @@ def _is_inline(entry: str) -> bool:
 
 def _with_lower_case_keys(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key.lower(): _with_lower_case_keys(entry) for key, entry in value.items()}
+        fields: dict[str, Any] = {}
+        for key, entry in value.items():
+            name = key.casefold()
+            if name in fields and name in _FIELD_NAMES:
+                raise ValueError(f"the field {name} is set twice")
+            fields[name] = entry if name in _DATA_FIELDS else _with_lower_case_keys(entry)
+        return fields
     if isinstance(value, list):
         return [_with_lower_case_keys(entry) for entry in value]
     return value
