@@ -1,0 +1,147 @@
+"""Collect the files of a Helm chart and its dependencies, as `helm dependency build` would leave them."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import posixpath
+import re
+import tarfile
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from charts_py.contract.accessors import mappings, text, walk_mappings
+from charts_py.renderers.cache import Cache
+from charts_py.renderers.errors import BrokenSourceError
+from charts_py.renderers.objects import read_mapping
+from charts_py.renderers.tree import Tree, unpack_chart
+
+_DEPENDENCY_FIELDS: Final = (
+    *("name", "version", "repository", "condition", "tags", "enabled", "import-values", "alias"),
+)
+"""In the order in which Helm serializes them for the digest of a lock file."""
+_SUBCHART: Final = re.compile(r"charts/[^/_.][^/]*(/Chart\.yaml|\.tgz)")
+_LOCAL_SCHEMA_REFERENCE: Final = re.compile(r"#|https?://json-schema\.org/(draft[-/][\d-]+/)?schema#?$")
+_RANDOM_FUNCTION: Final = re.compile(
+    rb"\b(rand[A-Z]\w+|uuidv4|now|ago|shuffle|gen[A-Z]\w+|htpasswd|bcrypt|encryptAES)\b"
+    rb"|\b(keys|values)\s+[.$(]|\|\s*(keys|values)\b"
+)
+_MAX_NESTING: Final = 8
+
+
+def chart_files(tree: Tree, path: str, cache: Cache) -> dict[str, bytes]:
+    """Return the files of the chart in a directory. Like Argo CD, get its dependencies if one is missing."""
+    files = tree.read_directory(path)
+    dependencies = declared_dependencies(tree, path)
+    vendored = {file: _subchart_name(file, files[file]) for file in files if _SUBCHART.fullmatch(file)}
+    if all(text(dependency, "name") in vendored.values() for dependency in dependencies):
+        return files
+    files = {
+        file: content for file, content in files.items() if not (file in vendored and file[-4:] == ".tgz")
+    }
+    for dependency in _locked(tree, path, dependencies):
+        name, version, repository = (str(dependency.get(key) or "") for key in _DEPENDENCY_FIELDS[:3])
+        archive = f"charts/{name}-{version}.tgz".replace("/", "-").replace("-", "/", 1)
+        if repository.startswith("file://"):
+            directory = tree.require_inside(posixpath.join(path, repository.removeprefix("file://")))
+            files[archive] = _pack(tree.read_directory(directory))
+        elif repository:
+            files[archive] = cache.chart(repository, name, version)
+    return files
+
+
+def chart_directories(tree: Tree, path: str) -> Iterator[str]:
+    """Yield the directories that `chart_files` reads."""
+    yield path
+    for dependency in declared_dependencies(tree, path):
+        if text(dependency, "repository").startswith("file://"):
+            yield posixpath.join(path, text(dependency, "repository").removeprefix("file://"))
+
+
+def declared_dependencies(tree: Tree, path: str) -> list[Mapping[str, Any]]:
+    return mappings(_first_of(tree, path, "requirements.yaml", "Chart.yaml"), "dependencies")
+
+
+def _first_of(tree: Tree, path: str, *names: str) -> Mapping[str, Any]:
+    for name in names:
+        file = posixpath.normpath(posixpath.join(path, name))
+        if content := tree.read(file):
+            return read_mapping(content, file)
+    return {}
+
+
+def _locked(tree: Tree, path: str, dependencies: list[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+    """Return the dependencies with the versions of the lock file, if there is one."""
+    lock = _first_of(tree, path, "Chart.lock", "requirements.lock")
+    if not lock:
+        return dependencies
+    locked = mappings(lock, "dependencies")
+    sides = [[_as_helm_serializes(each) for each in side] for side in (dependencies, locked)]
+    serialized = json.dumps(sides, separators=(",", ":"), ensure_ascii=False)
+    escaped = re.sub("[<>&]", lambda match: f"\\u{ord(match[0]):04x}", serialized)
+    is_current = lock.get("digest") == f"sha256:{hashlib.sha256(escaped.encode()).hexdigest()}"
+    # Helm 2 computed the digest differently, and Helm replaces a repository's alias before it computes it.
+    has_alias = any(text(each, "repository").startswith(("@", "alias:")) for each in dependencies)
+    if not is_current and not has_alias and tree.is_file(posixpath.join(path, "Chart.lock")):
+        raise BrokenSourceError(
+            f"The Chart.lock in {path} does not match the dependencies in Chart.yaml.",
+            "Run `helm dependency update`, and commit Chart.lock.",
+        )
+    return locked
+
+
+def _as_helm_serializes(dependency: Mapping[str, Any]) -> dict[str, Any]:
+    fields = {key: json.loads(json.dumps(dependency.get(key), sort_keys=True)) for key in _DEPENDENCY_FIELDS}
+    fields["version"] = str(fields["version"] or "")
+    return {key: value or "" for key, value in fields.items() if value or key in ("name", "repository")}
+
+
+def _subchart_name(file: str, content: bytes) -> str:
+    if file.endswith(".tgz"):
+        content = unpack_chart(content, file).get("Chart.yaml", b"")
+    return text(read_mapping(content, file), "name")
+
+
+def _pack(files: Mapping[str, bytes]) -> bytes:
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w:gz", compresslevel=1) as tar:
+        for path, content in files.items():
+            member = tarfile.TarInfo(f"chart/{path}")
+            member.size = len(content)
+            tar.addfile(member, io.BytesIO(content))
+    return archive.getvalue()
+
+
+def without_external_schemas(files: Mapping[str, bytes], depth: int = 0) -> dict[str, bytes]:
+    """Omit each values schema that makes Helm read a URL or a file. A schema does not change the output."""
+    remaining = {}
+    for path, content in files.items():
+        if posixpath.basename(path) == "values.schema.json" and _refers_elsewhere(content):
+            continue
+        remaining[path] = content
+        if _SUBCHART.search(path) and path.endswith(".tgz"):
+            if depth > _MAX_NESTING:
+                raise BrokenSourceError(f"The subcharts in {path} are nested too deeply.", "Fix the chart.")
+            original = unpack_chart(content, path)
+            filtered = without_external_schemas(original, depth + 1)
+            remaining[path] = content if filtered == original else _pack(filtered)
+    return remaining
+
+
+def _refers_elsewhere(schema: bytes) -> bool:
+    try:
+        nodes = walk_mappings(json.loads(schema))
+    except (ValueError, RecursionError):
+        return True
+    keys = ("$ref", "$dynamicRef", "$recursiveRef", "$schema")
+    references = [text(node, key) for _, node in nodes for key in keys]
+    return not all(_LOCAL_SCHEMA_REFERENCE.match(reference) for reference in references if reference)
+
+
+def may_be_random(files: Mapping[str, bytes]) -> bool:
+    """Return False if no file calls a template function whose result varies."""
+    return any(
+        path.endswith(".tgz") or (b"{{" in content and _RANDOM_FUNCTION.search(content))
+        for path, content in files.items()
+    )

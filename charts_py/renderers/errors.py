@@ -1,0 +1,30 @@
+"""The reasons why a source has no objects."""
+
+from __future__ import annotations
+
+
+class NotRenderedError(Exception):
+    """A source was not rendered. `reason` and `remedy` are complete sentences for the user."""
+
+    is_broken = False
+    """Whether Argo CD fails too. Otherwise, the result in Argo CD is unknown."""
+    needs_fetch = False
+
+    def __init__(self, reason: str, remedy: str) -> None:
+        super().__init__(reason, remedy)
+        self.reason, self.remedy = reason, remedy
+
+    def __str__(self) -> str:
+        return f"{self.reason} {self.remedy}"
+
+
+class BrokenSourceError(NotRenderedError):
+    """Argo CD cannot render the source either."""
+
+    is_broken = True
+
+
+class NotCachedError(NotRenderedError):
+    """The source needs something that only `--fetch` downloads."""
+
+    needs_fetch = True

@@ -1,0 +1,126 @@
+"""Translate the Helm options of a source into the arguments of `helm template`."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from charts_py.contract.accessors import mappings, text, texts
+from charts_py.renderers.cache import Cache
+from charts_py.renderers.errors import BrokenSourceError
+from charts_py.renderers.source import Source
+from charts_py.renderers.tree import Tree
+
+_SWITCHES: Final = {"skipSchemaValidation": "--skip-schema-validation", "skipTests": "--skip-tests"}
+_GLOB_TOKEN: Final = re.compile(r"(?<![^/])\*\*(?:/|$)|\[[^\]]+\]|\\.|.")
+_GLOB_SYMBOLS: Final = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
+
+
+@dataclass(frozen=True)
+class ValueFile:
+    """A file in a tree, or a URL if `tree` is None."""
+
+    tree: Tree | None
+    path: str
+
+    def read(self, cache: Cache) -> bytes:
+        if self.tree is None:
+            return cache.file(self.path)
+        content = self.tree.read(self.tree.require_inside(self.path))
+        if content is None:
+            raise BrokenSourceError(
+                f"The values file {self.path} does not exist.", "Add it, or fix its path."
+            )
+        return content
+
+
+TreeOfRef = Callable[[str], Tree | None]
+"""Returns the files of the source that a name such as `$values` refers to, or None if there is none."""
+
+
+def locate(source: Source, written: str, tree_of_ref: TreeOfRef) -> ValueFile:
+    """Return the file or the glob pattern that an entry of `valueFiles` or `fileParameters` names."""
+    ref, _, path_in_ref = written.partition("/")
+    if ref.startswith("$") and (tree := tree_of_ref(ref)):
+        return ValueFile(tree, posixpath.normpath(source.request.expand(path_in_ref).lstrip("/")))
+    path = source.request.expand(written)
+    if re.match(r"[a-zA-Z][\w+.-]*:", path):
+        return ValueFile(None, path)
+    # An absolute path starts at the root of the repository.
+    return ValueFile(source.tree, posixpath.normpath(posixpath.join(source.path, path).lstrip("/")))
+
+
+def value_files(source: Source, tree_of_ref: TreeOfRef) -> list[ValueFile]:
+    """Return the values files in Helm's order. A file that is named explicitly keeps that position."""
+    entries = [locate(source, written, tree_of_ref) for written in texts(source.options, "valueFiles")]
+    is_optional = source.options.get("ignoreMissingValueFiles")
+    files = []
+    for entry in entries:
+        if entry.tree is None:
+            files.append(entry)
+        elif matches := _glob(entry.tree, entry.path):
+            files += [match for match in matches if match not in entries]
+        elif not is_optional or entry.tree.is_file(entry.tree.require_inside(entry.path)):
+            files.append(entry)
+    return list(dict.fromkeys(files))
+
+
+def _glob(tree: Tree, pattern: str) -> list[ValueFile]:
+    wildcard = re.search(r"[*?\[]", pattern)
+    if not wildcard:
+        return []
+    directory = posixpath.dirname(pattern[: wildcard.start()].partition("{")[0]) or "."
+    try:
+        expression = re.compile("".join(_glob_expression(pattern)))
+    except re.error as error:
+        raise BrokenSourceError(f"{pattern} is not a valid glob pattern.", "Fix the pattern.") from error
+    matches = [path for path in tree.walk(directory) if expression.fullmatch(path)]
+    # Argo CD lists the files of a directory before those of its subdirectories.
+    matches.sort(key=lambda path: (path.split("/")[:-1], path))
+    return [ValueFile(tree, path) for path in matches]
+
+
+def _glob_expression(pattern: str) -> Iterator[str]:
+    open_braces = 0
+    for token in _GLOB_TOKEN.findall(pattern):
+        if token == "{" or (open_braces and token in ",}"):
+            open_braces += {"{": 1, ",": 0, "}": -1}[token]
+            yield {"{": "(?:", ",": "|", "}": ")"}[token]
+        elif token.startswith("[") and len(token) > 1:
+            yield token.replace("[!", "[^", 1)
+        else:
+            yield _GLOB_SYMBOLS.get(token) or re.escape(token[-1])
+
+
+def file_parameters(source: Source, tree_of_ref: TreeOfRef) -> dict[str, ValueFile]:
+    parameters = mappings(source.options, "fileParameters")
+    return {text(each, "name"): locate(source, text(each, "path"), tree_of_ref) for each in parameters}
+
+
+def inline_values(source: Source) -> bytes:
+    """Return `valuesObject`, which replaces `values`."""
+    if source.options.get("valuesObject") is not None:
+        return json.dumps(source.options["valuesObject"], ensure_ascii=False).encode()
+    return text(source.options, "values").encode()
+
+
+def template_flags(source: Source) -> list[str]:
+    """Return the flags that name no file."""
+    options, request = source.options, source.request
+    release = text(options, "releaseName") or request.application.split("_", 1)[-1]
+    flags = [f"--name-template={release}", *source.cluster_flags("--")]
+    if namespace := text(options, "namespace") or request.namespace:
+        flags.append(f"--namespace={namespace}")
+    for parameter in mappings(options, "parameters"):
+        flag = "--set-string" if parameter.get("forceString") else "--set"
+        value = request.expand(text(parameter, "value"))
+        if not (value.startswith("{") and value.endswith("}")):  # Helm reads `{a,b}` as a list.
+            value = re.sub(r"(?<!\\),", r"\\,", value)
+        flags.append(f"{flag}={text(parameter, 'name')}={value}")
+    if not options.get("skipCrds"):
+        flags.append("--include-crds")
+    return flags + [flag for option, flag in _SWITCHES.items() if options.get(option)]

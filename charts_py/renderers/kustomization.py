@@ -1,0 +1,168 @@
+"""Copy what a kustomization reads into a directory, and replace its remote references with local ones."""
+
+from __future__ import annotations
+
+import json
+import os
+import posixpath
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import parse_qs
+
+from charts_py.contract.accessors import mappings, sequence, text
+from charts_py.inputs.kustomizations import FILE_NAMES, References, find_references
+from charts_py.renderers import kustomize
+from charts_py.renderers.cache import Cache
+from charts_py.renderers.chart import without_external_schemas
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.objects import read_mapping
+from charts_py.renderers.source import Source
+from charts_py.renderers.tree import Tree, check_size, unpack_chart, write_files
+
+_MAX_REMOTE_BASES: Final = 200
+_GIT_BASE: Final = re.compile(
+    r"(?:git::)?(?P<host>\w+://[^/]+/|[^/:]+[/:])"
+    r"(?:(?P<azure>.*?_git/[^/]+)|(?P<marked>.*?)/(?=/)|(?P<suffixed>.*?\.git)|(?P<plain>[^/]+/[^/]+))(?P<path>.*)"
+)
+"""The ways in which kustomize separates a repository from a path, in its order of preference."""
+_GIT_MARKER: Final = re.compile(
+    r"^(?!https?://)|[?&](ref|version)=|[^:]//|\.git\b|_git/|://git(hub|lab)\.com/"
+)
+_FILE_SUFFIX: Final = re.compile(r"\.(ya?ml|json)(\?|$)|/releases/.*download/")
+_DATA_FIELDS: Final = frozenset({"commonannotations", "metadata", "options", "valuesinline", "annotations"})
+"""A URL in these fields is data, even if it equals the URL of a resource."""
+
+
+def references_of(source: Source) -> tuple[References, dict[str, bytes]]:
+    """Return the references of a source, and its kustomization if the Application adds to that file."""
+    tree, edited = source.tree, {}
+    additions: dict[str, list[Any]] = {
+        "patches": mappings(source.options, "patches"),
+        "components": kustomize.components(source),
+    }
+    for name in FILE_NAMES if any(additions.values()) else ():
+        file = posixpath.normpath(posixpath.join(tree.resolve(source.path), name))
+        if content := tree.read(file):
+            settings = dict(read_mapping(content, file))
+            for key, entries in additions.items():
+                existing = sequence(settings, key)
+                settings[key] = existing + [
+                    each for each in entries if key == "patches" or each not in existing
+                ]
+            edited[file] = _serialize(settings)
+    return find_references(
+        source.path, lambda path: edited.get(path) or tree.read(path), tree.resolve
+    ), edited
+
+
+@dataclass(kw_only=True)
+class Staging:
+    """The copies for one build. Each repository gets a numbered subdirectory of `directory`."""
+
+    directory: Path
+    cache: Cache
+    uses_helm: bool = False
+    _remote_bases: dict[str, Path] = field(default_factory=dict)
+
+    def add(self, tree: Tree, references: References, root: Path, edited: Mapping[str, bytes]) -> None:
+        """Copy the referenced files of a tree to `root`."""
+        if references.opaque:
+            raise NotRenderedError(
+                f"NovaCron cannot determine which files {min(references.opaque)} makes kustomize read.",
+                "Fix invalid YAML or duplicate fields, and configure transformers in plain local files.",
+            )
+        files, links, size = {}, set(), 0
+        for path in (*references.files, *references.kustomizations):
+            real = tree.require_inside(path)
+            links.update(tree.follow(path)[1])
+            content = edited.get(path) or tree.read(real)
+            if content is not None:
+                files[real] = content
+                size = check_size(size + len(content), "The kustomization")
+        for directory, chart in references.charts:
+            links.update(tree.follow(directory)[1])
+            files.update(self._chart_files(tree, directory, chart))
+        for path in references.kustomizations if references.remotes else ():
+            real = tree.resolve(path)
+            directory = posixpath.dirname(path)
+
+            def localize(url: str, is_base: bool, directory: str = directory) -> str:
+                if is_base and _GIT_MARKER.search(url) and not _FILE_SUFFIX.search(url):
+                    return os.path.relpath(self._add_base(url), root / directory)
+                # Kustomize reads only files that are below the kustomization.
+                name = (
+                    f".remote-{len(files)}/{posixpath.basename(url.partition('?')[0]).strip('.') or 'file'}"
+                )
+                files[posixpath.join(directory, name)] = self.cache.file(url)
+                return name
+
+            settings = read_mapping(files[real], path)
+            files[real] = _serialize(_replace_remotes(settings, references.remotes, localize, ""))
+        write_files(root, files)
+        for link in sorted(links):
+            if not os.path.lexists(root / link):
+                (root / link).parent.mkdir(parents=True, exist_ok=True)
+                (root / link).symlink_to(root / tree.require_inside(link))
+
+    def _add_base(self, url: str) -> Path:
+        if url not in self._remote_bases:
+            if len(self._remote_bases) >= _MAX_REMOTE_BASES:
+                raise NotRenderedError(f"There are more than {_MAX_REMOTE_BASES} remote bases.", "Use fewer.")
+            repository, ref, path = split_git_base(url)
+            tree = self.cache.git(repository, ref)
+            root = self.directory / f"remote-{len(self._remote_bases)}"
+            self._remote_bases[url] = root / tree.require_inside(path)
+            self.add(tree, find_references(path, tree.read, tree.resolve), root, {})
+        return self._remote_bases[url]
+
+    def _chart_files(self, tree: Tree, directory: str, chart: Mapping[str, Any]) -> dict[str, bytes]:
+        """Return the files of a chart, at the paths at which kustomize finds it without a download."""
+        self.uses_helm = True
+        if text(chart, "releasename").startswith("-"):  # Kustomize would pass it to Helm as a flag.
+            raise BrokenSourceError("A chart's releaseName starts with a hyphen.", "Rename the release.")
+        directory = tree.require_inside(directory)
+        files = tree.read_directory(directory)
+        if not files and text(chart, "repo"):
+            archive = self.cache.chart(text(chart, "repo"), text(chart, "name"), text(chart, "version"))
+            files = unpack_chart(archive, text(chart, "name"))
+        return {
+            posixpath.join(directory, path): data for path, data in without_external_schemas(files).items()
+        }
+
+
+def split_git_base(url: str) -> tuple[str, str, str]:
+    """Return the repository, the revision and the directory of a remote base."""
+    address, _, query = url.partition("?")
+    match = _GIT_BASE.fullmatch(address)
+    if not match:
+        raise BrokenSourceError("The URL of a remote base names no repository.", "Fix the URL.")
+    host = "https://github.com/" if match["host"].lower() in ("github.com/", "github.com:") else match["host"]
+    repository = match["azure"] or match["marked"] or match["suffixed"] or match["plain"] or ""
+    parameters = parse_qs(query)
+    ref = (parameters.get("ref") or parameters.get("version") or [""])[0]
+    return host + repository, ref, posixpath.normpath(match["path"].lstrip("/"))
+
+
+def _replace_remotes(value: Any, urls: set[str], localize: Callable[[str, bool], str], key: str) -> Any:
+    if isinstance(value, dict) and key not in _DATA_FIELDS:
+        return {name: _replace_remotes(each, urls, localize, name.casefold()) for name, each in value.items()}
+    if isinstance(value, list):
+        return [_replace_remotes(each, urls, localize, key) for each in value]
+    if not isinstance(value, str) or key in ("literals", "repo"):
+        return value
+    url = value.split("=", 1)[-1] if key == "files" else value
+    if url not in urls:
+        return value
+    return value.removesuffix(url) + localize(url, key in ("resources", "bases", "components"))
+
+
+def _serialize(settings: Mapping[str, Any]) -> bytes:
+    """Return JSON, in which no scalar changes its type, with the line breaks that `kustomize edit` needs."""
+    lines = [
+        f"{json.dumps(key)[1:-1]}: {json.dumps(value, ensure_ascii=False)}\n"
+        for key, value in settings.items()
+    ]
+    return "".join(lines).encode()

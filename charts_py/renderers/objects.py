@@ -1,0 +1,73 @@
+"""Parse the output of a renderer. No I/O."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any, Final
+
+import yaml
+
+from charts_py.contract.accessors import text
+from charts_py.contract.manifest import Manifest
+from charts_py.inputs.documents import as_json
+from charts_py.renderers.errors import BrokenSourceError
+
+_SEPARATOR: Final = re.compile(rb"\n---[ \t\r]*(?=\n)")
+_TEMPLATE_COMMENT: Final = re.compile(rb"\n# Source: [^/\n]*/(.*)")
+
+
+@dataclass(frozen=True)
+class RenderedObject:
+    manifest: Manifest
+    """Read-only, because renderings share equal documents."""
+    origin: str
+    """The repository path of its template or kustomization. It is empty if that file is remote."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Rendering:
+    objects: tuple[RenderedObject, ...]
+    value_files: tuple[str, ...] = ()
+    """The Helm values files in the repository, from the lowest precedence to the highest."""
+    may_be_random: bool = False
+    """Whether a second rendering can differ."""
+
+
+def parse_output(output: bytes, origin_of: Callable[[str], str]) -> tuple[RenderedObject, ...]:
+    """Return the objects in a YAML stream, with lists flattened.
+
+    `origin_of` receives the path inside the chart that Helm printed for a document, or an empty string.
+    """
+    objects: list[RenderedObject] = []
+    template = ""
+    for document in _SEPARATOR.split(b"\n" + output):
+        if comment := _TEMPLATE_COMMENT.match(document):
+            template = comment[1].decode(errors="replace")
+        name = template or "The rendered output"
+        for value in _parse(document + b"\n", name):
+            is_list = isinstance(value, dict) and isinstance(value.get("items", {}), list | None)
+            for manifest in (value["items"] or []) if is_list else [value]:
+                if not text(manifest, "kind"):
+                    raise BrokenSourceError(f"{name} has a document without a kind.", "Fix the source.")
+                objects.append(RenderedObject(manifest, origin_of(template)))
+    return tuple(objects)
+
+
+def read_mapping(content: bytes, name: str) -> dict[str, Any]:
+    """Return the first document of a configuration file. The caller must not modify it."""
+    value: Any = next(iter(_parse(content, name)), {})
+    if not isinstance(value, dict):
+        raise BrokenSourceError(f"{name} is not a YAML mapping.", "Fix the file.")
+    return value
+
+
+@lru_cache(maxsize=4096)
+def _parse(content: bytes, name: str) -> list[Any]:
+    try:
+        documents = yaml.load_all(content, yaml.CSafeLoader)
+        return [as_json(document, len(content)) for document in documents if document is not None]
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        raise BrokenSourceError(f"{name} is not valid YAML.", "Fix the file.") from error

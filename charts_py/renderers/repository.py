@@ -1,0 +1,271 @@
+"""Detect and render the sources of Applications at one revision of a repository."""
+
+from __future__ import annotations
+
+import itertools
+import posixpath
+import re
+import shutil
+import tempfile
+import zipfile
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, Self
+
+from charts_py.contract.accessors import text
+from charts_py.contract.program.user_error import UserError
+from charts_py.inputs.git import run_git
+from charts_py.inputs.kustomizations import FILE_NAMES
+from charts_py.renderers import chart, helm, kustomize
+from charts_py.renderers.cache import Cache, Once
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.kustomization import Staging, references_of
+from charts_py.renderers.objects import Rendering, parse_output
+from charts_py.renderers.process import find_tool, run_offline
+from charts_py.renderers.source import Request, Source, SourceType, detect, override_files
+from charts_py.renderers.tree import Tree, commit_tree, unpack_chart, working_tree, write_files
+
+_NO_FILES: Final = Tree((), lambda _: None)
+
+
+class Repository:
+    """One revision of a repository. Use it as a context manager. Threads can share it.
+
+    Args:
+        root: The top directory of the working tree.
+        commit: The revision, or an empty string for the working tree.
+        cache: Provides the sources that are not in this revision.
+        is_local: Returns whether a source that is not a chart refers to this revision.
+    """
+
+    def __init__(
+        self,
+        root: Path,
+        commit: str = "",
+        *,
+        cache: Cache,
+        is_local: Callable[[Mapping[str, Any]], bool] = lambda _: True,
+    ) -> None:
+        _refuse_committed_cache(root, cache.directory)
+        self._cache, self._is_local = cache, is_local
+        self._cleanup = ExitStack()
+        self.tree = commit_tree(root, commit, self._cleanup) if commit else working_tree(root)
+        workspace = self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="novacron-render-"))
+        self._workspace = Path(workspace).resolve()
+        self._numbers = itertools.count()
+        self._remote_charts: Once[Tree] = Once()
+        self._chart_copies: Once[tuple[Path, bool]] = Once()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._cleanup.close()
+
+    def detect(self, request: Request) -> Source:
+        """Return the type and the effective settings of a source.
+
+        Raises:
+            NotRenderedError: The settings are invalid, or the source is remote and unavailable.
+        """
+        with _file_errors():
+            return detect(request, self._tree_of(request.settings), _path_of(request.settings))
+
+    def inputs(self, request: Request) -> frozenset[str]:
+        """Return the files of this revision that a source can read. Nothing is rendered or fetched.
+
+        A file that a change adds or deletes is an input at only one revision, so check both.
+        """
+        inputs: set[str] = set()
+        # If a source is invalid, the files that were read until then contain the cause.
+        with suppress(NotRenderedError):
+            for path in self._input_paths(request):
+                real, links = self.tree.follow(path)
+                inputs.update((real, *links))
+                inputs.update(each for each in self.tree.submodules if real.startswith(f"{each}/"))
+        return self.tree.paths & inputs
+
+    def render(self, request: Request) -> Rendering:
+        """Run helm or kustomize for a source.
+
+        Raises:
+            NotRenderedError: The source cannot be rendered. The error has the reason and the remedy.
+        """
+        source = self.detect(request)
+        if source.type not in (SourceType.HELM, SourceType.KUSTOMIZE):
+            raise NotRenderedError(
+                f"The source has the type {source.type}, which NovaCron does not render.",
+                "Review it manually, or commit its rendered manifests.",
+            )
+        if not source.tree.paths_below(source.tree.require_inside(source.path)):
+            raise BrokenSourceError(f"The directory {source.path} does not exist.", "Fix the source's path.")
+        directory = self._new_directory()
+        try:
+            with _file_errors():
+                if source.type is SourceType.HELM:
+                    return self._render_chart(source, directory)
+                return self._render_kustomization(source, directory)
+        finally:
+            shutil.rmtree(directory, ignore_errors=True)
+
+    def _input_paths(self, request: Request) -> Iterator[str]:
+        is_local = self._is_in_tree(request.settings)
+        tree, path = self.tree if is_local else _NO_FILES, _path_of(request.settings)
+        if is_local:
+            yield from (path, *override_files(request, path))
+        source = detect(request, tree, path)
+        if source.type is SourceType.HELM:
+            if is_local:
+                for directory in chart.chart_directories(tree, path):
+                    yield from (directory, *tree.walk(directory))
+            tree_of_ref = partial(self._tree_of_ref, request, fetch=False)
+            files = [
+                *helm.file_parameters(source, tree_of_ref).values(),
+                *helm.value_files(source, tree_of_ref),
+            ]
+            yield from (file.path for file in files if file.tree is self.tree)
+        elif is_local and source.type is SourceType.KUSTOMIZE:
+            yield from (posixpath.join(path, name) for name in FILE_NAMES)
+            references, _ = references_of(source)
+            yield from (*references.files, *references.kustomizations)
+            for directory, _ in references.charts:
+                yield from (directory, *tree.walk(directory))
+        elif is_local:
+            yield from tree.walk(path)
+
+    def _is_in_tree(self, settings: Mapping[str, Any]) -> bool:
+        is_chart = settings.get("chart") or text(settings, "repoURL").startswith("oci://")
+        return not is_chart and self._is_local(settings)
+
+    def _tree_of(self, settings: Mapping[str, Any]) -> Tree:
+        if self._is_in_tree(settings):
+            return self.tree
+        url, name, version = (
+            text(settings, "repoURL"),
+            text(settings, "chart"),
+            text(settings, "targetRevision"),
+        )
+        if url.startswith("oci://") and not name:
+            url, _, name = url.rstrip("/").rpartition("/")
+        if not name:
+            return self._cache.git(url, version)
+        # Argo CD treats a chart repository without a scheme as an OCI registry.
+        key = (url if "://" in url else f"oci://{url}", name, version)
+
+        def unpack() -> Tree:
+            files = unpack_chart(self._cache.chart(*key), name)
+            return Tree(files, files.get)
+
+        return self._remote_charts.get(key, unpack)
+
+    def _tree_of_ref(self, request: Request, ref: str, *, fetch: bool = True) -> Tree | None:
+        for settings in request.sources:
+            if f"${settings.get('ref')}" == ref:
+                return self._tree_of(settings) if fetch or self._is_in_tree(settings) else _NO_FILES
+        return None
+
+    def _new_directory(self) -> Path:
+        return self._workspace / str(next(self._numbers))
+
+    def _render_chart(self, source: Source, directory: Path) -> Rendering:
+        tool = find_tool("helm")
+        copy, is_random = self._chart_copies.get(
+            (source.tree, source.path), partial(self._copy_chart, source)
+        )
+        tree_of_ref = partial(self._tree_of_ref, source.request)
+        value_files = helm.value_files(source, tree_of_ref)
+        contents = [("--values=", file.path, file.read(self._cache)) for file in value_files]
+        if inline := helm.inline_values(source):
+            contents.append(("--values=", "inline-values", inline))
+        for name, file in helm.file_parameters(source, tree_of_ref).items():
+            if "," in name or "=" in name:  # Helm would read the rest of the name as another path.
+                raise BrokenSourceError(f"{name} is not a valid name of a file parameter.", "Rename it.")
+            contents.append((f"--set-file={name}=", file.path, file.read(self._cache)))
+        flags = helm.template_flags(source)
+        files = {"flags": " ".join(flags).encode()}
+        for index, (flag, path, content) in enumerate(contents):
+            # Helm names the file in its errors, and splits the flag at commas.
+            name = f"{index}-{re.sub(r'[^A-Za-z0-9.-]', '_', posixpath.basename(path))[-100:]}"
+            files[name] = content
+            flags.append(f"{flag}{directory}/{name}")
+        is_random = is_random or chart.may_be_random(files)
+        del files["flags"]
+        write_files(directory, files)
+        output = run_offline([tool, "template", str(copy), *flags], self._workspace, self._workspace)
+
+        def origin_of(template: str) -> str:
+            path = posixpath.normpath(posixpath.join(source.path, template))
+            return path if source.tree is self.tree and self.tree.is_file(path) else ""
+
+        return Rendering(
+            objects=parse_output(output, origin_of),
+            value_files=tuple(file.path for file in value_files if file.tree is self.tree),
+            may_be_random=is_random,
+        )
+
+    def _copy_chart(self, source: Source) -> tuple[Path, bool]:
+        """Return a copy of a chart that all its Applications share, and whether its output can vary."""
+        files = chart.without_external_schemas(chart.chart_files(source.tree, source.path, self._cache))
+        copy = self._new_directory()
+        write_files(copy, files)
+        return copy, chart.may_be_random(files)
+
+    def _render_kustomization(self, source: Source, directory: Path) -> Rendering:
+        edits = kustomize.edits(source)
+        tool = find_tool("kustomize") if edits else find_tool("kustomize", "kubectl")
+        references, edited = references_of(source)
+        staging = Staging(directory=directory, cache=self._cache)
+        staging.add(source.tree, references, directory / "files", edited)
+        flags = kustomize.build_flags(source)
+        if staging.uses_helm and "--enable-helm" not in flags:
+            raise NotRenderedError(
+                "The kustomization uses helmCharts, but the build options lack --enable-helm.",
+                "Add it to kustomize.buildOptions in the argocd-cm ConfigMap of this repository.",
+            )
+        if staging.uses_helm:
+            flags.append(f"--helm-command={find_tool('helm')}")
+        target = directory / "files" / source.tree.resolve(source.path)
+        for arguments in edits:
+            run_offline([tool, "edit", *arguments], target, self._workspace)
+        subcommand = "kustomize" if Path(tool).name == "kubectl" else "build"
+        output = run_offline([tool, subcommand, str(target), *flags], self._workspace, self._workspace)
+        origin = next(iter(references.kustomizations), "") if source.tree is self.tree else ""
+        return Rendering(objects=parse_output(output, lambda _: origin), may_be_random=staging.uses_helm)
+
+
+def _path_of(settings: Mapping[str, Any]) -> str:
+    return "." if settings.get("chart") else posixpath.normpath(text(settings, "path").lstrip("/"))
+
+
+@contextmanager
+def _file_errors() -> Iterator[None]:
+    try:
+        yield
+    except (OSError, UnicodeError, zipfile.BadZipFile) as error:
+        raise NotRenderedError(
+            f"The files of the source cannot be copied: {error}.",
+            "Check the space in the temporary directory, or delete the cache if it is damaged.",
+        ) from error
+
+
+def _refuse_committed_cache(root: Path, cache: Path) -> None:
+    """Refuse a cache inside the checkout if a commit supplies its files or redirects it."""
+    if not (root / ".git").exists():
+        return
+    inside = [
+        path for path in (cache, *cache.parents) if path.parent.resolve().is_relative_to(root.resolve())
+    ]
+    for path in inside:
+        if path == cache or path.is_symlink():
+            tracked = (
+                run_git(path.parent, "--literal-pathspecs", "ls-files", "--", path.name).stdout
+                if path.parent.is_dir()
+                else b""
+            )
+            if tracked:
+                raise UserError(
+                    f"{path}: Git tracks files in the cache directory, so its entries cannot be trusted; "
+                    "remove them from Git, or set NOVACRON_CACHE_DIR to a directory outside the repository"
+                )

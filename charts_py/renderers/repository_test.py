@@ -1,0 +1,248 @@
+import json
+from pathlib import PurePath
+
+import pytest
+
+from charts_py.contract.program.user_error import UserError
+from charts_py.renderers import process
+from charts_py.renderers.source import NotRenderedError, Request, SourceType
+from tests.fakes.source_repositories import chart, commit, config_map, git, write
+
+runs_tools = pytest.mark.long(seconds=1)
+
+
+def request(path="app", build_options="", sources=(), **settings):
+    return Request(
+        settings={"path": path, **settings},
+        application="shop",
+        namespace="sales",
+        build_options=build_options,
+        sources=sources,
+    )
+
+
+def failure(repository, source):
+    with pytest.raises(NotRenderedError) as raised:
+        repository.render(source)
+    return raised.value
+
+
+@pytest.mark.parametrize(
+    ("files", "settings", "expected"),
+    [
+        ({"app/web.yaml": ""}, {}, SourceType.DIRECTORY),
+        ({"app/Chart.yaml": ""}, {}, SourceType.HELM),
+        ({"app/Chart.yaml": "", "app/kustomization.yml": ""}, {}, SourceType.KUSTOMIZE),
+        ({"app/Kustomization": ""}, {"directory": {"recurse": False}}, SourceType.KUSTOMIZE),
+        ({"app/Kustomization": ""}, {"directory": {"include": "*.yaml"}}, SourceType.DIRECTORY),
+        ({"app/web.yaml": ""}, {"helm": {"valueFiles": []}}, SourceType.DIRECTORY),
+        ({"app/web.yaml": ""}, {"kustomize": {"forceCommonLabels": True}}, SourceType.DIRECTORY),
+        ({"app/Chart.yaml": ""}, {"plugin": {}}, SourceType.PLUGIN),
+        ({"app/Chart.yaml": "", "app/.argocd-source.yaml": "directory: {}"}, {}, SourceType.DIRECTORY),
+    ],
+)
+def test_the_type_of_a_source_is_detected_as_argo_cd_does(open_repository, files, settings, expected):
+    assert open_repository(files).detect(request(**settings)).type is expected
+
+
+def test_override_files_are_merged_in_order_and_cannot_move_the_source(open_repository):
+    repository = open_repository(
+        {
+            "app/.argocd-source.yaml": "path: other\nhelm: {releaseName: first, skipCrds: null}",
+            "app/.argocd-source-shop.yaml": "helm: {releaseName: second}",
+            "app/.argocd-source-other.yaml": "helm: {releaseName: third}",
+        }
+    )
+    source = repository.detect(request(helm={"skipCrds": True, "namespace": "x"}))
+    assert source.settings == {"path": "app", "helm": {"releaseName": "second", "namespace": "x"}}
+
+
+def test_the_inputs_of_a_chart_include_dependencies_and_values_but_not_its_neighbours(open_repository):
+    dependency = "dependencies: [{name: lib, repository: 'file://../lib'}]"
+    used = {
+        **chart("app", metadata=dependency),
+        **chart("lib"),
+        "app/.argocd-source.yaml": "helm: {fileParameters: [{name: text, path: /text.txt}]}",
+        "text.txt": "",
+        "env/shop.yaml": PurePath("../real.yaml"),
+        "real.yaml": "",
+        "layers/deep/a.yaml": "",
+    }
+    repository = open_repository({**used, **chart("app2"), "env/other.yaml": "", "layers/a.txt": ""})
+    helm = {"valueFiles": ["missing.yaml", "../env/$ARGOCD_APP_NAME.yaml", "$values/layers/**/*.yaml"]}
+    assert repository.inputs(request(helm=helm, sources=[{"ref": "values"}])) == set(used)
+
+
+def test_the_inputs_of_a_remote_chart_are_its_local_values_files(open_repository):
+    repository = open_repository({"values.yaml": "", "other.yaml": ""}, is_local=lambda s: s["ref"] == "here")
+    helm = {"valueFiles": ["$there/other.yaml", "other.yaml", "$here/values.yaml"]}
+    source = request(chart="web", helm=helm, sources=[{"ref": "here"}, {"ref": "there"}])
+    assert repository.inputs(source) == {"values.yaml"}
+
+
+def test_the_inputs_of_a_kustomization_include_what_the_application_adds(open_repository):
+    used = {
+        "app/kustomization.yaml": "resources: [../link]\nhelmCharts: [{name: web}]",
+        "app/patch.yaml": "",
+        "link": PurePath("base"),
+        "base/kustomization.yaml": "resources: [web.yaml]",
+        "base/web.yaml": "",
+        "extra/kustomization.yaml": "kind: Component",
+        **chart("app/charts/web"),
+    }
+    repository = open_repository({**used, "base/unlisted.yaml": "", **chart("app/charts/unused")})
+    options = {"components": ["../extra"], "patches": [{"path": "patch.yaml"}]}
+    assert repository.inputs(request(kustomize=options)) == set(used)
+
+
+@pytest.mark.parametrize("name", [".argocd-source.yaml", "kustomization.yaml", "Chart.yaml"])
+def test_an_invalid_file_is_an_input(open_repository, name):
+    assert open_repository({f"app/{name}": "a: ["}).inputs(request()) == {f"app/{name}"}
+
+
+def test_a_missing_tool_is_reported_with_its_remedy(open_repository, monkeypatch, tmp_path):
+    repository = open_repository(chart("app"))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    error = failure(repository, request())
+    assert (error.reason, error.is_broken) == ("helm is not on PATH.", False)
+
+
+@pytest.mark.parametrize("files", [{".cache/sources/v1/chart-0": ""}, {".cache": PurePath("elsewhere")}])
+def test_a_cache_that_a_commit_supplies_is_refused(open_repository, monkeypatch, tmp_path, files):
+    commit(tmp_path / "deploy", files)
+    monkeypatch.setenv("NOVACRON_CACHE_DIR", str(tmp_path / "deploy/.cache/sources"))
+    with pytest.raises(UserError, match="Git tracks files in the cache directory"):
+        open_repository({})
+
+
+def test_an_untracked_cache_in_the_checkout_is_accepted(open_repository, monkeypatch, tmp_path):
+    commit(tmp_path / "deploy", chart("app"))
+    monkeypatch.setenv("NOVACRON_CACHE_DIR", str(tmp_path / "deploy/.cache/sources"))
+    assert open_repository({".cache/sources/v1/chart-0": ""}).detect(request()).type is SourceType.HELM
+
+
+@runs_tools
+def test_a_chart_is_rendered_at_the_commit_with_the_origin_of_each_object(tools, open_repository, tmp_path):
+    base = commit(tmp_path / "deploy", {**chart("app"), "prod.yaml": "replicas: 2"})
+    repository = open_repository({"prod.yaml": "replicas: 3"}, commit=base)
+    rendering = repository.render(request(helm={"valueFiles": ["/prod.yaml"], "values": "debug: true"}))
+    (rendered,) = rendering.objects
+    assert rendered.manifest["metadata"] == {"name": "shop-app", "namespace": "sales"}
+    assert json.loads(rendered.manifest["data"]["values"]) == {"replicas": 2, "debug": True}
+    assert (rendered.origin, rendering.value_files) == ("app/templates/values.yaml", ("prod.yaml",))
+    assert not rendering.may_be_random
+
+
+@runs_tools
+def test_a_random_function_is_noticed_in_templates_and_in_values(tools, open_repository):
+    repository = open_repository({**chart("app"), **chart("random"), "random/templates/_a": "{{ uuidv4 }}"})
+    assert repository.render(request("random")).may_be_random
+    assert repository.render(request(helm={"values": "a: '{{ now }}'"})).may_be_random
+
+
+@runs_tools
+def test_the_options_of_one_application_affect_neither_the_next_nor_the_checkout(
+    tools, open_repository, tmp_path
+):
+    commit(
+        tmp_path / "deploy", {"app/kustomization.yaml": "resources: [a.yaml]", "app/a.yaml": config_map("a")}
+    )
+    repository = open_repository({})
+    patch = {"target": {"name": "a"}, "patch": "- {op: add, path: /data, value: {mode: x}}"}
+    (edited,) = repository.render(request(kustomize={"namePrefix": "x-", "patches": [patch]})).objects
+    (plain,) = repository.render(request()).objects
+    assert (edited.manifest["metadata"]["name"], edited.manifest["data"]) == ("x-a", {"mode": "x"})
+    assert (plain.manifest["metadata"]["name"], plain.origin) == ("a", "app/kustomization.yaml")
+    assert git(tmp_path / "deploy", "status", "--porcelain") == ""
+
+
+@runs_tools
+def test_an_invalid_template_is_broken_and_the_message_names_it(tools, open_repository):
+    error = failure(open_repository({**chart("app"), "app/templates/a.yaml": "{{ nope }}"}), request())
+    assert error.is_broken
+    assert "app/templates/a.yaml:1" in error.reason
+
+
+@runs_tools
+@pytest.mark.parametrize(
+    ("files", "settings"),
+    [
+        ({**chart("app"), "app/templates/a.yaml": PurePath("../../../outside/a.yaml")}, {}),
+        ({**chart("app"), "app/files": PurePath("../../outside")}, {}),
+        ({**chart("app"), "app/loop": PurePath("loop")}, {}),
+        (chart("app"), {"helm": {"valueFiles": ["../../outside/a.yaml"]}}),
+        (chart("app"), {"helm": {"fileParameters": [{"name": "a", "path": "../../outside/a.yaml"}]}}),
+        (chart("app", metadata="dependencies: [{name: a, repository: 'file://../../outside'}]"), {}),
+        ({"app": PurePath("../outside")}, {}),
+        ({"app/kustomization.yaml": "resources: [../../outside]"}, {}),
+        ({"app/kustomization.yaml": "resources: [OUTSIDE/a.yaml]"}, {}),
+        ({"app/kustomization.yaml": "configMapGenerator: [{name: a, files: [k=OUTSIDE/a.yaml]}]"}, {}),
+        ({"app/kustomization.yaml": "helmGlobals: {chartHome: OUTSIDE}\nhelmCharts: [{name: a}]"}, {}),
+        ({"app/kustomization.yaml": "resources: []"}, {"kustomize": {"components": ["../../outside"]}}),
+    ],
+)
+def test_a_file_outside_the_repository_is_refused(tools, open_repository, tmp_path, files, settings):
+    outside = tmp_path / "outside"
+    write(outside, {"a.yaml": config_map("a"), "kustomization.yaml": "resources: [a.yaml]"})
+    for name, content in files.items():
+        files[name] = content.replace("OUTSIDE", str(outside)) if isinstance(content, str) else content
+    options = "--enable-helm --load-restrictor LoadRestrictionsNone"
+    error = failure(open_repository(files), request(build_options=options, **settings))
+    assert "is outside the repository" in error.reason
+
+
+@runs_tools
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"app/kustomization.yaml": "resources: [a.yaml]\nResources: []"},
+        {"app/kustomization.yaml": "transformers: [t]", "app/t/kustomization.yaml": "patches: []"},
+        {"app/kustomization.yaml": "transformers: [t.yaml]", "app/t.yaml": "kind: List\nitems: []"},
+    ],
+)
+def test_a_kustomization_with_unknown_inputs_is_not_built(tools, open_repository, files):
+    assert "cannot determine which files" in failure(open_repository(files), request()).reason
+
+
+@runs_tools
+def test_an_exec_function_does_not_run_even_if_argo_cd_enables_it(tools, open_repository, tmp_path):
+    script = tmp_path / "function"
+    script.write_text(f"#!/bin/sh\ntouch '{tmp_path}/ran'\n")
+    script.chmod(0o755)
+    annotations = {"config.kubernetes.io/function": f"exec: {{path: '{script}'}}"}
+    function = {"apiVersion": "a/v1", "kind": "F", "metadata": {"name": "f", "annotations": annotations}}
+    files = {"app/kustomization.yaml": "generators: [f.yaml]", "app/f.yaml": json.dumps(function)}
+    error = failure(open_repository(files), request(build_options="--enable-alpha-plugins --enable-exec"))
+    assert "Plugins and downloads are disabled" in error.remedy
+    assert not error.is_broken
+    assert not (tmp_path / "ran").exists()
+
+
+@runs_tools
+def test_a_release_name_cannot_pass_a_flag_to_helm(tools, open_repository):
+    files = {"app/kustomization.yaml": "helmCharts: [{name: web, releaseName: --debug}]"}
+    repository = open_repository({**files, **chart("app/charts/web")})
+    assert "starts with a hyphen" in failure(repository, request(build_options="--enable-helm")).reason
+
+
+@runs_tools
+def test_a_template_that_does_not_finish_is_stopped(tools, open_repository, monkeypatch):
+    monkeypatch.setattr(process, "TIMEOUT_SECONDS", 0.5)
+    loops = "{{ $a := until 9999 }}{{ range $a }}{{ range $a }}{{ range $a }}{{ end }}{{ end }}{{ end }}"
+    error = failure(open_repository({**chart("app"), "app/templates/a.yaml": loops}), request())
+    assert error.reason == "helm did not finish within 0.5 seconds."
+
+
+@runs_tools
+def test_output_past_the_limit_is_refused(tools, open_repository, monkeypatch):
+    monkeypatch.setattr(process, "MAX_OUTPUT_BYTES", 2**20)
+    template = config_map("a") + 'data: {a: {{ repeat 2000000 "x" }}}'
+    error = failure(open_repository({**chart("app"), "app/templates/a.yaml": template}), request())
+    assert error.reason == "helm printed more than 1 MiB."
+
+
+def test_a_renderer_does_not_receive_the_variables_of_the_job(monkeypatch, tmp_path):
+    monkeypatch.setenv("DEPLOY_TOKEN", "secret")
+    environment = process.run_offline(["env"], tmp_path, tmp_path)
+    assert b"KUBECONFIG=" in environment
+    assert b"DEPLOY_TOKEN" not in environment

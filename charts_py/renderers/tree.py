@@ -1,0 +1,240 @@
+"""The files of a commit, a working tree or an archive, with symbolic links that stay inside it."""
+
+from __future__ import annotations
+
+import io
+import os
+import posixpath
+import stat
+import tarfile
+import threading
+import zipfile
+import zlib
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import ExitStack
+from functools import cached_property
+from pathlib import Path
+from typing import Final
+
+from charts_py.inputs.git import git_output, read_file, start_git
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+
+MAX_BYTES: Final = 200 * 2**20
+"""The limit for one download, and for the files of one source."""
+_MAX_FILES: Final = 50_000
+_MAX_LINKS: Final = 40
+"""Linux follows this many symbolic links in one path."""
+_SUBMODULE: Final = "160000"
+
+
+class Tree:
+    """A read-only set of files. Paths are normalized and relative to its root. Threads can share a tree."""
+
+    def __init__(
+        self,
+        paths: Iterable[str],
+        read: Callable[[str], bytes | None],
+        links: Iterable[str] = (),
+        submodules: Iterable[str] = (),
+    ) -> None:
+        self.paths = frozenset(path for path in paths if _is_normalized(path))
+        self._read = read
+        self._links = frozenset(links)
+        self.submodules = frozenset(submodules)
+
+    def follow(self, path: str) -> tuple[str, list[str]]:
+        """Return the real path, which can be outside the tree, and the symbolic links that lead to it."""
+        path = posixpath.normpath(path)
+        if not self._links or is_outside(path):
+            return path, []
+        real, pending, links = ".", path.split("/"), []
+        while pending and not is_outside(real):
+            parent, real = real, posixpath.normpath(posixpath.join(real, pending.pop(0)))
+            if real in self._links:
+                links.append(real)
+                target = os.fsdecode(self._read(real) or b"")
+                if target.startswith("/") or len(links) > _MAX_LINKS:
+                    return "/", links
+                real, pending = parent, target.split("/") + pending
+        return real, links
+
+    def resolve(self, path: str) -> str:
+        return self.follow(path)[0]
+
+    def require_inside(self, path: str) -> str:
+        """Return the real path. Refuse a path whose content is not in the tree."""
+        real = self.resolve(path)
+        if is_outside(real):
+            raise NotRenderedError(
+                f"{path} is outside the repository, or its symbolic links form a loop.",
+                "Refer only to files in the repository.",
+            )
+        if any(f"{real}/".startswith(f"{submodule}/") for submodule in self.submodules):
+            raise NotRenderedError(
+                f"{path} is in a Git submodule.", "Refer to the submodule's repository by its URL."
+            )
+        return real
+
+    def is_file(self, path: str) -> bool:
+        return self.resolve(path) in self.paths
+
+    def read(self, path: str) -> bytes | None:
+        """Return the content of a file, or None if the path is not a file in the tree."""
+        real = self.resolve(path)
+        return self._read(real) if real in self.paths else None
+
+    def paths_below(self, directory: str) -> list[str]:
+        """Return the paths below a real directory, without following symbolic links."""
+        if directory == ".":
+            return self._sorted_paths
+        start = bisect_left(self._sorted_paths, f"{directory}/")
+        end = bisect_left(self._sorted_paths, f"{directory}0")  # "0" follows "/" in ASCII
+        return self._sorted_paths[start:end]
+
+    def walk(self, directory: str) -> list[str]:
+        """Return the paths of the files in a directory and in the directories that it links to."""
+        files: list[str] = []
+        pending, count = [posixpath.normpath(directory)], 0
+        while pending:
+            parent = pending.pop()
+            real = self.resolve(parent)
+            for path in self.paths_below(real):
+                alias = posixpath.normpath(f"{parent}/{path.removeprefix(f'{real}/')}")
+                is_directory = path in self._links and self.paths_below(self.resolve(path))
+                (pending if is_directory else files).append(alias)
+                count += 1
+            if count > _MAX_FILES:
+                raise NotRenderedError(
+                    f"{directory} contains more than {_MAX_FILES} files.",
+                    "Move the source to a subdirectory.",
+                )
+        return sorted(files)
+
+    def read_directory(self, directory: str) -> dict[str, bytes]:
+        """Return the content of each file that `walk` finds, by its path inside the directory."""
+        files, size = {}, 0
+        for path in self.walk(directory):
+            content = self.read(self.require_inside(path))
+            if content is not None:
+                files[path.removeprefix(f"{directory}/")] = content
+                size = check_size(size + len(content), directory)
+        return files
+
+    @cached_property
+    def _sorted_paths(self) -> list[str]:
+        return sorted(self.paths)
+
+
+def is_outside(path: str) -> bool:
+    """Return whether a normalized path leaves the root."""
+    return f"{path}/".startswith(("/", "../"))
+
+
+def _is_normalized(path: str) -> bool:
+    return not is_outside(path) and posixpath.normpath(path) == path
+
+
+def check_size(size: int, name: str) -> int:
+    if size > MAX_BYTES:
+        raise NotRenderedError(f"{name} is larger than {MAX_BYTES // 2**20} MiB.", "Review it manually.")
+    return size
+
+
+def commit_tree(root: Path, commit: str, cleanup: ExitStack) -> Tree:
+    """Return the files of a commit. One Git process reads them on demand until `cleanup` closes."""
+    modes, object_ids = {}, {}
+    for entry in git_output(root, "ls-tree", "-r", "-z", commit).split("\0")[:-1]:
+        attributes, _, path = entry.partition("\t")
+        modes[path], _, object_ids[path] = attributes.split()
+    git = cleanup.enter_context(start_git(root, "cat-file", "--batch"))
+    lock = threading.Lock()
+    small_files: dict[str, bytes] = {}
+
+    def read(path: str) -> bytes | None:
+        assert git.stdin is not None
+        assert git.stdout is not None
+        with lock:
+            if path in small_files or modes[path] == _SUBMODULE:
+                return small_files.get(path)
+            os.write(git.stdin.fileno(), f"{object_ids[path]}\n".encode())
+            size = git.stdout.readline().strip().rpartition(b" ")[2]
+            if not size.isdigit():
+                raise NotRenderedError(f"Git cannot read {path} at {commit}.", "Fetch the complete commit.")
+            content = git.stdout.read(int(size) + 1)[:-1]  # Git appends a line break.
+            if len(content) < 2**14:
+                small_files[path] = content
+            return content
+
+    links = [path for path, mode in modes.items() if stat.S_ISLNK(int(mode, 8))]
+    return Tree(modes, read, links, [path for path, mode in modes.items() if mode == _SUBMODULE])
+
+
+def working_tree(root: Path) -> Tree:
+    """Return the files that a commit of the working tree would contain. Outside Git, return all files."""
+    if (root / ".git").exists():
+        listing = git_output(root, "ls-files", "--cached", "--others", "--exclude-standard", "-z")
+        listed = [path.rstrip("/") for path in listing.split("\0")[:-1]]
+    else:
+        listed = [path.relative_to(root).as_posix() for path in root.rglob("*") if not _is_directory(path)]
+    modes = {}
+    for path in listed:
+        try:
+            modes[path] = os.lstat(f"{root}/{path}").st_mode
+        except OSError:
+            continue  # The file was deleted.
+
+    def read(path: str) -> bytes | None:
+        try:
+            return read_file(f"{root}/{path}")
+        except OSError as error:
+            raise NotRenderedError(f"{path} cannot be read: {error.strerror}.", "Fix the file.") from error
+
+    links = [path for path, mode in modes.items() if stat.S_ISLNK(mode)]
+    return Tree(modes, read, links, [path for path in modes if _is_submodule(root, path, modes[path])])
+
+
+def _is_directory(path: Path) -> bool:
+    return path.is_dir() and not path.is_symlink()
+
+
+def _is_submodule(root: Path, path: str, mode: int) -> bool:
+    """Return whether a listed path is a submodule, and not a former file that is now a directory."""
+    return stat.S_ISDIR(mode) and git_output(root, "ls-files", "--stage", "--", path).startswith(_SUBMODULE)
+
+
+def zip_tree(archive: zipfile.ZipFile) -> Tree:
+    """Return the files of an archive that `git archive` wrote."""
+    members = [member for member in archive.infolist() if not member.is_dir()]
+    links = [member.filename for member in members if stat.S_ISLNK(member.external_attr >> 16)]
+
+    def read(path: str) -> bytes:
+        check_size(archive.getinfo(path).file_size, path)
+        return archive.read(path)
+
+    return Tree([member.filename for member in members], read, links)
+
+
+def unpack_chart(archive: bytes, name: str) -> dict[str, bytes]:
+    """Return the regular files of a packaged chart, by their paths inside the chart."""
+    files, size = {}, 0
+    try:
+        with tarfile.open(fileobj=io.BytesIO(archive), mode="r:gz") as tar:
+            for member in tar:
+                size = check_size(size + member.size + tarfile.BLOCKSIZE, name)
+                path = posixpath.normpath(member.name.replace("\\", "/").partition("/")[2])
+                content = tar.extractfile(member) if member.isfile() else None
+                if content and not is_outside(path):
+                    files[path] = content.read()
+    except (tarfile.TarError, OSError, EOFError, zlib.error) as error:
+        raise BrokenSourceError(f"{name} is not a packaged chart: {error}.", "Replace it.") from error
+    return files
+
+
+def write_files(directory: Path, files: Mapping[str, bytes]) -> None:
+    """Write files that are not executable. This runs for every source, so it avoids `pathlib`."""
+    for parent in sorted({posixpath.dirname(path) for path in files}):
+        os.makedirs(f"{directory}/{parent}", exist_ok=True)  # noqa: PTH103
+    for path, content in files.items():
+        with io.FileIO(f"{directory}/{path}", "w") as file, io.BufferedWriter(file) as writer:
+            writer.write(content)
