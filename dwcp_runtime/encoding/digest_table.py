@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import struct
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import lru_cache, partial
 from itertools import groupby
 from pathlib import Path
@@ -142,6 +142,14 @@ class DigestTable:
                         # The last chunk's padding can match too.
                         if (first := base + begin // DIGEST_BYTES) < end:
                             yield first, min(end, base + stop // DIGEST_BYTES)
+
+    def backwards(self, *, skipping: Collection[bytes]) -> Iterator[int]:
+        """Yield the blocks whose digest is not in `skipping`, from the last block to the first."""
+        skipped_chunks = [_uniform(digest) for digest in skipping]
+        for number in reversed(range(len(self._chunks))):
+            if self._chunks[number] not in skipped_chunks:
+                blocks = range(number * CHUNK_BLOCKS, min(self.count, (number + 1) * CHUNK_BLOCKS))
+                yield from (block for block in reversed(blocks) if self.get(block) not in skipping)
 
     def _groups(self) -> Iterator[tuple[bytes, int]]:
         return ((chunk, len(list(equal))) for chunk, equal in groupby(self._chunks))

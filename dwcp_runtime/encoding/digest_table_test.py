@@ -69,3 +69,11 @@ def test_digest_file_with_an_incomplete_digest_is_rejected(tmp_path):
     (tmp_path / "digests").write_bytes(digest(b"a") + b"x")
     with pytest.raises(ValueError, match="incomplete"):
         DigestTable.read(tmp_path / "digests")
+
+
+def test_backwards_yields_the_blocks_with_other_digests_across_chunks():
+    table, other = DigestTable(1000), b"x" * 16
+    for block in (0, 255, 256, 999):
+        table.fill(block, 1, other)
+    assert list(table.backwards(skipping={UNKNOWN})) == [999, 256, 255, 0]
+    assert next(table.backwards(skipping={other})) == 998

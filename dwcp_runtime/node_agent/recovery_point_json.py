@@ -13,18 +13,24 @@ from dwcp_runtime.vms.recovery_points import drill_result
 from dwcp_runtime.vms.recovery_points.failover_state import FailoverRecord
 from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_lag
 from dwcp_runtime.vms.recovery_points.limits import MAX_STATE_FILES
+from dwcp_runtime.vms.recovery_points.replacement import Replacement
 from dwcp_runtime.vms.recovery_points.scrub_state import verified_at
 from dwcp_runtime.vms.recovery_points.start_order import start_group_number
-from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, unreadable_points
 from dwcp_runtime.vms.recovery_points.stored_vms import StoredVm
 from dwcp_runtime.vms.recovery_points.vm_config import excluded_disks
 
 
 def describe_vm(
-    vm: StoredVm, progress: SyncProgress | None, duplicate_warning: str | None, now: datetime
+    vm: StoredVm,
+    progress: SyncProgress | None,
+    duplicate_warning: str | None,
+    replacement: Replacement | None,
+    now: datetime,
 ) -> dict[str, Any]:
     newest, metadata = vm.newest, vm.metadata
-    reasons = [message for message in (explain_lag(vm, progress, now), duplicate_warning) if message]
+    lag = explain_lag(vm, progress, now) if replacement is None else str(replacement)
+    reasons = [message for message in (lag, duplicate_warning) if message]
     intact = {each.path.name for each in vm.points if not each.damage()}
     return {
         "name": vm.vm,
@@ -34,6 +40,7 @@ def describe_vm(
         "uuid": None if metadata is None else metadata.uuid,
         "newest": None if newest is None else describe_point(newest, now),
         "why": "; ".join(reasons) or None,
+        "superseded_by": None if replacement is None else replacement.handle,
         "takeover": None if vm.failover is None else describe_failover(vm.failover),
         "complete": sum(not each.diverged and each.path.name in intact for each in vm.points),
         "late": sum(each.diverged and each.path.name in intact for each in vm.points),
@@ -71,12 +78,15 @@ def _age(newest: StoredPoint, now: datetime) -> float:
     return round((now - newest.record.instant).total_seconds(), 1)
 
 
-def describe_points(vm: StoredVm, now: datetime) -> dict[str, Any]:
+def describe_points(directory: Path, vm: StoredVm, now: datetime) -> dict[str, Any]:
     """Describe the usable recovery points, and the damage of the others."""
     damage = {each.path.name: each.damage() for each in vm.points}
+    unreadable = unreadable_points(directory, vm.vm, readable=vm.points)
+    damaged = {path.name: f"its metadata cannot be read: {cause}" for path, cause in unreadable}
+    damaged |= {name: "; ".join(map(": ".join, each.items())) for name, each in damage.items() if each}
     return {
         "points": [describe_point(each, now) for each in vm.points if not damage[each.path.name]],
-        "damaged": {name: "; ".join(map(": ".join, each.items())) for name, each in damage.items() if each},
+        "damaged": damaged,
     }
 
 

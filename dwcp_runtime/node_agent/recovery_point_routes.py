@@ -42,6 +42,7 @@ from dwcp_runtime.vms.recovery_points import record as records
 from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
 from dwcp_runtime.vms.recovery_points.lag_reason import SyncProgress, explain_duplicate
 from dwcp_runtime.vms.recovery_points.record import Disk, PointsError
+from dwcp_runtime.vms.recovery_points.replacement import find_replacement
 from dwcp_runtime.vms.recovery_points.seal import mark_in_use
 from dwcp_runtime.vms.recovery_points.store_layout import (
     INACCESSIBLE,
@@ -159,16 +160,18 @@ class RecoveryPointRoutes:
         metadata = vm_metadata.read_all(self._directory)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
-            summary = recovery_point_json.describe_vm(
-                stored_vm, progress.get(stored_vm.vm), self._duplicate_warning(stored_vm, metadata), now
-            )
-            return summary | capacity_report.retention(self._directory, stored_vm)
+            return self._summary(stored_vm, progress.get(stored_vm.vm), metadata, now)
 
         return list(islice(self._entries(describe, after), MAX_LISTED_VMS))
 
-    def _duplicate_warning(self, stored_vm: StoredVm, metadata: MetadataByHandle) -> str | None:
+    def _summary(
+        self, stored_vm: StoredVm, progress: SyncProgress | None, metadata: MetadataByHandle, now: datetime
+    ) -> dict[str, Any]:
         peers = self._peers()
-        return explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
+        duplicate = explain_duplicate(stored_vm.vm, metadata, lambda owner: peers.owner(owner).names)
+        replacement = find_replacement(self._directory, stored_vm.vm, metadata)
+        summary = recovery_point_json.describe_vm(stored_vm, progress, duplicate, replacement, now)
+        return summary | capacity_report.retention(self._directory, stored_vm)
 
     async def _show(self, request: web.Request) -> web.Response:
         """Describe one VM and all its recovery points."""
@@ -177,14 +180,8 @@ class RecoveryPointRoutes:
         metadata = await asyncio.to_thread(vm_metadata.read_all, self._directory)
 
         def describe(stored_vm: StoredVm) -> dict[str, Any]:
-            summary = recovery_point_json.describe_vm(
-                stored_vm, progress, self._duplicate_warning(stored_vm, metadata), now
-            )
-            return (
-                summary
-                | recovery_point_json.describe_points(stored_vm, now)
-                | capacity_report.retention(self._directory, stored_vm)
-            )
+            points = recovery_point_json.describe_points(self._directory, stored_vm, now)
+            return self._summary(stored_vm, progress, metadata, now) | points
 
         described = await asyncio.to_thread(confinement.entry, self._directory, vm, describe)
         if described is None:
@@ -385,7 +382,20 @@ class RecoveryPointRoutes:
     def _boot_order(self) -> dict[str, Any]:
         now, settings = datetime.now(UTC), self._recovery_settings()
         metadata, ordered = vm_metadata.read_all(self._directory), []
-        for entry in self._entries(lambda vm: recovery_point_json.describe_boot_order(vm, settings, now)):
+        superseded = set()
+
+        def describe(stored_vm: StoredVm) -> dict[str, Any]:
+            entry = recovery_point_json.describe_boot_order(stored_vm, settings, now)
+            replacement = find_replacement(self._directory, stored_vm.vm, metadata)
+            if replacement is None:
+                return entry
+            if replacement.is_certain:
+                superseded.add(stored_vm.vm)
+            return entry | {"point": None, "age": None, "why": str(replacement)}
+
+        for entry in self._entries(describe):
+            if entry["name"] in superseded:
+                continue
             # A VM that is stored twice because its metadata is unreadable must start only once.
             if entry["takeover"] or vm_metadata.successor(self._directory, entry["name"], metadata) is None:
                 ordered.append(entry)
@@ -427,6 +437,9 @@ class RecoveryPointRoutes:
         with suppress(PointsError):
             if await asyncio.to_thread(vm_directory(self._directory, vm).is_dir):
                 return vm
+        for handle, metadata in (await asyncio.to_thread(vm_metadata.read_all, self._directory)).items():
+            if metadata is not None and metadata.name == vm:
+                raise not_found(f"VM {vm!r} is stored under the name {handle!r}", "that name in the path")
         raise _no_such_vm(vm)
 
     async def _load_vm(self, request: web.Request) -> StoredVm:

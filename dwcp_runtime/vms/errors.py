@@ -29,6 +29,11 @@ class NoPointDueError(VmUnavailableError):
 class FinalPointCurrentError(NoPointDueError):
     """The VM is shut off, and has not changed since its final recovery point."""
 
+    def __init__(self, uuid: str | None, point: str) -> None:
+        super().__init__("the VM is not running, and has not changed since its final recovery point")
+        self.uuid = uuid
+        self.point = point
+
 
 class UnreadableWhileOffError(VmUnavailableError):
     """The VM is shut off, and one of its disks can be read only while it runs."""

@@ -1,18 +1,22 @@
 """A compromised host cannot delete recovery points that `dwcp receive` retains, even with `--keep 1`."""
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 import pytest
 
-from dwcp_runtime.vms.recovery_points.store_layout import list_points
+from dwcp_runtime.vms.recovery_points import record
+from dwcp_runtime.vms.recovery_points.store_layout import RECORD_FILE, list_points
 from tests.dwcp.hypervisor_host import NAMES, UUIDS, Host
 from tests.dwcp.processes import receiving, start
 from tests.fakes.point_store import PointStore, editing_seal
 
 
 def age_points_by_one_day(directory):
-    """Move the seal time of every recovery point back by one day."""
+    """Move every recovery point back by one day, on both the host's and the store's clock."""
     for point in list_points(directory, "db"):
+        earlier = replace(point.record, instant=point.record.instant - timedelta(days=1))
+        (point.path / RECORD_FILE).write_bytes(record.write(earlier))
         with editing_seal(point.path) as seal:
             seal["at"] = (datetime.fromisoformat(seal["at"]) - timedelta(days=1)).isoformat()
 

@@ -3,6 +3,9 @@
 Invariant: every recovery point that is offered equals its source, and an intact one can always be read. Bit
 rot is invisible until it is read, so between a flipped bit and the next scrub pass, only a verified download
 has to refuse the data.
+
+At most one clock is wrong at a time. It must not cause a deletion within the minimum age, or the selection of
+data from after a point in time.
 """
 
 import asyncio
@@ -26,13 +29,14 @@ from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.errors import DamagedPointError, RetryableError
 from dwcp_runtime.vms.integrity.extents import storage_key
 from dwcp_runtime.vms.integrity.verification import verify_disk
+from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.protector import SYNC_ERRORS
 from dwcp_runtime.vms.receive import arrival
-from dwcp_runtime.vms.recover import local_points
+from dwcp_runtime.vms.recover import local_points, point_in_time
 from dwcp_runtime.vms.recovery_points import scrub_state, seal
 from dwcp_runtime.vms.recovery_points.record import PointsError
 from dwcp_runtime.vms.recovery_points.retention import set_policy
-from dwcp_runtime.vms.recovery_points.store_layout import list_points, read_point, vm_directory
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR, list_points, read_point, vm_directory
 from dwcp_runtime.vms.recovery_points.stored_vms import delete_point
 from tests.dwcp.small_volume import fill
 from tests.fakes.bit_rot import flip_bit, flip_shared_bit
@@ -43,6 +47,8 @@ from tests.fakes.vm import FakeVm, make_protector
 VM = "web-1"
 BLOCKS = 4
 STEP = timedelta(minutes=10)
+KEEP = 4
+MIN_AGE = timedelta(hours=1)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,8 +69,8 @@ class RecordingVm(FakeVm):
     @asynccontextmanager
     async def view(self, checkpoint_id, *, since):
         async with super().view(checkpoint_id, since=since) as view:
-            timestamp = self.now() + self.clock_error
-            timestamp -= timedelta(microseconds=timestamp.microsecond % 1000)
+            # The milliseconds keep the names unique when the clock repeats an hour.
+            timestamp = (self.now() + self.clock_error).replace(microsecond=self.view_count % 1000 * 1000)
             disks = {name: bytes(content) for name, content in self.disks.items()}
             self.snapshots[timestamp] = Snapshot(disks=disks, taken_at=self.now())
             yield replace(view, timestamp=timestamp)
@@ -128,19 +134,23 @@ class StoreModel:
     def __init__(self, seed, volume, ends, state_dir, monkeypatch):
         self.random, self.volume, self.ends, self.state_dir = random.Random(seed), volume, ends, state_dir
         self.directory, self.seen, self.log = volume.directory, Counter(), []
-        self.now = datetime.now(UTC)
+        self.now, self.store_clock_error = datetime.now(UTC), timedelta()
+        self.clocks_were_wrong = {"host": self.now - MIN_AGE, "store": self.now - MIN_AGE}
+        """When each clock was last wrong during a sync."""
+        self.backup, self.protected = None, set()
         self.vm = RecordingVm(lambda: self.now)
         self.metadata = {}
         """The original content of each recovery point's digest files."""
         self.has_unseen_damage = self.is_full = False
-        set_policy(self.directory, History(keep_daily=0, min_age_hours=0))
-        clock = type("Clock", (datetime,), {"now": staticmethod(lambda _: self.now)})
+        set_policy(self.directory, History(keep_daily=0, min_age_hours=MIN_AGE // timedelta(hours=1)))
         for module in (arrival, seal):
-            monkeypatch.setattr(module, "datetime", clock)
+            monkeypatch.setattr(module, "datetime", clock(lambda: self.now + self.store_clock_error))
+        monkeypatch.setattr(point_in_time, "datetime", clock(lambda: self.now))
 
     async def run(self, steps):
         await self.set_host_clock()
         await self.sync()
+        await self.back_up()
         actions = {
             self.sync: 5,
             self.interrupted_sync: 3,
@@ -152,9 +162,18 @@ class StoreModel:
             self.download: 1,
             self.full_volume: 1,
             self.set_host_clock: 1,
+            self.set_store_clock: 2,
+            self.resize: 1,
+            self.shrink_and_grow_back: 1,
+            self.back_up: 1,
+            self.restore: 1,
+            self.restore_while_shut_off: 1,
         }
+        # Every action runs at least once.
+        chosen = [*actions, *self.random.choices(list(actions), list(actions.values()), k=steps)]
+        self.random.shuffle(chosen)
         try:
-            for action in [*self.random.choices(list(actions), list(actions.values()), k=steps), self.scrub]:
+            for action in [*chosen, self.scrub, self.outage]:
                 self.log.append(action.__name__)
                 await action()
                 self.check()
@@ -195,18 +214,30 @@ class StoreModel:
 
     async def try_sync(self):
         self.now += STEP
-        for _ in range(self.random.choice([0, 0, 1, 2])):
+        for _ in range(0 if self.vm.final else self.random.choice([0, 0, 1, 2])):
             self.write(*self.random_block())
+        self.protected = self.within_min_age()
         try:
-            await make_protector(self.vm, self.ends, self.state_dir, keep=4, retry_timeout=5).sync()
+            await make_protector(self.vm, self.ends, self.state_dir, keep=KEEP, retry_timeout=5).sync()
         except SYNC_ERRORS as error:
             self.log.append(f"failed: {error}")
             await until(lambda: not self.ends.receiver._running)
             return False
         finally:
             self.remember_metadata()
+            assert self.protected <= {point.name for point in self.points()}, "deleted within the minimum age"
         self.seen["synced"] += 1
+        self.seen["synced with a wrong store clock"] += bool(self.store_clock_error and self.protected)
         return True
+
+    def within_min_age(self):
+        """Return the recovery points that must stay. There is no promise if both clocks were wrong."""
+        for name, error in (("host", self.vm.clock_error), ("store", self.store_clock_error)):
+            if error:
+                self.clocks_were_wrong[name] = self.now
+        if self.now - min(self.clocks_were_wrong.values()) < MIN_AGE:
+            return set()
+        return {point.name for point in self.points() if self.now - self.snapshot(point).taken_at < MIN_AGE}
 
     def random_block(self):
         return self.random.choice(["vda", "vdb"]), self.random.randrange(BLOCKS)
@@ -301,7 +332,7 @@ class StoreModel:
                 return False
             stored = [blocks_of(other.disk(name).read_bytes()) for other in self.points()]
             for index, block in enumerate(blocks_of(content)):
-                if any(block) and all(blocks[index] != block for blocks in stored):
+                if any(block) and all(blocks[index : index + 1] != [block] for blocks in stored):
                     return False
         return True
 
@@ -309,6 +340,7 @@ class StoreModel:
         point = point or self.random.choice(self.points())
         with suppress(PointsError):
             delete_point(self.directory, VM, point.name)
+            self.protected.discard(point.name)
             self.seen["deleted"] += 1
 
     async def download(self):
@@ -344,7 +376,60 @@ class StoreModel:
             self.is_full = False
 
     async def set_host_clock(self):
-        self.vm.clock_error = timedelta(hours=self.random.choice([-2, 0, 2]), seconds=self.random.random())
+        self.store_clock_error = timedelta()
+        self.vm.clock_error = timedelta(hours=self.random.choice([-2, 0, 2]))
+
+    async def set_store_clock(self):
+        self.vm.clock_error = timedelta()
+        self.store_clock_error = timedelta(hours=self.random.choice([-9000, -2, 0, 2, 9000]))
+
+    async def outage(self):
+        """The store is off for a month. Then retention resumes, even if a clock is still wrong."""
+        await self.sync()
+        self.now += timedelta(days=30)
+        for _ in range(KEEP + 1):
+            await self.sync()
+        survivors = [point for point in self.points()[: -KEEP - 1] if not point.damage()]
+        assert len(survivors) <= 1, "only the last recovery point from before the minimum age stays"
+
+    async def resize(self):
+        self.vm.resize(
+            self.random.choice(["vda", "vdb"]),
+            BLOCKS * MIN_BLOCK + self.random.randint(-1, 1) * MIN_BLOCK // 2,
+        )
+
+    async def shrink_and_grow_back(self):
+        disk = self.random.choice(["vda", "vdb"])
+        size = len(self.vm.disks[disk])
+        self.vm.resize(disk, self.random.randrange(size))
+        self.vm.resize(disk, size)
+
+    async def back_up(self):
+        backup_dir = self.state_dir / "backup"
+        shutil.rmtree(backup_dir, ignore_errors=True)
+        shutil.copytree(self.directory / POINTS_DIR, backup_dir)
+        self.backup = backup_dir
+
+    async def restore(self):
+        """Roll the recovery points back. Partial transfers and the sender's state stay."""
+        shutil.rmtree(self.directory / POINTS_DIR)
+        shutil.copytree(self.backup, self.directory / POINTS_DIR)
+        self.has_unseen_damage = True
+        await self.scrub()
+
+    async def restore_while_shut_off(self):
+        self.write(*self.random_block())
+        self.vm.final = FinalPoint(self.state_dir / "memory")
+        await self.sync()
+        await self.restore()
+        await self.sync()
+        self.vm.final.record_running(None)
+        self.vm.final = None
+
+
+def clock(now):
+    """Return a replacement for `datetime` that takes the time from the function `now`."""
+    return type("Clock", (datetime,), {"now": staticmethod(lambda _: now())})
 
 
 def blocks_of(content):

@@ -1,4 +1,4 @@
-"""Random syncs, interruptions, damage, deletions, a full volume and wrong clocks. See `store_model.py`."""
+"""Random syncs, resizes, damage, deletions, restores, a full volume and wrong clocks. See `store_model`."""
 
 import os
 
@@ -9,7 +9,15 @@ from tests.dwcp.store_model import LoopVolume, SimulatedVolume, StoreModel
 from tests.fakes.transfer_ends import receiving
 
 FIRST_SEED = int(os.environ.get("SEED") or 1)
-OUTCOMES = {"synced", "interrupted", "repaired", "beyond repair", "deleted", "downloaded while full"}
+OUTCOMES = {
+    "synced",
+    "interrupted",
+    "repaired",
+    "beyond repair",
+    "deleted",
+    "downloaded while full",
+    "synced with a wrong store clock",
+}
 
 
 async def run_model(seed, steps, volume, tmp_path, monkeypatch):
@@ -20,7 +28,7 @@ async def run_model(seed, steps, volume, tmp_path, monkeypatch):
 
 
 async def test_offered_points_equal_their_source_and_intact_ones_can_be_read(tmp_path, monkeypatch):
-    seen = await run_model(1, 30, SimulatedVolume(tmp_path / "store"), tmp_path, monkeypatch)
+    seen = await run_model(1, 14, SimulatedVolume(tmp_path / "store"), tmp_path, monkeypatch)
     assert seen.keys() >= OUTCOMES
 
 

@@ -1,7 +1,7 @@
 """An in-memory VM with changed block tracking, and helpers that replicate it to a real receiver."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from datetime import UTC, datetime
 
 from dwcp_runtime.transport.send.request import SendRequest
@@ -42,7 +42,8 @@ class FakeDiskReader:
             yield Extent(start, length, 0)
         else:
             for block in sorted(self.written):
-                yield Extent(block * MIN_BLOCK, min(MIN_BLOCK, self.size - block * MIN_BLOCK), DIRTY)
+                if start <= block * MIN_BLOCK < start + length:
+                    yield Extent(block * MIN_BLOCK, min(MIN_BLOCK, self.size - block * MIN_BLOCK), DIRTY)
 
 
 class FakeVm:
@@ -57,11 +58,19 @@ class FakeVm:
         self.failing_block = None
         self.off = False
         self.firmware_state = FirmwareState()
+        self.final = None
+        """Set this to a `FinalPoint` to shut the VM off."""
 
     def write(self, disk, block):
         self.disks[disk][block * MIN_BLOCK] ^= 1
         for written in self.bitmaps.values():
             written.setdefault(disk, set()).add(block)
+
+    def resize(self, disk, size):
+        """Like QEMU, mark nothing, and forget the dirty blocks beyond the new end."""
+        self.disks[disk] = self.disks[disk][:size].ljust(size, b"\0")
+        for written in self.bitmaps.values():
+            written[disk] = {block for block in written.get(disk, ()) if block * MIN_BLOCK < size}
 
     @asynccontextmanager
     async def view(self, checkpoint_id, *, since):
@@ -79,7 +88,7 @@ class FakeVm:
             )
             for name, content in self.disks.items()
         ]
-        yield PointInTimeView(
+        view = PointInTimeView(
             uuid=self.uuid,
             timestamp=datetime.now(UTC),
             disks=tuple(disk_views),
@@ -88,7 +97,10 @@ class FakeVm:
             not_frozen_reason=None,
             wait_for_abort=asyncio.Event().wait,
             firmware_state=self.firmware_state,
+            stopped=self.final is not None,
         )
+        with self.final.once(self.uuid, str(hash(repr(self.disks)))) if self.final else nullcontext():
+            yield view
 
 
 QUIET = SyncCallbacks(

@@ -149,7 +149,9 @@ def restored_directory(site: Site) -> None:
     new = site.libvirt("-recovery")
     site.install_kernel(new)
     ports = {f":{port}": f":{worker.port()}" for port in (8888, 9101, 8080, 8081)}
-    _run(site, _block("vm-failover.md", "dwcp-runtime network"), paths | ports, new)
+    for _ in range(2):
+        output = _run(site, _block("vm-failover.md", "dwcp-runtime network"), paths | ports, new)
+        assert "1 of 1 VMs running" in output and "curl:" not in output, output
     assert count_at_boot(new.console(site.name)) >= written
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Any, Final
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 from dwcp_runtime.vms.recovery_points.store_layout import find_newest_point
 from tests.harness.wait import wait_until
@@ -90,7 +90,7 @@ class Domain:
 
     def __init__(self, site: Site) -> None:
         self._site = site
-        self._uuid = uuid4()
+        self.uuid = uuid4()
         self.host = site.libvirt()
 
     def virsh(self, command: str, *arguments: str) -> str:
@@ -99,7 +99,7 @@ class Domain:
     def start(self, **disks: Path) -> None:
         devices = "".join(DISK.format(name=name, path=path) for name, path in disks.items())
         definition = self.host.directory / "domain.xml"
-        definition.write_text(DOMAIN.format(name=self._site.name, uuid=self._uuid, disks=devices))
+        definition.write_text(DOMAIN.format(name=self._site.name, uuid=self.uuid, disks=devices))
         self.host.virsh("define", str(definition))
         self.virsh("start", "--paused")
 
@@ -255,15 +255,15 @@ def checkpoints_under_libvirt(site: Site) -> None:
 class Qemu:
     """A paused QEMU without libvirt. Each disk has a throttle node on top, as under Proxmox VE 9."""
 
-    def __init__(self, site: Site, *, proxmox: bool) -> None:
+    def __init__(self, site: Site, *, proxmox: bool, uuid: UUID | None = None) -> None:
         self.vm = "101" if proxmox else site.name
         self._socket = site.supervisor.directory / f"{site.name}.qmp"
         host = ProxmoxHost(site.supervisor, site.name) if proxmox else None
         if host:
             self._socket = host.root / f"var/run/qemu-server/{self.vm}.qmp"
             host.configuration(int(self.vm)).write_text(f"smbios1: uuid={uuid4()}\n")
-        line = """qemu-system-x86_64 -S -accel tcg -m 32 -nodefaults -display none -device virtio-scsi-pci
-            -object throttle-group,id=limits -qmp"""
+        line = f"""qemu-system-x86_64 -S -accel tcg -m 32 -nodefaults -display none -device virtio-scsi-pci
+            {f"-uuid {uuid}" if uuid else ""} -object throttle-group,id=limits -qmp"""
         process = site.supervisor.start(
             site.name, [*shlex.split(line), f"unix:{self._socket},server=on,wait=off"]
         )

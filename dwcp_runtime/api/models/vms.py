@@ -125,6 +125,8 @@ class Vm(Struct, frozen=True, kw_only=True):
     why: str | None
     """The reason why the VM has no recovery point, why its latest one is overdue, or why the last sync
     failed."""
+    superseded_by: str | None = None
+    """The VM that has taken over this VM's name on its host. A failover script for this VM needs `point`."""
     takeover: Takeover | None
     """The committed failover. Null if the VM has not been failed over."""
     complete: int

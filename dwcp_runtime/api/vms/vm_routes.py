@@ -182,6 +182,9 @@ def add_routes(routes: Routes, store: ReplicaStoreClient, region: str) -> None:
             if stored_vm.newest is None:
                 message = f"{name!r} has no recovery point to fail over to: {stored_vm.why}"
                 raise conflict(message, "another region that has a recovery point")
+            if stored_vm.superseded_by is not None:
+                message = f"{name!r} is {stored_vm.why}"
+                raise conflict(message, f"the VM {stored_vm.superseded_by!r}, or a recovery point in `point`")
             point = stored_vm.newest.point
         _, stored_point = await store.request("GET", child_path(_store_path(name), point), StoredPoint)
         return failover_script.script_response(request, name, stored_point, query)

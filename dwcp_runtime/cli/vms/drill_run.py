@@ -127,7 +127,9 @@ class _Drill:
         options = self._options
         if options.api is None:
             assert options.directory is not None
-            point, skipped = local_points.select(options.directory, options.vm, options.point_in_time)
+            point, skipped = local_points.select(
+                options.directory, options.vm, options.point_in_time, self._warn
+            )
             self._report_skipped(skipped)
             return await local_points.verify(point, self._count_bytes)
         from dwcp_runtime.vms.recover.region_client import RegionClient
@@ -141,13 +143,18 @@ class _Drill:
                 reason = explain_no_point(history, options.point_in_time, skipped)
                 raise RetryableError(f"{options.vm!r} has no usable recovery point: {reason}")
             self._report_skipped(skipped)
+            if warning := point_in_time.clock_warning(history.points, options.point_in_time, listed):
+                self._warn(warning)
             record = await region.record(options.vm, listed.point)
             return await region.download(options.vm, listed.point, record, work_dir, self._count_bytes)
 
     def _report_skipped(self, skipped: Mapping[str, str]) -> None:
         self._skipped = skipped
         if skipped:
-            watched_transfer.notify(f"{self._options.vm}: warning: {describe_skipped(skipped)}")
+            self._warn(describe_skipped(skipped))
+
+    def _warn(self, message: str) -> None:
+        watched_transfer.notify(f"{self._options.vm}: warning: {message}")
 
     def _count_bytes(self, count: int) -> None:
         self._bytes += count

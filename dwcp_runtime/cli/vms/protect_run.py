@@ -211,6 +211,7 @@ def create_protector(options: ProtectOptions, digest_file: Path, reporter: Prote
             on_complete=reporter.on_completed,
             on_retry=reporter.on_retry if options.interval else reporter.on_failure,
             on_mismatch=reporter.on_mismatch,
+            on_notice=reporter.on_notice,
         ),
         compare_all=options.compare_all,
     )
@@ -252,7 +253,10 @@ class ProtectReporter:
         ]
         self._reported_notices = persistent
         for each in notices:
-            notify(f"{self._vm}: {each}")
+            self.on_notice(each)
+
+    def on_notice(self, message: str) -> None:
+        notify(f"{self._vm}: {message}")
 
     def on_mismatch(self, mismatch: Mismatch) -> None:
         notify(f"{self._vm}: warning: {mismatch}")
@@ -351,10 +355,12 @@ def _persistent_notices(view: PointInTimeView) -> Iterator[str]:
     if excluded := unreplicated_disks(view.hypervisor, view.definition, replicated):
         yield f"excluding disk{'s' * (len(excluded) > 1)} {', '.join(excluded)}"
     if untracked := [each.name for each in view.disks if not each.supports_bitmaps]:
-        yield (
-            f"every sync reads {', '.join(untracked)} in full, because libvirt tracks changed blocks only "
-            "on writable qcow2 disks, and not on those with `compat: 0.10`"
+        reason = (
+            "libvirt tracks changed blocks only on writable qcow2 disks, and not on those with `compat: 0.10`"
+            if view.hypervisor == "libvirt"
+            else "the writes of other VMs to a shared disk are not tracked"
         )
+        yield f"every sync reads {', '.join(untracked)} in full, because {reason}"
     if view.not_frozen_reason:
         yield (
             "recovery points are only crash-consistent, because the file systems were not quiesced: "

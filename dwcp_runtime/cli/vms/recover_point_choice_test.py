@@ -257,3 +257,22 @@ async def test_point_from_a_clock_that_was_set_back_is_not_started(host, by_name
     code, result = await host.recover(settings=settings)
     assert (code, result["machines"][0]["point"]) == (0, good.name)
     assert contains_point(host.images / "web/vda.qcow2", good)
+
+
+async def test_point_without_its_seal_is_reported_as_skipped(host):
+    good, unreadable = add_point(host, 0), add_point(host, 1)
+    (unreadable / "sealed.json").unlink()
+    _, result = await host.recover(dry_run=True)
+    (plan,) = result["plan"]
+    assert (plan["point"], [each["point"] for each in plan["skipped"]]) == (good.name, [unreadable.name])
+
+
+async def test_choice_that_depends_on_a_clock_is_reported(host):
+    good = add_point(host, 0)
+    definition = DEFINITION.format(name="web", uuid=f"{0:032d}", network="default", memory=1)
+    staged = host.store.stage(2, "web", hypervisor="libvirt", definition=definition)
+    doubtful = seal(host.store.directory, "web", *staged, now=FIRST - timedelta(hours=2))
+    _, result = await host.recover(dry_run=True, settings=settings_with(host, minute=1))
+    (plan,) = result["plan"]
+    assert plan["point"] == good.name
+    assert f"the clocks disagree about recovery point {doubtful.name}" in plan["clock_warning"]

@@ -39,7 +39,13 @@ from dwcp_runtime.vms.recover.failover import (
 from dwcp_runtime.vms.recover.preflight import MAX_CONCURRENT_CHECKS, check_host
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recover.sandbox_boot import RESPONDER_LABELS
-from dwcp_runtime.vms.recover.selection import Selection, describe_skipped, select, skipped_as_json
+from dwcp_runtime.vms.recover.selection import (
+    Selection,
+    describe_skipped,
+    resolve_conflicts,
+    select,
+    skipped_as_json,
+)
 from dwcp_runtime.vms.recovery_models import BootOrderVm
 
 SKIPPED_BY_STRICT: Final = "skipped because a VM in an earlier group failed and --strict is set"
@@ -115,7 +121,9 @@ async def _select_points(region: RegionClient, options: RecoverOptions) -> list[
             return await select(region, vm, options.settings.point_in_time)
 
     if vms := filter_vms(await region.list_vms(), options.only):
-        return await asyncio.gather(*map(select_point, vms))
+        selections = await asyncio.gather(*map(select_point, vms))
+        # Each VM of a test failover has a QEMU of its own, so names and UUIDs cannot conflict.
+        return selections if options.scratch is not None else resolve_conflicts(selections)
     filter_note = f" that match {' or '.join(options.only)}" if options.only else ""
     raise RetryableError(f"{options.api} has no recovery points for any VMs{filter_note}")
 
@@ -165,6 +173,9 @@ class _Failover:
         async with RegionClient(options.api, options.token) as region:
             selections = await _select_points(region, options)
             self._total = len(selections)
+            for selection in selections:
+                if selection.clock_warning:
+                    watched_transfer.notify(f"{selection.vm.name}: warning: {selection.clock_warning}")
             if options.scratch is None:
                 # A libvirt failure affects all VMs, so report it once.
                 try:
@@ -403,7 +414,7 @@ def _attempt_notes(attempt: FailoverResult) -> str:
 def _notes(selection: Selection, *notes: str | None) -> str:
     has_fallback = selection.skipped and selection.vm.point is not None
     fallback = describe_skipped(selection.skipped) if has_fallback else None
-    return escape_line("; ".join(filter(None, (*notes, fallback))) or "-")
+    return escape_line("; ".join(filter(None, (*notes, fallback, selection.clock_warning))) or "-")
 
 
 def _selection_as_json(selection: Selection) -> dict[str, object]:
@@ -415,6 +426,7 @@ def _selection_as_json(selection: Selection) -> dict[str, object]:
         "age": vm.age,
         "stopped": selection.stopped,
         "skipped": skipped_as_json(selection.skipped),
+        "clock_warning": selection.clock_warning,
     }
 
 

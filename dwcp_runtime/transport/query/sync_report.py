@@ -10,7 +10,18 @@ from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
 from dwcp_runtime.transport.wire.capabilities import Capability, Offer
 from dwcp_runtime.transport.wire.connection_role import ConnectionRole
+from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Ask, Reply
+
+
+@dataclass(frozen=True, kw_only=True)
+class FinalPointQuery:
+    """Asks whether the receiver still has the final recovery point of a shut-off VM."""
+
+    point: str
+    """Its name. Empty if the host does not know it, because an earlier release sent it."""
+    host: str
+    """The host's name in the records of its recovery points."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,6 +35,7 @@ class SyncReport:
     """None withdraws the host's earlier failure: the VM is off, and its final recovery point is current."""
     off: bool = False
     """True if the VM is known to be shut off on this host."""
+    final: FinalPointQuery | None = None
 
 
 @dataclass(frozen=True)
@@ -31,14 +43,28 @@ class _Request:
     sync: SyncReport
 
 
-async def send(dial: Dial, offer: Offer, report: SyncReport) -> None:
-    """Send the report if the receiver supports it, and wait until it is processed. Raises DwcpError."""
+@dataclass(frozen=True)
+class _Response:
+    resend: bool = False
+
+
+async def send(dial: Dial, offer: Offer, report: SyncReport) -> bool:
+    """Send the report if the receiver supports it. Return whether it needs the final recovery point again.
+
+    Raises DwcpError.
+    """
     channel, agreement = await dial_and_negotiate(dial, offer)
     try:
-        if Capability.ASK | Capability.SYNC_REPORTS in agreement.capabilities:
-            connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
-            await connection.send(Ask(body=msgspec.json.encode(_Request(report)).decode()))
-            await connection.next_frame()
+        if Capability.ASK | Capability.SYNC_REPORTS not in agreement.capabilities:
+            return False
+        connection = FrameConnection(channel, agreement, ConnectionRole.REQUEST_FROM_SENDER)
+        await connection.send(Ask(body=msgspec.json.encode(_Request(report)).decode()))
+        while (frame := await connection.next_frame()) is not None:
+            if isinstance(frame, Reply):
+                return msgspec.json.decode(frame.body, type=_Response).resend
+        raise DwcpError(ErrorCode.CLOSED, "the receiver disconnected before responding")
+    except msgspec.DecodeError as error:
+        raise DwcpError(ErrorCode.MALFORMED, "the receiver sent an invalid response") from error
     finally:
         channel.close()
 
@@ -51,6 +77,5 @@ def parse(ask: Ask) -> SyncReport | None:
         return None
 
 
-def acknowledgement() -> Reply:
-    """Return the response to every report. It does not reveal whether the receiver knows the VM."""
-    return Reply(body='{"end":true}')
+def acknowledgement(*, resend: bool) -> Reply:
+    return Reply(body='{"end":true,"resend":true}' if resend else '{"end":true}')

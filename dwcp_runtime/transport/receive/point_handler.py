@@ -43,8 +43,11 @@ class PointHandler(Protocol):
     def on_closed(self, directory: Path, name: str, *, started: float, is_complete: bool) -> None:
         """Clean up after any other end of the part's transfer. `started` is a monotonic time. Blocks."""
 
-    def on_sync_report(self, directory: Path, report: SyncReport) -> None:
-        """Record the report if the VM belongs to the peer, and ignore it otherwise. Blocks."""
+    def on_sync_report(self, directory: Path, report: SyncReport) -> bool:
+        """Record the report if the VM belongs to the peer. Blocks, and may raise `OSError`.
+
+        Returns whether the peer has to send the VM's final recovery point again.
+        """
 
 
 def handler_for(request: Open, handler: PointHandler | None) -> PointHandler | None:

@@ -234,9 +234,10 @@ class Receiver:
                 Capability.SYNC_REPORTS in connection.agreement.capabilities
                 and (report := sync_report.parse(ask)) is not None
             ):
-                if point_handler is not None:
-                    await asyncio.to_thread(point_handler.on_sync_report, self._shared.directory, report)
-                await connection.send(sync_report.acknowledgement())
+                resend = point_handler is not None and await asyncio.to_thread(
+                    point_handler.on_sync_report, self._shared.directory, report
+                )
+                await connection.send(sync_report.acknowledgement(resend=resend))
             case FrameArrived(frame=frame) if only_points and not _is_recovery_point_frame(frame):
                 raise DwcpError(
                     ErrorCode.UNAUTHORISED,

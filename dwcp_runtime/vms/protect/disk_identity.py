@@ -12,7 +12,7 @@ from __future__ import annotations
 import json
 import secrets
 import stat
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,6 +83,20 @@ def _version(layer: Layer, qemu: QemuProcess) -> str:
                 content = (status.st_size, status.st_mtime_ns, status.st_ctime_ns) if layer.is_backing else ()
                 return str((status.st_ino, *content))
     return qemu.run_id
+
+
+def file_stamps(paths: Iterable[Path]) -> list[tuple[int, int, int]]:
+    """Return values that change when one of the files is replaced or written. Other paths are ignored.
+
+    The ctime is omitted, because libvirt changes the owner of a backing file when any of its VMs starts.
+    """
+    stamps = []
+    for path in paths:
+        with suppress(OSError):
+            status = path.stat()
+            if stat.S_ISREG(status.st_mode):
+                stamps.append((status.st_ino, status.st_size, status.st_mtime_ns))
+    return stamps
 
 
 def bitmap_name(checkpoint_id: str, disk: str, images: str) -> str:

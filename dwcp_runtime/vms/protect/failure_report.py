@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
-from dwcp_runtime.vms.errors import FinalPointCurrentError, UnreadableWhileOffError, VmUnavailableError
+from dwcp_runtime.vms.errors import UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.recovery_points.failed_attempt import printable_message
 
 
 def report_for(error: Exception, *, vm: str, uuid: str | None) -> SyncReport | None:
     """Return the report for a sync that raised `error`, or None if the store has nothing to learn from it."""
-    if isinstance(error, FinalPointCurrentError):
-        return SyncReport(vm=vm, uuid=uuid, error=None, off=True)
     is_off = isinstance(error, UnreadableWhileOffError)
     if isinstance(error, VmUnavailableError) and not is_off:
         # The VM may be running, and replicating, on another host.

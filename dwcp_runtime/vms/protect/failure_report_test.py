@@ -193,8 +193,9 @@ async def test_stopped_vm_is_overdue_three_intervals_after_its_first_failure(sto
 
 
 async def test_failure_is_withdrawn_only_by_its_host_when_the_final_point_is_current(store, tmp_path):
-    vm, unchanged = Vm(stopped=True), FinalPointCurrentError("unchanged")
+    vm, unchanged = Vm(stopped=True), FinalPointCurrentError(VM_UUID, point="")
     await sync(store, vm, tmp_path)
+    unchanged.point = find_vm(store.directory, "web-1").newest.name
     await fail(store, vm, tmp_path)
     await fail(store, vm, tmp_path, unchanged)
     assert (due(store), reason(store)) == (None, None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import msgspec
@@ -19,6 +19,8 @@ class _LastSync:
     uuid: str | None
     version: str | None
     """Identifies the state of the shut-off VM that the receiver has. None if the VM was running."""
+    point: str = ""
+    """The name of that final recovery point. Earlier releases did not record it."""
 
 
 class FinalPoint:
@@ -57,13 +59,20 @@ class FinalPoint:
     @contextmanager
     def once(self, uuid: str | None, version: str) -> Iterator[None]:
         """Wrap the sync of a shut-off VM. Raises NoPointDueError if such a sync has succeeded before."""
-        current = _LastSync(uuid=uuid, version=version)
-        if self._read() == current and not self._force:
-            raise FinalPointCurrentError(
-                "the VM is not running, and has not changed since its final recovery point"
-            )
+        last = self._read()
+        if last is not None and (last.uuid, last.version) == (uuid, version) and not self._force:
+            raise FinalPointCurrentError(uuid, last.point)
         yield
-        self._write(current)
+        self._write(_LastSync(uuid=uuid, version=version))
+
+    def record_point(self, point: str) -> None:
+        """Record the name of the recovery point that has just arrived, if it is a final one."""
+        last = self._read()
+        if last is not None and last.version is not None:
+            self._write(replace(last, point=point))
+
+    def record_lost(self, uuid: str | None) -> None:
+        self._write(_LastSync(uuid=uuid, version=None))
 
     def _read(self) -> _LastSync | None:
         try:

@@ -7,6 +7,7 @@ files).
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import shutil
 from collections.abc import AsyncIterator, Iterator
@@ -16,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.accessors import value_at
 from dwcp_runtime.encoding.file_blocks import next_data_range, read_into
 from dwcp_runtime.vms.protect import firmware_reader
 from dwcp_runtime.vms.protect.kubevirt_export import CHANGES, connect_to_export
@@ -76,8 +78,10 @@ class KubeVirtVm:
                 disks.append(DiskView(name=name, connections=tuple(readers), dirty_context=None))
             if export is not None:
                 await asyncio.to_thread(_delete_stale_scratch, export, request.vm)
-                dirty_context = CHANGES if export.since is not None and export.since == since else None
+                has_changes = export.since is not None and export.since == since
+                shared_disks = _shared_disks(request.definition)
                 for name in export.disks:
+                    dirty_context = CHANGES if has_changes and name not in shared_disks else None
                     connections = await asyncio.to_thread(connect_to_export, export, name)
                     for connection in connections:
                         stack.callback(connection.close)
@@ -95,6 +99,12 @@ class KubeVirtVm:
                 if request.state is None
                 else await asyncio.to_thread(_read_firmware_state, Path(request.state)),
             )
+
+
+def _shared_disks(definition: str) -> set[str]:
+    """Return the disks that other VMs may write to. This VM's bitmaps lack those writes."""
+    disks = value_at(json.loads(definition), "spec", "template", "spec", "domain", "devices", "disks")
+    return {disk["name"] for disk in disks or () if disk.get("shareable")}
 
 
 def _delete_stale_scratch(export: BackupExport, vm: str) -> None:

@@ -21,6 +21,7 @@ from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.first_error import as_dwcp_error, first_error
 from dwcp_runtime.transport.progress import Progress
 from dwcp_runtime.transport.query import sync_report
+from dwcp_runtime.transport.query.sync_report import FinalPointQuery, SyncReport
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.send.combined_progress import CombinedProgress
 from dwcp_runtime.transport.send.connections import ControlConnection, ControlConnectionCache
@@ -29,10 +30,11 @@ from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import Capability
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
-from dwcp_runtime.vms.errors import RetryableError, VmError
+from dwcp_runtime.vms.errors import FinalPointCurrentError, RetryableError, VmError
 from dwcp_runtime.vms.protect import remembered_settings
 from dwcp_runtime.vms.protect.disk_source import DigestCache, DiskSource, KnownBlocks, TextSource
 from dwcp_runtime.vms.protect.failure_report import report_for
+from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.point_in_time import PointInTimeView, ReplicationSource
 from dwcp_runtime.vms.protect.remembered_settings import RememberedSettings
 from dwcp_runtime.vms.protect.state_directory import companion_file
@@ -66,6 +68,9 @@ REPORT_INTERVAL_SECONDS: Final = 3600.0
 
 SYNC_REPORT_TIMEOUT_SECONDS: Final = 5.0
 """How long reporting a failure to the receiver may delay the retry."""
+
+FINAL_POINT_QUERY_TIMEOUT_SECONDS: Final = 60.0
+"""A replica store that has just started may first have to read the metadata of all VMs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -241,6 +246,7 @@ class SyncCallbacks:
     on_retry: Callable[[str, float], None]
     """Receives the reason for a failure, and the seconds until the retry."""
     on_mismatch: Callable[[Mismatch], None] = lambda _: None
+    on_notice: Callable[[str], None] = lambda _: None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -341,16 +347,43 @@ class Protector:
             self._receiver_takes_reports = Capability.SYNC_REPORTS in capabilities
             optional = capabilities & (Capability.UUID | Capability.RETENTION)
             request = replace(self.request, connection_cache=line, needs=self.request.needs | optional)
+            try:
+                return await self._sync_with_request(request, started_at)
+            except FinalPointCurrentError as current:
+                if not await self._is_final_point_lost(current):
+                    raise
+                FinalPoint(self.digest_path).record_lost(current.uuid)
+                self.callbacks.on_notice(
+                    "the receiver cannot confirm an intact final recovery point; sending it again"
+                )
             return await self._sync_with_request(request, started_at)
         finally:
             await line.close()
+
+    async def _is_final_point_lost(self, current: FinalPointCurrentError) -> bool:
+        """Ask the receiver. If it has the recovery point, it also forgets this host's earlier failure."""
+        if not self._receiver_takes_reports:
+            return False
+        query = FinalPointQuery(point=current.point, host=self.settings.host)
+        report = SyncReport(vm=self.settings.vm, uuid=current.uuid, error=None, off=True, final=query)
+        try:
+            async with asyncio.timeout(FINAL_POINT_QUERY_TIMEOUT_SECONDS):
+                return await sync_report.send(self.dial, self.request.offer, report)
+        except TimeoutError:
+            raise RetryableError(
+                "the receiver did not confirm that it has the final recovery point"
+            ) from None
 
     async def _sync_with_request(self, request: SendRequest, started_at: float) -> SyncResult:
         cache = await asyncio.to_thread(DigestCache.read, self.digest_path)
         self._uuid = self._uuid or cache.uuid
         checkpoint_id = f"{datetime.now(UTC):%Y%m%dT%H%M%S.%f}"
         async with self.source.view(checkpoint_id, since=cache.checkpoint_id) as view:
-            # Another VM may have taken over the name.
+            if cache.uuid not in (None, view.uuid):
+                self.callbacks.on_notice(
+                    f"this name used to belong to the VM with UUID {cache.uuid}. The receiver stores the two "
+                    "VMs separately, and /v1/vms lists the name of each"
+                )
             cache, self._uuid = cache.for_vm(view.uuid), view.uuid
             self.callbacks.on_start(view, cache)
             known, position = await self._trusted_digests(view, cache)
@@ -373,6 +406,7 @@ class Protector:
                         checkpoint_id=view.checkpoint_id or checkpoint_id, uuid=view.uuid, known=sender.known
                     ).write(self.digest_path)
         position.write(self._position_file)
+        FinalPoint(self.digest_path).record_point(record.point_name)
         result = SyncResult(
             record=record,
             age=age,

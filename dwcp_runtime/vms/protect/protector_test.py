@@ -50,8 +50,8 @@ async def test_incremental_sync_reads_only_dirty_blocks(ends, tmp_path):
     vm.write("vda", BLOCKS)
     # The digest cache outlives the process.
     result = await sync_and_verify(vm, ends, tmp_path)
-    # Block 0 is the slice that checks changed block tracking.
-    assert vm.blocks_read == {0, 7, BLOCKS}
+    # The check of changed block tracking reads block 0 and the last block that is not dirty.
+    assert vm.blocks_read == {0, 7, BLOCKS - 1, BLOCKS}
     assert result.dirty_bytes == MIN_BLOCK + 5
 
 

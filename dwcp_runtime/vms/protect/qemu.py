@@ -25,7 +25,7 @@ from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import NoDisksError, PermanentError, RetryableError, VmUnavailableError
 from dwcp_runtime.vms.protect import firmware_reader, guest_agent, qemu_disks
-from dwcp_runtime.vms.protect.disk_identity import bitmap_name, fingerprint, inspect_process
+from dwcp_runtime.vms.protect.disk_identity import bitmap_name, file_stamps, fingerprint, inspect_process
 from dwcp_runtime.vms.protect.domain import NVRAM_LABEL, TPM_LABEL
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.firmware_reader import UnreadableError
@@ -115,7 +115,7 @@ class QemuVm:
             await self._remove_old_bitmaps(monitor, disks, keep=base_bitmaps)
             # Clean up after a kill, or the scratch files would keep growing until the next run.
             lock_fds = () if self.lock is None else (self.lock,)
-            once = await self._final_point(monitor)
+            once = await self._final_point(monitor, disks)
             with once or nullcontext(), run_if_killed([*_CLEANUP_COMMAND, str(self.path)], pass_fds=lock_fds):
                 try:
                     view = await self._open_view(
@@ -129,7 +129,9 @@ class QemuVm:
                 finally:
                     await asyncio.shield(_clean_up(monitor, server))
 
-    async def _final_point(self, monitor: Monitor) -> AbstractContextManager[None] | None:
+    async def _final_point(
+        self, monitor: Monitor, disks: Sequence[QemuDisk]
+    ) -> AbstractContextManager[None] | None:
         """Return the context for the sync of a guest that has shut down, or None if it has not."""
         if self.final is None:
             return None
@@ -140,7 +142,12 @@ class QemuVm:
         # The guest may have been reset and have shut down again since the last sync.
         devices = [each["stats"] for each in await monitor.execute("query-blockstats")]
         writes = sum(each["wr_operations"] + each["unmap_operations"] for each in devices)
-        return self.final.once(uuid, f"{inspect_process(monitor.pid).run_id} {writes}")
+        # Resizing or replacing an image is not a write of the guest.
+        images = [
+            (disk.name, disk.size, file_stamps(Path(each.path) for each in disk.layers if each.path))
+            for disk in disks
+        ]
+        return self.final.once(uuid, f"{inspect_process(monitor.pid).run_id} {writes} {images}")
 
     @asynccontextmanager
     async def _monitor(self) -> AsyncIterator[Monitor]:
@@ -313,7 +320,7 @@ async def _chardev_socket(monitor: Monitor, name: str) -> Path | str:
 
 
 async def _read_firmware_state(monitor: Monitor, server: _NbdServer) -> FirmwareState:
-    missing = [TPM_NOT_REPLICATED] if await _has_tpm(monitor) else []
+    missing = [TPM_NOT_REPLICATED] if await _query_optional(monitor, "query-tpm", {}) else []
     node = qemu_disks.nvram_node(await monitor.execute("query-block"))
     if node is None:
         return FirmwareState(missing=tuple(missing))
@@ -338,18 +345,20 @@ def _read_all(connection: Connection) -> bytes:
     return bytes(content)
 
 
-async def _has_tpm(monitor: Monitor) -> bool:
+async def _query_optional(monitor: Monitor, command: str, arguments: Mapping[str, str]) -> bool:
+    """Return whether the query has a true result. A QEMU build or a device may lack the feature."""
     try:
-        return bool(await monitor.execute("query-tpm"))
+        return bool(await monitor.execute(command, arguments))
     except NotRunningError:
         raise
     except QmpError:
-        # This QEMU was built without TPM support.
         return False
 
 
 async def _export_disk(monitor: Monitor, server: _NbdServer, disk: QemuDisk, since: str | None) -> DiskView:
-    has_bitmap = since is not None and await qemu_disks.copy_bitmap(monitor, disk, since)
+    # The bitmap lacks the writes of the other VMs that share a disk.
+    is_shared = await _query_optional(monitor, "qom-get", {"path": disk.device, "property": "share-rw"})
+    has_bitmap = since is not None and not is_shared and await qemu_disks.copy_bitmap(monitor, disk, since)
     connections = await server.export(
         disk.export_node, disk.name, (disk.nodes.bottom, CHANGES_BITMAP) if has_bitmap else None
     )
@@ -357,6 +366,7 @@ async def _export_disk(monitor: Monitor, server: _NbdServer, disk: QemuDisk, sin
         name=disk.name,
         connections=connections,
         dirty_context=_DIRTY_CONTEXT if has_bitmap else None,
+        supports_bitmaps=not is_shared,
         encrypted=disk.encrypted,
     )
 

@@ -114,18 +114,19 @@ def parse_disks(blocks: Sequence[Mapping[str, Any]]) -> tuple[QemuDisk, ...]:
                 ),
                 read_only=inserted["ro"],
                 encrypted=inserted.get("encrypted", False),
-                layers=tuple(_layers(inserted["image"])),
+                layers=tuple(_layers(inserted["image"], read_only=inserted["ro"])),
             )
         )
     return tuple(result)
 
 
-def _layers(image: Mapping[str, Any] | None) -> Iterator[Layer]:
+def _layers(image: Mapping[str, Any] | None, *, read_only: bool) -> Iterator[Layer]:
     """QEMU also reports the node below a filter as `backing-image`, although the guest writes to that node.
 
-    The top image counts too, because a bitmap on a filter stays when the image below it is replaced.
+    The top image counts too, because a bitmap on a filter stays when the image below it is replaced. A
+    read-only image is like a backing file: only other programs change it, so its bitmap stays empty.
     """
-    is_backing = False
+    is_backing = read_only
     while image is not None:
         path = image["filename"]
         yield Layer(source=f"{image['format']} {path}", path=path, is_backing=is_backing)

@@ -14,8 +14,8 @@ from dwcp_runtime.process import logs
 from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.limits import MIN_BLOCK
 from dwcp_runtime.vms.protect.point_in_time import FirmwareState
-from dwcp_runtime.vms.receive import omitted_settings
-from dwcp_runtime.vms.recovery_points import limits
+from dwcp_runtime.vms.receive import arrival, omitted_settings, reclaim
+from dwcp_runtime.vms.recovery_points import limits, seal
 from dwcp_runtime.vms.recovery_points.capacity import retention_cost
 from dwcp_runtime.vms.recovery_points.lag_reason import explain_lag
 from dwcp_runtime.vms.recovery_points.retention import set_policy
@@ -151,7 +151,7 @@ async def test_point_from_a_clock_that_was_set_back_is_bounded_by_its_transfer_a
         "instant": (now - timedelta(hours=2)).isoformat(timespec="milliseconds")
     }
     await host.send_record("web-1", json.dumps(record).encode())
-    assert source.points[0].times.bounded < incident < source.points[1].times.bounded
+    assert source.points[0].times.store_time < incident < source.points[1].times.store_time
     assert "s behind the replica store's clock" in explain_lag(
         find_vm(source.ends.directory, "web-1"), None, now
     )
@@ -205,3 +205,26 @@ def test_omitted_settings_are_not_taken_from_a_damaged_record(tmp_path):
     damaged = replace(latest, record=replace(latest.record, keep=100), is_record_intact=False)
     record, _ = store.stage(2, omitted=("keep",))
     assert omitted_settings.fill_in(record, [intact, damaged], diverged=False).keep == 900
+
+
+def set_store_clock(monkeypatch, error):
+    clock = type("Clock", (datetime,), {"now": staticmethod(lambda zone: datetime.now(zone) + error)})
+    for module in (arrival, seal):
+        monkeypatch.setattr(module, "datetime", clock)
+
+
+@pytest.mark.parametrize(("days", "direction"), [(365, "behind"), (1, "behind"), (-1, "ahead of")])
+async def test_jump_of_the_store_clock_deletes_nothing_and_is_reported(
+    source, events, monkeypatch, days, direction
+):
+    set_policy(source.ends.directory, History(keep_daily=0, min_age_hours=24))
+    for _ in range(3):
+        await source.sync(keep=1)
+    assert not events("clocks-disagree")
+    set_store_clock(monkeypatch, timedelta(days=days))
+    # A store that is short of space also prunes before the host's clock is known.
+    reclaim.apply_retention(source.ends.directory, "web-1")
+    await source.sync(keep=1)
+    assert (len(source.points), len(events("clocks-disagree"))) == (4, 1)
+    note = explain_lag(find_vm(source.ends.directory, "web-1"), None, datetime.now(UTC))
+    assert f"s {direction} the replica store's clock" in note

@@ -23,7 +23,7 @@ from blake3 import blake3
 from dwcp_runtime.vms.errors import RetryableError, ShutOffError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect import offline_image
-from dwcp_runtime.vms.protect.disk_identity import QemuProcess, bitmap_name, fingerprint
+from dwcp_runtime.vms.protect.disk_identity import QemuProcess, bitmap_name, file_stamps, fingerprint
 from dwcp_runtime.vms.protect.final_point import FinalPoint
 from dwcp_runtime.vms.protect.host_resources import exclusive_lock
 from dwcp_runtime.vms.protect.libvirt import LibvirtVm, read_firmware_state
@@ -132,11 +132,13 @@ class DomainWithFinalPoint:
         self._final.check_not_migrated(domain.uuid)
         if not domain.disks:
             raise VmUnavailableError("the VM is not running, and has no disk to replicate")
-        chains, versions = {}, []
+        chains = {}
+        versions: list[object] = []
         for disk in domain.disks:
             with _reading(disk.name):
-                chains[disk.name] = await _chain(xml, disk.name)
-                versions.append(await asyncio.to_thread(offline_image.version, chains[disk.name][0].path))
+                top, *backing = chains[disk.name] = await _chain(xml, disk.name)
+                versions.append(await asyncio.to_thread(offline_image.version, top.path))
+                versions += await asyncio.to_thread(file_stamps, [each.path for each in backing])
         autostart = domains.has_autostart(checked(info))
         facts = [checked(definition), autostart, list(chains), versions]
         return _Stopped(

@@ -3,6 +3,9 @@
 The slice is read at the source and compared with the digests of the previous sync, so the receiver takes no
 part in it. Its size follows the time since the previous sync, which covers every disk once per period at any
 replication interval.
+
+Each sync also compares the end of the disk. QEMU marks no block when a disk is shrunk and grown back, but
+if that changes any data, it changes the last block that had data.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ import asyncio
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -70,7 +74,8 @@ class Mismatch:
         return (
             f"changed block tracking missed a write to {self.disk} near byte {self.offset}, so earlier "
             "recovery points may contain outdated data. Comparing all blocks of all disks to correct this "
-            "recovery point. Check whether another program writes to the disk images, and check the storage"
+            "recovery point. Unless the disk was shrunk and grown back, check whether another program writes "
+            "to the disk images, and check the storage"
         )
 
 
@@ -98,7 +103,7 @@ async def compare_slices(
     interval: int | None,
     on_progress: Callable[[int], None] = lambda _: None,
 ) -> tuple[Position, Mismatch | None]:
-    """Compare the next slice of each disk that will not be read in full anyway.
+    """Compare the next slice and the end of each disk that will not be read in full anyway.
 
     `on_progress` receives the number of blocks in each completed batch.
     Returns the position for the next sync and the first mismatch. Raises DwcpError if a disk is unreadable.
@@ -112,18 +117,40 @@ async def compare_slices(
             continue
         blocks = before.digests.count
         length = slice_length(blocks, elapsed=elapsed, interval=interval)
-        for batch in batches(first, length, blocks=blocks):
-            try:
+        try:
+            last_blocks = await asyncio.to_thread(_last_clean_blocks, reader, disk.dirty_context, before)
+            for batch in chain(batches(first, length, blocks=blocks), last_blocks):
                 offset = await asyncio.to_thread(_first_difference, reader, disk.dirty_context, before, batch)
-            except NbdError as error:
-                raise DwcpError(ErrorCode.IO, f"cannot read disk {disk.name}: {error}") from error
-            if offset is not None:
-                return Position(at=now, next_block=position.next_block), Mismatch(
-                    disk=disk.name, offset=offset
-                )
-            next_block[disk.name] = batch.stop % blocks
-            on_progress(len(batch))
+                if offset is not None:
+                    mismatch = Mismatch(disk=disk.name, offset=offset)
+                    return Position(at=now, next_block=position.next_block), mismatch
+                on_progress(len(batch))
+        except NbdError as error:
+            raise DwcpError(ErrorCode.IO, f"cannot read disk {disk.name}: {error}") from error
+        next_block[disk.name] = (first + length) % blocks
     return Position(at=now, next_block=next_block), None
+
+
+def _last_clean_blocks(reader: DiskReader, dirty_context: str, known: KnownBlocks) -> set[range]:
+    """Return the last block that the sync will not read, and the last such block that had data.
+
+    They differ if the disk ends with zeros. A block device can have other data there after it has grown back.
+    """
+
+    def is_clean(block: int) -> bool:
+        start = block * known.block_size
+        extents = reader.status(dirty_context, start, min(known.block_size, known.size - start))
+        dirty_extents = [each for each in extents if each.flags & DIRTY]
+        return not dirty_extents
+
+    last_block_size = known.size % known.block_size or known.block_size
+    zeros = {zero_digest(known.block_size), zero_digest(last_block_size)}
+    last_blocks = set()
+    for skipped in ({UNKNOWN}, {UNKNOWN, *zeros}):
+        block = next(filter(is_clean, known.digests.backwards(skipping=skipped)), None)
+        if block is not None:
+            last_blocks.add(range(block, block + 1))
+    return last_blocks
 
 
 def _first_difference(reader: DiskReader, dirty_context: str, known: KnownBlocks, batch: range) -> int | None:

@@ -71,17 +71,42 @@ async def test_untracked_write_is_found_by_later_process_and_all_disks_are_repai
     vm, mismatches = FakeVm(vda=3 * MIN_BLOCK + 5, vdb=BLOCKS * MIN_BLOCK), []
     reports = replace(QUIET, on_mismatch=mismatches.append)
     await sync_and_verify(vm, ends, tmp_path)
-    vm.disks["vda"][-1] ^= 1
-    vm.disks["vdb"][-1] ^= 1
-    for block in range(3):
+    vm.disks["vda"][2 * MIN_BLOCK] ^= 1
+    vm.disks["vdb"][-2 * MIN_BLOCK] ^= 1
+    for block in range(2):
         process = make_protector(vm, ends, tmp_path, reports=reports)
         result = await process.sync()
-        assert process.checked_blocks == 2
-        assert (vm.blocks_read, result.dirty_bytes, mismatches) == ({block}, 0, [])
+        assert process.checked_blocks == 4
+        assert (vm.blocks_read, result.dirty_bytes, mismatches) == ({block, 3, BLOCKS - 1}, 0, [])
     await sync_and_verify(vm, ends, tmp_path, reports=reports)
-    assert mismatches == [Mismatch(disk="vda", offset=3 * MIN_BLOCK)]
+    assert mismatches == [Mismatch(disk="vda", offset=2 * MIN_BLOCK)]
     assert (await sync_and_verify(vm, ends, tmp_path, reports=reports)).dirty_bytes == 0
     assert len(mismatches) == 1
+
+
+@pytest.mark.parametrize("shrunk_size", [3 * MIN_BLOCK, 5 * MIN_BLOCK + 512])
+@pytest.mark.parametrize("written_afterwards", [(), (5, 8), (4, 5, 6, 7, 8)])
+async def test_disk_that_was_shrunk_and_grown_back_is_replicated_correctly(
+    ends, tmp_path, shrunk_size, written_afterwards
+):
+    size = 8 * MIN_BLOCK + 512
+    vm = FakeVm(vda=6 * MIN_BLOCK)
+    vm.resize("vda", size)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.resize("vda", shrunk_size)
+    vm.resize("vda", size)
+    for block in written_afterwards:
+        vm.write("vda", block)
+    await sync_and_verify(vm, ends, tmp_path)
+    assert (await sync_and_verify(vm, ends, tmp_path)).dirty_bytes == 0
+
+
+async def test_block_device_that_grew_back_with_other_data_in_its_empty_end_is_compared(ends, tmp_path):
+    vm = FakeVm(vda=2 * MIN_BLOCK)
+    vm.resize("vda", 6 * MIN_BLOCK)
+    await sync_and_verify(vm, ends, tmp_path)
+    vm.disks["vda"][4 * MIN_BLOCK :] = b"x" * 2 * MIN_BLOCK
+    await sync_and_verify(vm, ends, tmp_path)
 
 
 async def test_tracked_write_in_slice_is_not_a_mismatch(ends, tmp_path):
@@ -133,7 +158,7 @@ async def test_unreadable_slice_fails_sync(ends, tmp_path):
 async def test_compare_all_repairs_untracked_write_and_sends_only_that_block(ends, tmp_path):
     vm = FakeVm(vda=BLOCKS * MIN_BLOCK)
     await sync_and_verify(vm, ends, tmp_path)
-    vm.disks["vda"][-1] ^= 1
+    vm.disks["vda"][5 * MIN_BLOCK] ^= 1
     result = await replace(make_protector(vm, ends, tmp_path), compare_all=True).sync()
     assert find_newest_point(ends.directory, "web-1").disk("vda").read_bytes() == vm.disks["vda"]
     assert result.progress.wire < 2 * MIN_BLOCK

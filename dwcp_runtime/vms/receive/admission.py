@@ -9,8 +9,10 @@ from dwcp_runtime.transport.wire.limits import MAX_BLOCK, MAX_BLOCKS, MIN_BLOCK
 from dwcp_runtime.vms.config_limits import check_definition
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recovery_points import limits
+from dwcp_runtime.vms.recovery_points.identity import CLONES_KEEP_UUID
 from dwcp_runtime.vms.recovery_points.record import Record, RecordError
 from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint
+from dwcp_runtime.vms.recovery_points.vm_config import read_failover_ids
 
 
 def check_size(size: int) -> None:
@@ -30,6 +32,24 @@ def check_count(points: Sequence[StoredPoint], *, min_age: timedelta, now: datet
         raise RecordError(
             f"the VM has {len(young)} recovery points that are younger than the replica store's minimum age, "
             "which is the limit; replicate it less often with --every"
+        )
+
+
+def check_not_a_clone(record: Record, points: Sequence[StoredPoint]) -> None:
+    """Raise RecordError if the record comes from a clone of the VM whose current `points` these are.
+
+    `identity` stores most clones separately. It cannot know the sender's hypervisor, or tell unauthenticated
+    hosts apart.
+    """
+    latest = next((point.record for point in reversed(points) if point.is_record_intact), None)
+    if latest is None or record.vm == latest.vm or record.hypervisor not in CLONES_KEEP_UUID:
+        return
+    is_renamed = record.host == latest.host and record.hypervisor == latest.hypervisor == "libvirt"
+    has_failed_over = read_failover_ids(record) != read_failover_ids(latest)
+    if not is_renamed and not has_failed_over:
+        raise RecordError(
+            f"{record.vm!r} has the same UUID as {latest.vm!r} on {latest.host}. If it is a clone, give it a "
+            f"new UUID. If it is the same VM, replicate it once under the name {latest.vm!r}"
         )
 
 

@@ -68,7 +68,8 @@ async def test_record_is_accepted_when_the_store_knows_the_vm_by_another_name(en
     # The second host has a VM of the same name, and then renames it.
     for host, name in (("kvm-1", "db"), ("kvm-2", "db"), ("kvm-2", "db-old")):
         ends.owner = owner_of(host, HOSTS, ())
-        assert (await sender.send(name, uuid=UUID)).state is State.DONE
+        sent = await sender.send(name, uuid=UUID, hypervisor="libvirt", definition="<domain/>")
+        assert sent.state is State.DONE
     assert [each.record.vm for each in list_points(ends.directory, "db@kvm-2")] == ["db", "db-old"]
 
 

@@ -25,7 +25,7 @@ from dwcp_runtime.transport.receive.target_file import TargetFile
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 from dwcp_runtime.transport.wire.frames import Outcome
 from dwcp_runtime.vms.integrity import staged_disks
-from dwcp_runtime.vms.receive import admission, omitted_settings, reclaim
+from dwcp_runtime.vms.receive import admission, lost_final_point, omitted_settings, reclaim
 from dwcp_runtime.vms.receive.inheritance import inherit, write_digests
 from dwcp_runtime.vms.receive.quota import group_quota
 from dwcp_runtime.vms.recovery_points import (
@@ -39,7 +39,7 @@ from dwcp_runtime.vms.recovery_points import (
 )
 from dwcp_runtime.vms.recovery_points.capacity import retention_cost
 from dwcp_runtime.vms.recovery_points.identity import IncomingVm, Owner
-from dwcp_runtime.vms.recovery_points.lag_reason import explain_slow_clock
+from dwcp_runtime.vms.recovery_points.lag_reason import explain_wrong_clock
 from dwcp_runtime.vms.recovery_points.record import PointsError, Record
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
 from dwcp_runtime.vms.recovery_points.retention_request import RetentionRequest, split_request
@@ -179,9 +179,13 @@ class RecoveryPointHandler:
         if reclaim.belongs_to_failed_sync(directory, vm, started=started, is_complete=is_complete):
             reclaim.release_partial_data(directory, vm)
 
-    def on_sync_report(self, directory: Path, report: SyncReport) -> None:
-        with suppress(OSError, PointsError):
-            failed_attempt.record_report(directory, report, self.owner)
+    def on_sync_report(self, directory: Path, report: SyncReport) -> bool:
+        with suppress(PointsError):
+            if lost_final_point.must_resend(directory, report, self.owner):
+                return True
+            with suppress(OSError):
+                failed_attempt.record_report(directory, report, self.owner)
+        return False
 
 
 def _parse_part(name: str) -> IncomingPart:
@@ -370,6 +374,8 @@ class _RecordTarget(TargetFile):
                 # After a failover, the old source must not use up the limit of the new one.
                 own_side = [point for point in stored if point.diverged == diverged]
                 admission.check_count(own_side, min_age=min_age, now=datetime.now(UTC))
+                if not diverged:
+                    admission.check_not_a_clone(point_record, own_side)
                 filled = omitted_settings.fill_in(point_record, stored, diverged=diverged)
                 if filled != point_record:
                     write_synced(self.path, _with_settings(text, filled))
@@ -381,9 +387,9 @@ class _RecordTarget(TargetFile):
                 raise error.__cause__ from error
             raise DwcpError(ErrorCode.ROOT_MISMATCH, str(error)) from error
         stored_now = list_points(self._root, self._vm)
-        problem = explain_slow_clock(stored_now)
+        problem = explain_wrong_clock(stored_now)
         if problem is not None:
-            logs.event(_log, "host-clock-behind", level=logging.WARNING, vm=self._vm, problem=problem)
+            logs.event(_log, "clocks-disagree", level=logging.WARNING, vm=self._vm, problem=problem)
         if point_dir.parent.name == DIVERGED_DIR:
             self.outcomes = [(0, Outcome.REFUSED, _DIVERGED_DETAIL)]
         elif self._reports_cost or "keep" in (point_record.omitted or ()):

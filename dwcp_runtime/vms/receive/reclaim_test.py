@@ -24,10 +24,8 @@ def stored(store, vm="web-1"):
 
 
 def seal_daily(store, days, vm="web-1"):
-    return [
-        seal(store.directory, vm, *store.stage(day, vm, keep=24), now=NOW + timedelta(days=day))
-        for day in range(days)
-    ]
+    times = [NOW - timedelta(days=days - day) for day in range(days)]
+    return [seal(store.directory, vm, *store.stage(0, vm, keep=24, instant=time), now=time) for time in times]
 
 
 @pytest.mark.parametrize("vm", ["web-1", "a+keep=1"])

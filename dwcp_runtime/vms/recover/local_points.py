@@ -27,7 +27,9 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
 )
 
 
-def select(directory: Path, vm: str, limit: PointInTime | None) -> tuple[StoredPoint, dict[str, str]]:
+def select(
+    directory: Path, vm: str, limit: PointInTime | None, warn: Callable[[str], None] = lambda _: None
+) -> tuple[StoredPoint, dict[str, str]]:
     """Return the newest recovery point up to `limit`, and the newer ones that the receiver found damaged.
 
     File times are ignored, because a restore from backup changes them. `verify` decides by content.
@@ -46,6 +48,8 @@ def select(directory: Path, vm: str, limit: PointInTime | None) -> tuple[StoredP
             skipped[point.path.name] = "; ".join(damage)
             continue
         _require_readable(vm_directory(directory, vm), after=point.path.name, limit=limit)
+        if warning := point_in_time.clock_warning(stored_vm.points, limit, point):
+            warn(warning)
         return point, skipped
     _require_readable(vm_directory(directory, vm), after="", limit=limit)
     if skipped:

@@ -1,4 +1,4 @@
-"""Parse a point in time, and select the recovery points at or before it. No I/O."""
+"""Parse a point in time, and select the recovery points at or before it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Final, Protocol, TypeAlias, TypeVar
 
-from dwcp_runtime.vms.recovery_points.point_times import PointTimes
+from dwcp_runtime.vms.recovery_points.point_times import MAX_CLOCK_SKEW, PointTimes
 from dwcp_runtime.vms.recovery_points.record import POINT_NAME_PATTERN
 
 OPTION: Final = "--point-in-time"
@@ -69,23 +69,52 @@ def from_point_name(point: str) -> datetime:
 def candidates(points: Sequence[_Point], limit: PointInTime | None) -> list[_Point]:
     """Return the recovery points that `limit` allows, newest first. `points` must be in order of arrival.
 
-    A host whose clock was set back cannot pass new data off as old: the replica store's clock bounds each
-    timestamp, and everything that arrived after the first recovery point beyond the limit is excluded.
+    A recovery point is allowed if it, or one that arrived after it, is from `limit` or earlier by both
+    clocks. One wrong clock therefore cannot pass new data off as old, or hide later recovery points.
     """
     if isinstance(limit, str):
         return [point for point in points if point.name == limit]
-    allowed: list[_Point] = []
+    current = [point for point in points if not point.diverged]
+    times = _latest_possible_times(current)
+    while limit is not None and times and times[-1] > limit:
+        times.pop()
+    return current[: len(times)][::-1]
+
+
+def _latest_possible_times(points: Sequence[_Point]) -> list[datetime]:
+    """Return the time of each recovery point by the later of the two clocks."""
+    now = datetime.now(UTC)
+    latest_times: list[datetime] = []
+    last_arrival = datetime.min.replace(tzinfo=UTC)
     for point in points:
-        if point.diverged:
-            continue
-        time = point.times.bounded
-        if allowed and time < allowed[-1].times.bounded:
-            # The clock went backwards. For data from earlier releases, this is the only sign of that.
-            time = point.times.arrived
-        if limit is not None and time > limit:
+        times = point.times
+        last_arrival = max(last_arrival, times.arrived)
+        time = max(times.instant, times.store_time)
+        if times.instant > now + MAX_CLOCK_SKEW and times.arrived == last_arrival:
+            # This computer's clock refutes the host's, and the store's clock was not set back.
+            time = times.store_time
+        if latest_times and time < latest_times[-1]:
+            # A clock went backwards. For data from earlier releases, this is the only sign of that.
+            time = max(time, times.arrived)
+        latest_times.append(time)
+    return latest_times
+
+
+def clock_warning(points: Sequence[_Point], limit: PointInTime | None, chosen: _Point | None) -> str | None:
+    """Return a warning if the choice of a recovery point depends on which of the two clocks is right."""
+    if not isinstance(limit, datetime):
+        return None
+    for point in reversed(points):
+        host_time, store_time = point.times.instant, point.times.store_time
+        if not point.diverged and min(host_time, store_time) <= limit < max(host_time, store_time):
+            advice = "Check its data" if point is chosen else f"To use it, pass its name to {OPTION}"
+            return (
+                f"the clocks disagree about recovery point {point.name}: it is from {display(host_time)} "
+                f"by the source host's clock, and from {display(store_time)} by the replica store's. {advice}"
+            )
+        if point is chosen:
             break
-        allowed.append(point)
-    return allowed[::-1]
+    return None
 
 
 def allows_name(limit: PointInTime | None, name: str) -> bool:
@@ -105,5 +134,6 @@ def explain_no_candidate(points: Sequence[_Point], limit: PointInTime | None) ->
     current = [point for point in points if not point.diverged]
     if limit is None or not current:
         return None
-    oldest = display(current[0].times.bounded)
-    return f"no recovery point is from {display(limit)} or earlier; the oldest one is from {oldest}"
+    oldest = display(min(_latest_possible_times(current)))
+    reason = f"no recovery point is from {display(limit)} or earlier; the oldest one is from {oldest}"
+    return "; ".join(filter(None, (reason, clock_warning(points, limit, None))))

@@ -108,3 +108,41 @@ def test_newer_point_that_the_store_cannot_read_is_not_skipped_as_damaged():
     with pytest.raises(RetryableError, match="cannot read recovery point 20261222T03"):
         choose(listing, None)
     assert choose(listing, NOW.replace(hour=2)) == (listed(1), {})
+
+
+def by_clocks(hour, *, store=timedelta(), host=timedelta()):
+    """Return a recovery point that was taken at `hour` long ago, with the given errors of the two clocks."""
+    time = datetime(2020, 1, 1, hour, tzinfo=UTC)
+    return replace(taken_at(time + host), started=time + store, arrived=time + store)
+
+
+def at(hour):
+    return datetime(2020, 1, 1, hour, 30, tzinfo=UTC)
+
+
+@pytest.mark.parametrize("clock", ["store", "host"])
+def test_point_from_a_clock_that_was_ahead_does_not_hide_later_points(clock):
+    points = (by_clocks(1), by_clocks(2, **{clock: timedelta(days=365)}), by_clocks(3))
+    assert chosen_from(points, at(3)) == points[2]
+    assert point_in_time.clock_warning(points, at(3), points[2]) is None
+
+
+@pytest.mark.parametrize("clock", ["store", "host"])
+@pytest.mark.parametrize("hours", [-3, -9000])
+def test_point_from_a_clock_that_was_behind_is_passed_over_with_a_warning(clock, hours):
+    points = (by_clocks(1), by_clocks(5, **{clock: timedelta(hours=hours)}))
+    assert chosen_from(points, at(4)) == points[0]
+    warning = point_in_time.clock_warning(points, at(4), points[0])
+    assert points[1].name in warning and "pass its name" in warning
+
+
+def test_host_clock_that_is_still_in_the_future_is_ignored_with_a_warning():
+    points = tuple(by_clocks(hour, host=timedelta(days=99_999)) for hour in (1, 2, 3))
+    assert chosen_from(points, at(2)) == points[1]
+    assert "Check its data" in point_in_time.clock_warning(points, at(2), points[1])
+
+
+def test_reason_for_no_point_mentions_the_clocks():
+    listing = PointListing(points=(by_clocks(1, store=timedelta(days=365)),), damaged={}, why=None)
+    assert choose(listing, at(2))[0] is None
+    assert "the clocks disagree" in explain_no_point(listing, at(2), {})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
@@ -27,6 +27,7 @@ class Selection:
     """The newer recovery points that are damaged, newest first, each with its damage."""
     stopped: bool = False
     """True if the VM was shut off at the selected recovery point."""
+    clock_warning: str | None = None
 
     def resumed_from(self, point: str, *, stopped: bool) -> Selection:
         """Return the selection for a VM that an earlier run has already restored from `point`."""
@@ -87,6 +88,7 @@ async def select(
     if vm.point is None:
         return Selection(vm=vm)
     skipped: Mapping[str, str] = {}
+    clock_warning = None
     try:
         try:
             listing = await region.list_points(vm.name)
@@ -99,11 +101,39 @@ async def select(
             if chosen is None:
                 raise RetryableError(explain_no_point(listing, limit, skipped))
             vm = replace(vm, point=chosen.point, age=chosen.age)
+            clock_warning = point_in_time.clock_warning(listing.points, limit, chosen)
         assert vm.point is not None
         stopped = await region.is_stopped(vm.name, vm.point)
     except RetryableError as error:
         return Selection(vm=replace(vm, point=None, age=None, why=str(error)), skipped=skipped)
-    return Selection(vm=vm, skipped=skipped, stopped=stopped)
+    return Selection(vm=vm, skipped=skipped, stopped=stopped, clock_warning=clock_warning)
+
+
+def resolve_conflicts(selections: Sequence[Selection]) -> list[Selection]:
+    """Refuse the VMs that one host cannot run together, so that the fastest download does not decide."""
+    startable = [each.vm for each in selections if each.vm.point is not None and each.vm.takeover is None]
+    resolved = []
+    for selection in selections:
+        reason = _conflict(selection.vm, startable) if selection.vm in startable else None
+        if reason is not None:
+            selection = Selection(vm=replace(selection.vm, point=None, age=None, why=reason))
+        resolved.append(selection)
+    return resolved
+
+
+def _conflict(vm: BootOrderVm, others: Sequence[BootOrderVm]) -> str | None:
+    for other in others:
+        if other.called == vm.called and (other.age or 0) < (vm.age or 0):
+            return (
+                f"{other.name} has the same name on its host, and a newer recovery point. If you need both "
+                "VMs, start this one afterwards on another host"
+            )
+        if other.called != vm.called and vm.uuid is not None and other.uuid == vm.uuid:
+            return (
+                f"{other.name} has the same UUID, so one of them is a clone or an earlier name of the other. "
+                "Choose one with --only"
+            )
+    return None
 
 
 def describe_skipped(skipped: Mapping[str, str]) -> str:

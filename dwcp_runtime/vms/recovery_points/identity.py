@@ -1,7 +1,9 @@
 """Decide which stored VM an incoming file belongs to. No I/O.
 
-A VM is identified by its UUID and its owner, regardless of its name. The owner is the name in the sender's
-certificate, so nothing that a sender claims about itself gives it access to the VMs of other hosts.
+A VM is identified by its UUID and its owner. The owner is the name in the sender's certificate, so nothing
+that a sender claims about itself gives it access to the VMs of other hosts.
+
+A known UUID under a new name is the same VM only if it cannot be a clone that kept the UUID.
 """
 
 from __future__ import annotations
@@ -10,6 +12,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import chain, count
 from typing import Final
+
+CLONES_KEEP_UUID: Final = ("libvirt", "qemu")
+"""The hypervisors whose UUID is part of a configuration that users copy."""
 
 _SHORT_UUID_LENGTH: Final = 8
 
@@ -71,11 +76,14 @@ class IncomingVm:
 
 @dataclass(frozen=True, kw_only=True)
 class RecordEvidence:
-    """The host names and UUIDs in the records of a VM's recovery points."""
+    """What the records of a VM's recovery points say about its identity."""
 
     hosts: frozenset[str]
     uuids: frozenset[str | None]
     """Includes None if a record has no UUID."""
+    name: str | None
+    hypervisor: str | None
+    """`name` and `hypervisor` come from the last recovery point that is not diverged, if there is one."""
 
 
 MetadataByHandle = Mapping[str, VmMetadata | None]
@@ -86,7 +94,7 @@ def is_exact_match(incoming: IncomingVm, metadata: VmMetadata | None) -> bool:
     """Return whether the metadata identifies the incoming VM beyond doubt."""
     if metadata is None or not _is_owned(incoming, metadata):
         return False
-    return metadata.uuid == incoming.uuid and (incoming.uuid is not None or metadata.name == incoming.name)
+    return (metadata.uuid, metadata.name) == (incoming.uuid, incoming.name)
 
 
 def match_handle(
@@ -96,6 +104,13 @@ def match_handle(
     exact = [handle for handle, metadata in all_metadata.items() if is_exact_match(incoming, metadata)]
     if exact:
         return preferred_handle(exact, incoming.name)
+    renamed = [
+        handle
+        for handle, metadata in all_metadata.items()
+        if _is_renamed(incoming, handle, metadata, load_evidence)
+    ]
+    if renamed:
+        return preferred_handle(renamed, incoming.name)
     compatible = [
         handle
         for handle, metadata in all_metadata.items()
@@ -114,6 +129,28 @@ def preferred_handle(handles: Iterable[str], name: str) -> str:
 
 def _is_owned(incoming: IncomingVm, metadata: VmMetadata) -> bool:
     return incoming.owner is None or metadata.owner in incoming.owner.names
+
+
+def _is_renamed(
+    incoming: IncomingVm,
+    handle: str,
+    metadata: VmMetadata | None,
+    load_evidence: Callable[[str], RecordEvidence],
+) -> bool:
+    """Return whether the incoming VM is the stored one under another name, as opposed to a clone of it."""
+    if metadata is None or incoming.uuid is None or metadata.uuid != incoming.uuid:
+        return False
+    if not _is_owned(incoming, metadata):
+        return False
+    evidence = load_evidence(handle)
+    if evidence.hypervisor not in CLONES_KEEP_UUID or evidence.name == incoming.name:
+        return True
+    # A failover to Proxmox VE names the VM after its new ID.
+    if incoming.name.isdecimal():
+        return True
+    # One libvirt host cannot have two domains with the same UUID.
+    is_same_host = incoming.owner is None or incoming.owner.name == metadata.owner
+    return evidence.hypervisor == "libvirt" and is_same_host
 
 
 def _is_compatible(

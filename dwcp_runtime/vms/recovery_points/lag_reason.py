@@ -112,9 +112,9 @@ def _describe_newest(stored_vm: StoredVm, sync: SyncProgress | None, now: dateti
                 "store's clock, so the age of the recovery points is unknown; synchronize both clocks with "
                 "NTP"
             )
-        slow_clock = explain_slow_clock(stored_vm.points)
-        if slow_clock is not None:
-            return slow_clock
+        wrong_clock = explain_wrong_clock(stored_vm.points)
+        if wrong_clock is not None:
+            return wrong_clock
         rivals = _alternating_hosts(stored_vm)
         if stored_vm.expects_new_points and rivals:
             return (
@@ -132,15 +132,19 @@ def _describe_newest(stored_vm: StoredVm, sync: SyncProgress | None, now: dateti
     )
 
 
-def explain_slow_clock(points: Sequence[StoredPoint]) -> str | None:
-    """Return a message if the latest of a VM's `points` shows that its host's clock is behind."""
+def explain_wrong_clock(points: Sequence[StoredPoint]) -> str | None:
+    """Return a message if the two clocks disagree about the latest of a VM's `points`."""
     current = [point for point in points if not point.diverged]
-    lag = current[-1].times.clock_lag(current[-2].times) if len(current) > 1 else None
-    if lag is None:
+    previous = current[-2].times if len(current) > 1 else None
+    offset = current[-1].times.clock_offset(previous) if current else None
+    if offset is None:
         return None
+    direction = "ahead of" if offset > timedelta() else "behind"
     return (
-        f"the clock of {current[-1].record.host} is about {lag.total_seconds():.0f} s behind the replica "
-        "store's clock, so its recovery points are newer than their names; synchronize both clocks with NTP"
+        f"at the last sync, the clock of {current[-1].record.host} was about "
+        f"{abs(offset).total_seconds():.0f} s {direction} the replica store's clock. Retention counts only "
+        "the time that both clocks confirm, and --point-in-time uses the later clock; synchronize both "
+        "clocks with NTP"
     )
 
 
@@ -158,11 +162,18 @@ def explain_duplicate(
             name for name, match in all_metadata.items() if match is not None and match.name == handle
         )
         return _describe_superseded(" and ".join(map(repr, successors))) if successors else None
-    if entry.uuid is None or entry.owner is None:
+    if entry.uuid is None:
         return None
     same_uuid = {
         name: match for name, match in all_metadata.items() if match is not None and match.uuid == entry.uuid
     }
+    if other_names := sorted(name for name, match in same_uuid.items() if match.name != entry.name):
+        return (
+            f"{other_names[0]!r} has the same UUID. If one of the two VMs is a clone, give it a new UUID. "
+            "Then delete the entry that gets no new recovery points"
+        )
+    if entry.owner is None:
+        return None
     hosts = group_of(entry.owner)
     preferred = preferred_handle(
         (name for name, match in same_uuid.items() if match.owner in hosts), entry.name

@@ -1,9 +1,11 @@
 """The retention policy: select the recovery points to delete when a new one arrives.
 
-The decision uses the replica store's own arrival times, not the timestamps that a host reports. The host sets
-how many of the latest recovery points are retained. In addition, the replica store retains the first recovery
-point of each hour, day and week, for the configured number of periods, and all recovery points that are
-younger than the minimum age.
+The host sets how many of the latest recovery points are retained. In addition, the replica store retains the
+first recovery point of each hour, day and week, for the configured number of periods, and all recovery points
+that are younger than the minimum age.
+
+The periods follow the replica store's clock. A recovery point ages only by the time that the host's clock
+confirms, so a jump of either clock can postpone a deletion but cannot cause one.
 
 Backup tools usually retain the last backup of a day. Here, each new recovery point would replace that one, so
 a host that sends many could erase the earlier ones of the day. The first one expires only with time.
@@ -13,14 +15,16 @@ from __future__ import annotations
 
 import errno
 import logging
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 from charts_py.contract.settings.dwcp import History
 from dwcp_runtime.process import logs
+from dwcp_runtime.process.synced_file import write_synced
+from dwcp_runtime.vms.recovery_points.point_times import confirmed_interval
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
 from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 
@@ -29,7 +33,13 @@ DEFAULT_KEEP_DAILY: Final = 7
 changes.
 """
 
+DAILY_MARKER: Final = ".daily-by-default"
+"""An empty file that preserves that default when the directory moves to a file system without reflinks."""
+
 _log = logs.logger("points")
+
+_MONDAY: Final = datetime(1970, 1, 5, tzinfo=UTC)
+"""The start of an hour, a day and an ISO week."""
 
 _policies: Final[dict[Path, History]] = {}
 _default_keep_daily_by_store: Final[dict[Path, int]] = {}
@@ -46,12 +56,18 @@ class RetentionCandidate:
     """Unique among the recovery points of its VM."""
     at: datetime
     """The arrival time by the replica store's clock, which may have been wrong for a while."""
+    instant: datetime
+    """The time of the snapshot by the host's clock, which may be wrong or forged."""
     intact: bool = True
     """Whether its disks are known to be unchanged since they arrived."""
 
 
+_Ages: TypeAlias = dict[RetentionCandidate, timedelta]
+"""A VM's recovery points in order of arrival, each with its confirmed age."""
+
+
 def select_expired(
-    candidates: Sequence[RetentionCandidate], *, keep: int, policy: History, now: datetime
+    candidates: Sequence[RetentionCandidate], *, keep: int, policy: History, now: datetime, idle: timedelta
 ) -> list[RetentionCandidate]:
     """Return the recovery points to delete.
 
@@ -60,13 +76,15 @@ def select_expired(
         keep: How many of the latest ones the host asks to retain.
         policy: The replica store's own retention policy.
         now: The time by the replica store's clock.
+        idle: The time that is known to have passed since the last arrival, whatever the clocks show.
     """
+    ages = _confirmed_ages(candidates, now, idle)
     retained = {
         *_latest(candidates, keep),
-        *_within_min_age(candidates, min_age(policy), now),
-        *_first_of_each(_hour, candidates, policy.keep_hourly),
-        *_first_of_each(_day, candidates, policy.keep_daily or 0),
-        *_first_of_each(_week, candidates, policy.keep_weekly),
+        *_within_min_age(ages, min_age(policy)),
+        *_first_of_each(timedelta(hours=1), ages, policy.keep_hourly),
+        *_first_of_each(timedelta(days=1), ages, policy.keep_daily or 0),
+        *_first_of_each(timedelta(weeks=1), ages, policy.keep_weekly),
     }
     return [candidate for candidate in candidates if candidate not in retained]
 
@@ -75,9 +93,21 @@ def min_age(policy: History) -> timedelta:
     return timedelta(hours=policy.min_age_hours or 0)
 
 
-def _within_min_age(
-    candidates: Sequence[RetentionCandidate], age: timedelta, now: datetime
-) -> Iterator[RetentionCandidate]:
+def _confirmed_ages(candidates: Sequence[RetentionCandidate], now: datetime, idle: timedelta) -> _Ages:
+    """Add up the intervals between arrivals, so that aging continues after a clock has jumped for good."""
+    ages = {}
+    elapsed = idle
+    successor = None
+    for candidate in reversed(candidates):
+        if successor is not None:
+            elapsed += confirmed_interval(successor.at - candidate.at, successor.instant - candidate.instant)
+        # Both clocks may have been set back and corrected, which looks like a long interval.
+        ages[candidate] = min(elapsed, now - candidate.at) if candidate.at <= now else elapsed
+        successor = candidate
+    return {candidate: ages[candidate] for candidate in candidates}
+
+
+def _within_min_age(ages: _Ages, age: timedelta) -> Iterator[RetentionCandidate]:
     """Yield the recovery points that are younger than `age`, and the last intact one before them.
 
     Without that one, a host could pause for `age` and then replace the whole history with one sync.
@@ -85,11 +115,11 @@ def _within_min_age(
     if not age:
         return
     is_covered = False
-    for candidate in reversed(candidates):
-        # Arrival times are out of order if the clock was wrong for a while.
-        if not is_covered or now - age < candidate.at <= now:
+    for candidate in reversed(ages):
+        is_young = ages[candidate] < age
+        if is_young or not is_covered:
             yield candidate
-        is_covered = is_covered or (candidate.intact and candidate.at <= now - age)
+        is_covered = is_covered or (candidate.intact and not is_young)
 
 
 def _latest(candidates: Sequence[RetentionCandidate], keep: int) -> Iterator[RetentionCandidate]:
@@ -102,40 +132,28 @@ def _latest(candidates: Sequence[RetentionCandidate], keep: int) -> Iterator[Ret
         yield candidate
 
 
-def _first_of_each(
-    period: Callable[[datetime], Hashable], candidates: Sequence[RetentionCandidate], count: int
-) -> Iterator[RetentionCandidate]:
+def _first_of_each(period: timedelta, ages: _Ages, count: int) -> Iterator[RetentionCandidate]:
     """Yield the first intact recovery point of each of the last `count` periods that have one.
 
     Damaged recovery points before it are retained too, because after a restore of the volume, all of them
     count as damaged until they are verified.
 
     Periods are ordered by the arrival of their first recovery point, not by date. A clock that is wrong for a
-    while therefore adds one period, whatever date it shows, and later periods follow as usual.
+    while therefore adds one period, whatever date it shows. That period displaces no recovery point that is
+    still too young to expire.
     """
-    periods: dict[Hashable, list[RetentionCandidate]] = {}
-    for candidate in candidates:
-        members = periods.setdefault(period(candidate.at.astimezone(UTC)), [])
+    periods: dict[int, list[RetentionCandidate]] = {}
+    for candidate in ages:
+        members = periods.setdefault((candidate.at - _MONDAY) // period, [])
         if not any(other.intact for other in members):
             members.append(candidate)
+    later_periods = 0
     for members in reversed(periods.values()):
-        if count <= 0:
-            return
-        count -= any(candidate.intact for candidate in members)
-        yield from members
-
-
-def _hour(at: datetime) -> Hashable:
-    return at.date(), at.hour
-
-
-def _day(at: datetime) -> Hashable:
-    return at.date()
-
-
-def _week(at: datetime) -> Hashable:
-    """Return the ISO week, which begins on Monday and can span the end of a year."""
-    return at.isocalendar()[:2]
+        first = members[-1]
+        since_period_began = (first.at - _MONDAY) % period + ages[first]
+        if later_periods < count or since_period_began < count * period:
+            yield from members
+        later_periods += first.intact
 
 
 def set_policy(store_dir: Path, policy: History) -> None:
@@ -178,19 +196,32 @@ def has_reflinks(store_dir: Path) -> bool:
 
 
 def _default_keep_daily(store_dir: Path, policy: History) -> int:
-    """Return the default number of daily recovery points, which is 0 on a file system without reflinks.
+    """Return the default number of daily recovery points, which is 0 if the directory never had reflinks.
 
     An upgrade must not fill a volume that was sized only for the retention that its hosts ask for.
     """
     if store_dir not in _default_keep_daily_by_store:
+        marker = store_dir / POINTS_DIR / DAILY_MARKER
         try:
-            _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if has_reflinks(store_dir) else 0
+            if has_reflinks(store_dir) and not marker.exists():
+                write_synced(marker, b"")
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
             # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
             return DEFAULT_KEEP_DAILY
-        if not _default_keep_daily_by_store[store_dir] and policy == History():
+        _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if marker.exists() else 0
+        if marker.exists() and not has_reflinks(store_dir):
+            logs.event(
+                _log,
+                "history-without-reflinks",
+                level=logging.WARNING,
+                folder=str(store_dir),
+                consequence=f"the directory still retains {DEFAULT_KEEP_DAILY} daily recovery points, as on "
+                "its earlier file system, but each one now takes its full size. To change that, set "
+                "`store.history.keepDaily` in the fleet file or use `dwcp receive --keep-daily`",
+            )
+        if not marker.exists() and policy == History():
             logs.event(
                 _log,
                 "no-history",

@@ -15,20 +15,22 @@ TWO_HOURS = History(keep_daily=0, min_age_hours=2)
 def parse_candidates(notation):
     """Parse a compact notation of recovery points: `DAY/HOUR`, with `!` if damaged.
 
-    `0/10 0/11! 1/9` means Monday at 10:00, Monday at 11:00 (damaged) and Tuesday at 9:00.
+    `0/10 0/11! 1/9` means Monday at 10:00, Monday at 11:00 (damaged) and Tuesday at 9:00. If the clocks
+    disagree, the store's time is followed by `~` and the host's.
     """
     for entry in notation.split():
-        day, hour = map(float, entry.rstrip("!").split("/"))
-        yield RetentionCandidate(
-            name=entry,
-            at=MONDAY + timedelta(days=day, hours=hour),
-            intact="!" not in entry,
-        )
+        times = [parse_time(text) for text in entry.rstrip("!").split("~")]
+        yield RetentionCandidate(name=entry, at=times[0], instant=times[-1], intact="!" not in entry)
+
+
+def parse_time(text):
+    day, hour = map(float, text.split("/"))
+    return MONDAY + timedelta(days=day, hours=hour)
 
 
 def retained(notation, *, keep=1, policy=NO_POLICY):
     candidates = list(parse_candidates(notation))
-    expired = select_expired(candidates, keep=keep, policy=policy, now=candidates[-1].at)
+    expired = select_expired(candidates, keep=keep, policy=policy, now=candidates[-1].at, idle=timedelta())
     return " ".join(each.name for each in candidates if each not in expired)
 
 
@@ -98,12 +100,33 @@ def test_retention_policy_retains_the_expected_recovery_points(case, arrived, op
     assert retained(arrived, **options) == expected, case
 
 
-@pytest.mark.parametrize("wrong", ["9000/1 9000/1.1", "-9000/1 -9000/1.1"])
-def test_temporarily_wrong_clock_costs_only_one_day_of_retention(wrong):
+@pytest.mark.parametrize("jumped", ["365/3.5~0/3.5", "1/3.5~0/3.5", "-365/3.5~0/3.5", "0/3.5~365/3.5"])
+@pytest.mark.parametrize("policy", [TWO_HOURS, History(keep_daily=1), History(keep_daily=0, keep_weekly=1)])
+def test_jump_of_one_clock_deletes_nothing_that_a_correct_clock_retains(jumped, policy):
+    correct = retained("0/1 0/2 0/3 0/3.5", policy=policy).split()[:-1]
+    assert set(correct) <= set(retained(f"0/1 0/2 0/3 {jumped}", policy=policy).split())
+
+
+@pytest.mark.parametrize("later", ["365/{0}~0/{0}", "-365/{0}~0/{0}", "0/{0}~365/{0}", "0/{0}~-365/{0}"])
+def test_retention_continues_if_a_clock_stays_wrong(later):
+    after_the_jump = [later.format(hour) for hour in (3, 4, 5, 6)]
+    assert retained(" ".join(["0/1", "0/2", *after_the_jump]), policy=TWO_HOURS).split() == after_the_jump[1:]
+
+
+@pytest.mark.parametrize(("idle_hours", "expired_count"), [(0, 0), (1, 1), (720, 2)])
+def test_without_a_new_point_only_the_measured_idle_time_counts(idle_hours, expired_count):
+    candidates, a_month_later = list(parse_candidates("0/1 0/2 0/3")), parse_time("30/3")
+    idle = timedelta(hours=idle_hours)
+    expired = select_expired(candidates, keep=1, policy=TWO_HOURS, now=a_month_later, idle=idle)
+    assert expired == candidates[:expired_count]
+
+
+@pytest.mark.parametrize("wrong", ["9000/1~2/1.5 9000/1.1~2/1.6", "-9000/1~2/1.5 -9000/1.1~2/1.6"])
+def test_temporarily_wrong_clock_costs_no_day_of_retention(wrong):
     policy = History(keep_daily=3)
-    assert retained(f"0/1 1/1 2/1 {wrong} 2/2", policy=policy) == f"1/1 2/1 {wrong.split()[0]} 2/2"
+    assert retained(f"0/1 1/1 2/1 {wrong} 2/2", policy=policy) == f"0/1 1/1 2/1 {wrong.split()[0]} 2/2"
     # Afterwards, retention continues as usual.
-    assert retained(f"1/1 2/1 {wrong} 3/1 3/2 4/1 5/1", policy=policy) == "3/1 4/1 5/1"
+    assert retained(f"1/1 2/1 {wrong} 3/1 3/2 4/1 5/1 6/1", policy=policy) == "4/1 5/1 6/1"
 
 
 class SimulatedStore:
@@ -125,9 +148,11 @@ class SimulatedStore:
     def arrive(self, *, ahead=timedelta(0)):
         name = str(len(self.arrivals))
         self.arrivals.append((self.now, name))
-        self.stored.append(RetentionCandidate(name=name, at=self.now + ahead))
+        self.stored.append(RetentionCandidate(name=name, at=self.now + ahead, instant=self.now))
         keep = self.random.choice([1, 1, 2, 24])
-        expired = select_expired(self.stored, keep=keep, policy=self.policy, now=self.stored[-1].at)
+        expired = select_expired(
+            self.stored, keep=keep, policy=self.policy, now=self.stored[-1].at, idle=timedelta()
+        )
         self.stored = [each for each in self.stored if each not in expired]
         return keep
 

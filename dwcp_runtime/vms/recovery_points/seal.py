@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import asdict
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 from uuid import uuid4
@@ -54,6 +54,12 @@ IN_USE_SECONDS: Final = 3600.0
 
 _LOCK_FILE: Final = ".lock"
 _REMOVED_PREFIX: Final = ".removed-"
+
+_PROCESS_STARTED: Final = time.monotonic()
+
+_last_commit: Final[dict[Path, float]] = {}
+"""The monotonic time of each VM's last arrival, by its directory. Until the next arrival, the host's clock
+cannot confirm that time has passed, but a full replica store must still be able to prune."""
 
 deletion_log = logs.logger("retention")
 
@@ -123,11 +129,16 @@ def prune(
         if not by_side or point.diverged == diverged
     }
     candidates = [
-        RetentionCandidate(name=name, at=point.sealed.arrived, intact=not point.damage())
+        RetentionCandidate(
+            name=name, at=point.sealed.arrived, instant=point.record.instant, intact=not point.damage()
+        )
         for name, point in by_name.items()
     ]
     policy = effective_policy(store_dir)
-    for expired in select_expired(candidates, keep=keep, policy=policy, now=now or datetime.now(UTC)):
+    idle = timedelta(seconds=time.monotonic() - _last_commit.get(vm_dir, _PROCESS_STARTED))
+    for expired in select_expired(
+        candidates, keep=keep, policy=policy, now=now or datetime.now(UTC), idle=idle
+    ):
         path = by_name[expired.name].path
         # A download may have begun while the previous recovery point was being deleted.
         if in_use(path):
@@ -285,6 +296,7 @@ def _commit(store_dir: Path, vm: str, record: Record, now: datetime, started: da
             parent_dir = vm_dir / DIVERGED_DIR
             parent_dir.mkdir(exist_ok=True)
         (vm_dir / NEXT_DIR).rename(parent_dir / record.point_name)
+        _last_commit[vm_dir] = time.monotonic()
         sync_directory(parent_dir)
         sync_directory(vm_dir)
         backup_scope.update(store_dir, vm)

@@ -1,4 +1,5 @@
 import os
+import shutil
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from dwcp_runtime.vms.recovery_points.store_layout import (
     vm_directory,
 )
 from dwcp_runtime.vms.recovery_points.stored_vms import commit_failover, undo_failover
-from tests.fakes.point_store import FIRST
+from tests.fakes.point_store import FIRST, PointStore
 
 
 def names(store, vm="web-1"):
@@ -134,25 +135,44 @@ def test_points_after_a_failover_are_diverged_and_prune_no_current_point(store):
 
 
 def seal_at(store, minute, now, **fields):
+    """Seal a recovery point at the store's time `now`. By default, the host's clock agrees."""
+    fields = {"instant": now + timedelta(seconds=minute), **fields}
     return seal(store.directory, "web-1", *store.stage(minute, **fields), now=now)
 
 
-def test_retention_policy_ignores_timestamps_forged_by_the_host(store):
+def test_timestamps_forged_by_the_host_cannot_shorten_the_retention(store):
     retention.set_policy(store.directory, History(keep_daily=2))
     for number in range(9):
         # By the host's clock, each recovery point is from a different year.
         forged = FIRST.replace(year=2000 + number * 37 % 100)
         seal_at(store, number, FIRST + timedelta(hours=8 * number), keep=1, instant=forged)
     stored = list_points(store.directory, "web-1")
-    assert [(point.sealed.at - FIRST) / timedelta(hours=1) for point in stored] == [24, 48, 64]
+    assert {(point.sealed.at - FIRST) / timedelta(hours=1) for point in stored} >= {24, 48, 64}
 
 
 def test_retention_follows_the_corrected_time_after_the_store_clock_was_ahead(store):
     retention.set_policy(store.directory, History(keep_daily=3))
     ahead = FIRST + timedelta(days=5000)
-    for minute, now in enumerate([FIRST, ahead, *(FIRST + timedelta(days=day) for day in (1, 1, 2, 2))]):
-        seal_at(store, minute, now, keep=1)
-    assert retained_minutes(store) == [1, 2, 4, 5]
+    seal_at(store, 0, FIRST, keep=1)
+    seal_at(store, 1, ahead, keep=1, instant=FIRST + timedelta(hours=1))
+    sealed = [seal_at(store, day, FIRST + timedelta(days=day), keep=1) for day in (1, 2, 3, 4)]
+    assert [point.path for point in list_points(store.directory, "web-1")] == sealed[1:]
+
+
+@pytest.mark.parametrize(("keep_daily", "expected_count"), [(None, 5), (0, 1)])
+def test_directory_that_moves_to_a_file_system_without_reflinks_keeps_its_daily_default(
+    tmp_path, monkeypatch, caplog, keep_daily, expected_count
+):
+    monkeypatch.setattr(retention, "supports_reflinks", lambda directory: directory.parent.name == "xfs")
+    old, new = PointStore(tmp_path / "xfs"), PointStore(tmp_path / "ext4")
+    retention.set_policy(old.directory, History())
+    for day in range(4):
+        seal_at(old, day, FIRST + timedelta(days=day), keep=1)
+    shutil.copytree(old.directory, new.directory)
+    retention.set_policy(new.directory, History(keep_daily=keep_daily))
+    seal_at(new, 4, FIRST + timedelta(days=4), keep=1)
+    assert len(list_points(new.directory, "web-1")) == expected_count
+    assert ("history-without-reflinks" in caplog.messages) == (keep_daily is None)
 
 
 @pytest.mark.parametrize(("has_reflinks", "days"), [(True, 7), (False, 0)])

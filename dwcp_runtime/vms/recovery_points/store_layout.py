@@ -2,6 +2,7 @@
 
     STORE_DIR/recovery-points/
       .lock                         held while a recovery point is committed
+      .daily-by-default             the store has been on a file system with reflinks; see `retention`
       .drill.json                   the result of the last drill of all VMs; see `drill_result`
       web-1/                        one VM, named by its percent-encoded handle
         machine.json                the VM's name, UUID and owner; see `vm_metadata`

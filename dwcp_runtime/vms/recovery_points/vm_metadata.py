@@ -205,9 +205,13 @@ def _write(vm_dir: Path, metadata: VmMetadata) -> None:
 
 
 def _load_evidence(store_dir: Path, handle: str) -> RecordEvidence:
-    records = [point.record for point in list_points(store_dir, handle)]
+    points = list_points(store_dir, handle)
+    latest = next((point.record for point in reversed(points) if not point.diverged), None)
     return RecordEvidence(
-        hosts=frozenset(each.host for each in records), uuids=frozenset(map(read_vm_uuid, records))
+        hosts=frozenset(point.record.host for point in points),
+        uuids=frozenset(read_vm_uuid(point.record) for point in points),
+        name=None if latest is None else latest.vm,
+        hypervisor=None if latest is None else latest.hypervisor,
     )
 
 

@@ -1,0 +1,76 @@
+"""Recognize a VM that was deleted and rebuilt under the same name, so that no failover starts it.
+
+Both VMs are stored, because their UUIDs differ. One replaces the other only if the same host sent them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+
+from dwcp_runtime.vms.recovery_points.identity import MetadataByHandle
+from dwcp_runtime.vms.recovery_points.store_layout import StoredPoint, list_points, vm_directory
+from dwcp_runtime.vms.recovery_points.vm_metadata import METADATA_FILE
+
+
+@dataclass(frozen=True, kw_only=True)
+class Replacement:
+    """The stored VM that has taken over the name of another one."""
+
+    handle: str
+    is_certain: bool
+    """False if it has no recovery point yet, or if the two clocks disagree about which VM came later."""
+
+    def __str__(self) -> str:
+        if self.is_certain:
+            return (
+                f"superseded by {self.handle!r}, a newer VM with the same name on the same host, which a "
+                "failover starts instead; delete this entry when you no longer need its recovery points"
+            )
+        return (
+            f"possibly superseded by {self.handle!r}, which has the same name and another UUID, so a "
+            "failover does not start this VM; delete the entry of the VM that no longer exists"
+        )
+
+
+def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandle) -> Replacement | None:
+    """Return the VM that has or may have replaced this one. Raises OSError."""
+    own = all_metadata.get(handle)
+    if own is None:
+        return None
+    namesakes = [
+        other
+        for other, metadata in all_metadata.items()
+        if metadata is not None
+        and metadata.name == own.name
+        and metadata.owner == own.owner
+        and metadata.uuid != own.uuid
+    ]
+    points = _current_points(store_dir, handle) if namesakes else []
+    if not points:
+        return None
+    replacements = filter(None, (_compare(store_dir, points[-1], other) for other in namesakes))
+    return max(replacements, key=lambda each: each.is_certain, default=None)
+
+
+def _compare(store_dir: Path, last: StoredPoint, other: str) -> Replacement | None:
+    """Return the VM `other` if it came after the recovery point `last`."""
+    points = _current_points(store_dir, other)
+    if not points:
+        announced = (vm_directory(store_dir, other) / METADATA_FILE).stat().st_mtime
+        is_later = datetime.fromtimestamp(announced, UTC) > last.sealed.arrived
+        return Replacement(handle=other, is_certain=False) if is_later else None
+    if points[-1].record.host != last.record.host:
+        return None
+    # Plain QEMU can run two VMs with one name. Their recovery points then alternate.
+    rival = points[0] if last.record.hypervisor == "qemu" else points[-1]
+    is_later_by_store = rival.sealed.arrived > last.sealed.arrived
+    is_later_by_host = rival.record.instant > last.record.instant
+    if is_later_by_store or is_later_by_host:
+        return Replacement(handle=other, is_certain=is_later_by_store and is_later_by_host)
+    return None
+
+
+def _current_points(store_dir: Path, handle: str) -> list[StoredPoint]:
+    return [point for point in list_points(store_dir, handle) if not point.diverged]
