@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import argparse
-import shutil
-import subprocess
-import sys
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from functools import partial
 from pathlib import Path, PurePath
 from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.contract.program.command_line import CommandParser
-from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.cli.files.send_report import report_many
+from dwcp_runtime.cli.files.send_stream import STDIN, stream_request
 from dwcp_runtime.cli.shared import (
     console,
     exit_codes,
@@ -24,33 +22,20 @@ from dwcp_runtime.cli.shared import (
     watched_transfer,
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
-from dwcp_runtime.cli.shared.quantities import format_duration, format_size
 from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
 from dwcp_runtime.transport.connection.dial import Dial
-from dwcp_runtime.transport.progress import State
-from dwcp_runtime.transport.send.pipe_source import PIPE_BLOCK, PipeSource
+from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.sender import Sender
 from dwcp_runtime.transport.wire.capabilities import NONE, Capability
-from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
+from dwcp_runtime.transport.wire.errors import DwcpError
 from dwcp_runtime.transport.wire.frames import NO_STORE_FLAGS, StoreFlags
 
 if TYPE_CHECKING:
     from dwcp_runtime.transport.send.multi_file_sender import MultiFileSender
 
-_STDIN: Final = "-"
-"""The PATH that means standard input. Use `./-` for a file with that name."""
-
-_PIPEFAIL: Final = "(set -o pipefail) 2> /dev/null && set -o pipefail\n"
-"""Prefix for `--command`. Without it, `dump | gzip` would report only the exit status of gzip.
-
-bash supports `pipefail`, but not every sh does.
-"""
-
 _MAX_LABEL_LENGTH: Final = 50
 """Maximum number of characters in the name of a transfer of several files."""
-
-_MAX_LISTED_FILES: Final = 20
 
 
 def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
@@ -133,124 +118,83 @@ def _run(arguments: argparse.Namespace) -> int:
     with user_errors(ValueError):
         path = Path(arguments.paths[0])
         receiver, name = parse_target(arguments.target, default_name=path.name)
-        flags = (StoreFlags.IN_PLACE if arguments.in_place else NO_STORE_FLAGS) | (
-            StoreFlags.PREALLOCATE if arguments.preallocate else NO_STORE_FLAGS
-        )
-        request = SendRequest(
-            path=path,
-            name=name,
-            peer=str(receiver),
-            streams=transfer_options.streams(arguments),
-            level=transfer_options.level(arguments),
-            current_rate_limit=transfer_options.rate_by_time(arguments).current_rate,
-            baseline=arguments.baseline,
-            retry_timeout=transfer_options.retry_timeout(arguments),
-            force_mounted=arguments.force_mounted,
-            store_flags=flags,
-            needs=Capability.PUT if flags else NONE,
-        )
+        request = _request(arguments, path, name, peer=str(receiver))
         dial = tls_options.create_dialer(arguments, receiver)
-        create_sender: Callable[[], Sender | MultiFileSender]
-        if _STDIN in arguments.paths:
-            create_sender = partial(Sender, _pipe_request(arguments, request), dial=dial)
-        elif arguments.command is not None or arguments.size is not None:
-            raise ValueError("--command and --size require - as PATH")
-        elif transfer_options.has_multi_file_option(arguments) or len(arguments.paths) > 1 or path.is_dir():
-            create_sender = _many_sender_factory(arguments, request, dial)
-        else:
-            create_sender = partial(Sender, request, dial=dial)
+        send = _choose_transfer(arguments, request, dial)
     with single_run.exclusive_run(arguments, [*arguments.paths, arguments.target]):
-        return run_async(_send(create_sender, arguments))
+        return run_async(send())
 
 
-async def _send(create_sender: Callable[[], Sender | MultiFileSender], arguments: argparse.Namespace) -> int:
+def _request(arguments: argparse.Namespace, path: Path, name: str, *, peer: str) -> SendRequest:
+    flags = NO_STORE_FLAGS
+    if arguments.in_place:
+        flags |= StoreFlags.IN_PLACE
+    if arguments.preallocate:
+        flags |= StoreFlags.PREALLOCATE
+    return SendRequest(
+        path=path,
+        name=name,
+        peer=peer,
+        streams=transfer_options.streams(arguments),
+        level=transfer_options.level(arguments),
+        current_rate_limit=transfer_options.rate_by_time(arguments).current_rate,
+        baseline=arguments.baseline,
+        retry_timeout=transfer_options.retry_timeout(arguments),
+        force_mounted=arguments.force_mounted,
+        store_flags=flags,
+        needs=Capability.PUT if flags else NONE,
+    )
+
+
+def _choose_transfer(
+    arguments: argparse.Namespace, request: SendRequest, dial: Dial
+) -> Callable[[], Coroutine[Any, Any, int]]:
+    """Return the function that sends a stream, several files or one file. Raises ValueError."""
+    if STDIN in arguments.paths:
+        return partial(_send_one, arguments, stream_request(arguments, request), dial)
+    if arguments.command is not None or arguments.size is not None:
+        raise ValueError("--command and --size require - as PATH")
+    has_many_files = len(arguments.paths) > 1 or Path(arguments.paths[0]).is_dir()
+    if has_many_files or transfer_options.has_multi_file_option(arguments):
+        return partial(_send_many, arguments, _many_sender_factory(arguments, request, dial))
+    return partial(_send_one, arguments, request, dial)
+
+
+async def _send_one(arguments: argparse.Namespace, request: SendRequest, dial: Dial) -> int:
+    sender = Sender(request, dial=dial)
+    outcome = await _run_with_progress(sender, quiet=arguments.quiet)
+    is_done = outcome.state is State.DONE
+    if not (arguments.quiet and is_done):
+        console.err(progress_line.summary(outcome))
+    if arguments.json:
+        console.print_json(outcome.as_json())
+    return exit_codes.OK if is_done else _failure_code(sender.error)
+
+
+async def _send_many(arguments: argparse.Namespace, create_sender: Callable[[], MultiFileSender]) -> int:
     sender = create_sender()
+    outcome = await _run_with_progress(sender, quiet=arguments.quiet)
+    list_changes = (arguments.verbose or arguments.dry_run) and not arguments.json
+    details = report_many(sender, list_changes=list_changes, is_dry=arguments.dry_run, quiet=arguments.quiet)
+    if arguments.json:
+        console.print_json(outcome.as_json() | details)
+    if outcome.state is not State.DONE:
+        return _failure_code(sender.error)
+    return exit_codes.PARTIAL if sender.skipped else exit_codes.OK
+
+
+async def _run_with_progress(sender: Sender | MultiFileSender, *, quiet: bool) -> Progress:
     await watched_transfer.watch(
         sender.run(),
         bar=lambda width: progress_line.bar(sender.progress(), width=width),
         line=lambda: progress_line.line(sender.progress()),
-        quiet=arguments.quiet,
+        quiet=quiet,
     )
-    outcome = sender.progress()
-    is_done = outcome.state is State.DONE
-    report = outcome.as_json()
-    if isinstance(sender, Sender):
-        if not (arguments.quiet and is_done):
-            console.err(progress_line.summary(outcome))
-    else:
-        report |= report_many(
-            sender,
-            list_changes=(arguments.verbose or arguments.dry_run) and not arguments.json,
-            is_dry=arguments.dry_run,
-            quiet=arguments.quiet,
-        )
-    if arguments.json:
-        console.print_json(report)
-    if is_done:
-        return exit_codes.OK if isinstance(sender, Sender) or not sender.skipped else exit_codes.PARTIAL
-    return exit_codes.INTERRUPTED if sender.error is None else exit_codes.for_error(sender.error)
+    return sender.progress()
 
 
-def _pipe_request(arguments: argparse.Namespace, request: SendRequest) -> SendRequest:
-    """Return the request for sending standard input or the output of `--command`.
-
-    Raises:
-        ValueError: The other arguments cannot be used with a stream, or standard input is a terminal.
-    """
-    if len(arguments.paths) > 1:
-        raise ValueError(
-            "- (standard input) cannot be combined with other paths; for a file with that name, use ./-"
-        )
-    if arguments.archive or arguments.baseline is not None:
-        raise ValueError("--archive and --baseline cannot be used with standard input")
-    if request.store_flags:
-        raise ValueError(
-            "--in-place and --preallocate cannot be used with standard input, because its size is unknown"
-        )
-    if request.name.endswith(f"/{_STDIN}") or request.name == _STDIN:
-        raise ValueError("standard input needs a name on the receiver, for example HOST/dumps/today.sql")
-    command: str | None = arguments.command
-    expected: int | None = arguments.size
-    if command is None and sys.stdin.isatty():
-        raise ValueError("standard input is a terminal; pipe data into dwcp, or pass a file")
-
-    def source() -> PipeSource:
-        if command is None:
-            return PipeSource(sys.stdin.fileno(), check_end=partial(_check_size, expected))
-        shell = shutil.which("bash") or "/bin/sh"
-        process = subprocess.Popen([shell, "-c", _PIPEFAIL + command], stdout=subprocess.PIPE)
-        assert process.stdout is not None
-
-        def check(length: int) -> None:
-            if code := process.wait():
-                raise DwcpError(
-                    ErrorCode.SOURCE_CHANGED,
-                    f"the command failed with {_describe_exit_status(code)}; nothing was stored",
-                )
-            _check_size(expected, length)
-
-        return PipeSource(process.stdout.fileno(), check_end=check)
-
-    return replace(
-        request,
-        path=None,
-        source=source,
-        block_size=PIPE_BLOCK,
-        store_flags=StoreFlags.UNKNOWN_SIZE,
-        needs=Capability.PUT,
-    )
-
-
-def _check_size(expected: int | None, length: int) -> None:
-    if expected not in (None, length):
-        raise DwcpError(
-            ErrorCode.SOURCE_CHANGED,
-            f"read {length} bytes, but --size is {expected}; nothing was stored",
-        )
-
-
-def _describe_exit_status(code: int) -> str:
-    return f"signal {-code}" if code < 0 else f"exit code {code}"
+def _failure_code(error: DwcpError | None) -> int:
+    return exit_codes.INTERRUPTED if error is None else exit_codes.for_error(error)
 
 
 def _many_sender_factory(
@@ -282,59 +226,3 @@ def _many_sender_factory(
         max_deletes=max_deletes,
         dial=dial,
     )
-
-
-def report_many(
-    sender: MultiFileSender, *, list_changes: bool = False, is_dry: bool = False, quiet: bool = False
-) -> dict[str, Any]:
-    """Print the outcome of a transfer of several files, and return the additional fields for `--json`.
-
-    With `list_changes`, also print every change.
-    """
-    progress, skipped = sender.progress(), sender.skipped
-    changes = sender.changes
-    if list_changes:
-        for name, change in changes:
-            console.out(escape_line(f"{change:<6} {name}"))
-    summary = progress_line.summary(progress)
-    files = f"{sender.files} files, {sender.unchanged} unchanged"
-    unchanged_by_time = sender.unchanged_by_time
-    if progress.state is State.DONE and (skipped or unchanged_by_time):
-        exceptions = ["the files listed above"] if skipped else []
-        if unchanged_by_time:
-            exceptions.append(
-                "files skipped because their size and modification time match "
-                f"({_format_file_count(unchanged_by_time)}; use --checksum to compare their contents)"
-            )
-        summary = (
-            f"{progress.name}: {files}, {format_size(progress.wire)} sent in "
-            f"{format_duration(progress.elapsed)}: complete and verified, except for "
-            f"{' and '.join(exceptions)}"
-        )
-    elif progress.state is State.DONE:
-        summary += f"; {files}"
-    if is_dry and progress.state is State.DONE:
-        pending = sum(1 for _ in changes)
-        summary = f"{progress.name}: {files}; nothing was changed, {pending} changes are pending"
-    for each in skipped[:_MAX_LISTED_FILES]:
-        console.err(escape_line(f"dwcp: {each.path}: {each.reason}"))
-    if len(skipped) > _MAX_LISTED_FILES:
-        console.err(f"dwcp: and {len(skipped) - _MAX_LISTED_FILES} more; use --json to list all of them")
-    succeeded = progress.state is State.DONE and not skipped
-    if (not_preserved := sender.dropped_metadata) and not (quiet and succeeded):
-        lost = ", ".join(f"{kind} ({_format_file_count(count)})" for kind, count in not_preserved.items())
-        console.err(f"dwcp: --archive could not preserve: {lost}")
-    if not (quiet and succeeded):
-        console.err(summary)
-    return {
-        "files": sender.files,
-        "unchanged": sender.unchanged,
-        "unchanged_by_time": sender.unchanged_by_time,
-        "left_behind": {kind.replace(" ", "_"): count for kind, count in sender.dropped_metadata.items()},
-        "changes": ({"change": change.value, "name": name} for name, change in changes),
-        "left": [{"path": each.path, "reason": each.reason} for each in skipped],
-    }
-
-
-def _format_file_count(count: int) -> str:
-    return "1 file" if count == 1 else f"{count} files"

@@ -3,7 +3,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from dwcp_runtime.cli.files.send import report_many
+from dwcp_runtime.cli.files.send_report import report_many
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.listing import SkippedEntry
