@@ -6,6 +6,7 @@ import asyncio
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.caches import Caches, all_synced, single_object
 from dwcp_runtime.operator.certificates import CertificateReconciler
 from dwcp_runtime.operator.consensus import ConsensusReconciler
@@ -46,41 +47,55 @@ class StatusReconciler:
 
     async def run(self) -> float | None:
         """Write every status that has changed, and return the seconds until it could change by time alone."""
-        caches, now = self._caches, self._caches.kube.now()
-        if (own_region := caches.region) is not None:
-            caches.set_watching(caches.rollout, enabled=region_status.has_rollout(own_region))
-            if region_status.has_store(own_region["spec"]):
-                caches.set_watching(caches.store)
-        watch_errors = self._watch_errors()
-        if not watch_errors and (self._consensus.reports is None or not all_synced(*caches)):
+        now = self._caches.kube.now()
+        self._update_watches()
+        has_all_inputs = self._consensus.reports is not None and all_synced(*self._caches)
+        # A failing watch may never sync, and the status has to report it.
+        if not has_all_inputs and not self._watch_errors():
             return SYNC_POLL_SECONDS
+        requeue_after = await self._write_region_statuses(now)
+        await self._write_cluster_statuses(now)
+        return requeue_after
+
+    def _update_watches(self) -> None:
+        """Watch the optional workloads that this cluster's region has."""
+        caches = self._caches
+        region = caches.region
+        if region is None:
+            return
+        caches.set_watching(caches.rollout, enabled=region_status.has_rollout(region))
+        if region_status.has_store(region["spec"]):
+            caches.set_watching(caches.store)
+
+    async def _write_region_statuses(self, now: float) -> float | None:
+        """Return the seconds until this cluster's region could become degraded."""
+        regions = self._caches.regions
         requeue_after = None
-        for name, region in list(caches.regions.objects.items()):
-            if region["spec"].get("management") != cluster_status.GITOPS:
-                conditions = build_conditions(region, [cluster_status.NOT_MANAGED], now)
-                await write_status(caches.regions, region, conditions, emit_event=True)
-            elif name == caches.region_name:
+        for name, region in list(regions.objects.items()):
+            if not _is_managed_by_gitops(region):
+                status = build_conditions(region, [cluster_status.NOT_MANAGED], now)
+                await write_status(regions, region, status, emit_event=True)
+            elif name == self._caches.region_name:
                 status = region_status.build_status(region, await self._observe(), now)
-                await write_status(caches.regions, region, status, emit_event=True)
-                requeue_after = seconds_until_degraded(
-                    status, now, last_progress=region_status.last_progress_time(status)
-                )
-        local_region = caches.region
-        for cluster in list(caches.clusters.objects.values()):
-            is_operator_managed = cluster["spec"].get("management") != cluster_status.GITOPS
-            if is_operator_managed and names.DELIVERY_FINALIZER in (
-                cluster["metadata"].get("finalizers") or ()
-            ):
+                await write_status(regions, region, status, emit_event=True)
+                last_progress = region_status.last_progress_time(status)
+                requeue_after = seconds_until_degraded(status, now, last_progress=last_progress)
+        return requeue_after
+
+    async def _write_cluster_statuses(self, now: float) -> None:
+        clusters = self._caches.clusters
+        region = self._caches.region
+        for cluster in list(clusters.objects.values()):
+            finalizers = cluster["metadata"].get("finalizers") or ()
+            if _is_managed_by_gitops(cluster):
+                status = cluster_status.build_status(cluster, region, now)
+            elif names.DELIVERY_FINALIZER in finalizers:
                 # The delivery controller writes the status of the platforms that it deploys.
                 continue
-            status = (
-                build_conditions(cluster, [cluster_status.NOT_MANAGED], now)
-                if is_operator_managed
-                else cluster_status.build_status(cluster, local_region, now)
-            )
+            else:
+                status = build_conditions(cluster, [cluster_status.NOT_MANAGED], now)
             # The NovaCronCluster only mirrors its region, so a second Event would be redundant.
-            await write_status(caches.clusters, cluster, status, emit_event=False)
-        return requeue_after
+            await write_status(clusters, cluster, status, emit_event=False)
 
     def _watch_errors(self) -> dict[str, str]:
         """Return the error of each stale informer, by the plural name of its kind."""
@@ -135,3 +150,7 @@ class StatusReconciler:
             # The status is still useful without the events.
             events = []
         self._event_cache[pod.uid] = now + EVENT_CACHE_SECONDS, stuck_pods.explain_from_events(pod, events)
+
+
+def _is_managed_by_gitops(resource: Manifest) -> bool:
+    return bool(resource["spec"].get("management") == cluster_status.GITOPS)
