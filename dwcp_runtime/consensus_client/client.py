@@ -207,7 +207,9 @@ class ConsensusClient:
                 return Listing(revision=page["revision"], entries=entries)
             target = f"{first}&after={next_page['after']}&revision={next_page['revision']}"
 
-    def watch(self, prefix: str, *, after: int, tell_silence: bool = False) -> AsyncIterator[Changes]:
+    def watch(
+        self, prefix: str, *, after: int, report_stalls: bool = False, tell_silence: bool = False
+    ) -> AsyncIterator[Changes]:
         """Stream every change to the keys that start with `prefix`.
 
         If a member stops or loses its quorum, the watch resumes on the next member without missing or
@@ -217,13 +219,14 @@ class ConsensusClient:
             prefix: The key prefix to watch.
             after: Start after this revision. Pass the revision of a `Listing`, or of the last `Changes` that
                 you processed.
-            tell_silence: Also yield empty `Changes` when the watch stalls or recovers. After 15 seconds
+            report_stalls: Also yield empty `Changes` when the watch stalls or recovers. After 15 seconds
                 without contact, `silence` holds the reason; on recovery, it is None.
+            tell_silence: The earlier name of `report_stalls`.
 
         Raises:
             HistoryLostError: The changes since `after` are no longer available.
         """
-        return _watch(self._members, prefix, after, tell_silence)
+        return _watch(self._members, prefix, after, report_stalls or tell_silence)
 
 
 def _condition(key: str, revision: int | None) -> dict[str, int]:
@@ -234,7 +237,7 @@ class _WatchEndedError(Exception):
     """A member ended the watch. The message gives the reason."""
 
 
-async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: bool) -> AsyncIterator[Changes]:
+async def _watch(members: MemberPool, prefix: str, after: int, report_stalls: bool) -> AsyncIterator[Changes]:
     """Yield changes, moving to the next member whenever a watch ends."""
     loop = asyncio.get_running_loop()
     backoff, last_contact, silent = 0.0, loop.time(), False
@@ -247,7 +250,7 @@ async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: boo
                     backoff, last_contact = 0.0, loop.time()
                     after = max(after, changes.revision)
                     was_silent, silent = silent, False
-                    if changes.put or changes.deleted or (was_silent and tell_silence):
+                    if changes.put or changes.deleted or (was_silent and report_stalls):
                         yield changes
         except (aiohttp.ClientError, OSError, _WatchEndedError) as error:
             # The member is down or unresponsive. A partly received revision is requested again.
@@ -259,7 +262,7 @@ async def _watch(members: MemberPool, prefix: str, after: int, tell_silence: boo
                 f"error: {reason}"
             )
             _log.warning("watch of %r: %s", prefix, silence)
-            if tell_silence:
+            if report_stalls:
                 yield Changes(revision=after, put=(), deleted=(), silence=silence)
         await asyncio.sleep(backoff)
         backoff = min(MAX_BACKOFF_SECONDS, max(MIN_BACKOFF_SECONDS, 2 * backoff))

@@ -55,7 +55,7 @@ class Changes:
     """The keys that were deleted."""
     silence: str | None = None
     """The reason why the watch has stalled, in which case your view of the keys may be stale. Set only if the
-    watch was started with `tell_silence=True`."""
+    watch was started with `report_stalls=True`."""
 
 
 @dataclass(frozen=True)

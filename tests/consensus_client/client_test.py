@@ -208,11 +208,12 @@ async def test_watch_resumes_on_the_next_member_without_missing_changes(etcd):
         assert received == expected
 
 
-async def test_watch_reports_stall_and_recovery_with_tell_silence(etcd, monkeypatch, caplog):
+@pytest.mark.parametrize("option", ["report_stalls", "tell_silence"])
+async def test_watch_reports_stall_and_recovery_on_request(etcd, monkeypatch, caplog, option):
     monkeypatch.setattr(client_module, "WATCH_IDLE_TIMEOUT_SECONDS", 0.3)
     async with connected_client(etcd, members=2) as (client, served):
         start_revision = await client.put("a", b"1")
-        watch = client.watch("", after=start_revision, tell_silence=True)
+        watch = client.watch("", after=start_revision, **{option: True})
         for member in served:
             await member.server.close()
         stalled = await anext(watch)
@@ -227,7 +228,7 @@ async def test_watch_reports_stall_and_recovery_with_tell_silence(etcd, monkeypa
             assert [member.value for member in (await anext(watch)).put] == [b"2"]
 
 
-async def test_watch_without_tell_silence_yields_only_key_changes(etcd, monkeypatch):
+async def test_watch_without_report_stalls_yields_only_key_changes(etcd, monkeypatch):
     monkeypatch.setattr(client_module, "WATCH_IDLE_TIMEOUT_SECONDS", 0.05)
     async with connected_client(etcd) as (client, served):
         start_revision = await client.put("a", b"1")
