@@ -1,3 +1,4 @@
+import json
 import os
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -11,7 +12,7 @@ from dwcp_runtime.cli.runtime import run
 from dwcp_runtime.cli.shared import exit_codes
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.wire.capabilities import Capability
-from dwcp_runtime.vms.protect.kubevirt import SnapshotReader
+from dwcp_runtime.vms.protect.kubevirt import KubeVirtVm, SnapshotReader
 from dwcp_runtime.vms.protect.nbd import ALLOCATION, ZERO, Extent
 from dwcp_runtime.vms.recovery_points import state_files
 from dwcp_runtime.vms.recovery_points.snapshot_job import BackupExport, SnapshotJob
@@ -115,3 +116,23 @@ def test_missing_environment_variable_is_named(monkeypatch, capsys):
     monkeypatch.delenv(commands.VM_COPY_VARIABLE, raising=False)
     assert run(["operator", "send-vm", "--to", "127.0.0.1:1", "--insecure"]) == exit_codes.BAD_INPUT
     assert commands.VM_COPY_VARIABLE in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("shareable", [False, True])
+async def test_changed_block_tracking_is_not_used_for_a_shared_disk(snapshot, tmp_path, shareable):
+    (tmp_path / "token").write_text("word")
+    domain = {"devices": {"disks": [{"name": "root", "shareable": shareable}]}}
+    definition = json.dumps({"spec": {"template": {"spec": {"domain": domain}}}})
+    with KubeVirtExport() as export:
+        export.disks["root"] = random_bytes(MIB), [Extent(0, MIB, 0)]
+        served = BackupExport(
+            disks={"root": export.urls("root")},
+            authority=export.authority,
+            token=str(tmp_path / "token"),
+            mark="second",
+            since="first",
+            memory=str(tmp_path / "blocks"),
+        )
+        vm = KubeVirtVm(request=replace(snapshot, disks={}, served=served, definition=definition))
+        async with vm.view("unused", since="first") as view:
+            assert (view.disks[0].dirty_context is None) == shareable
