@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 
@@ -49,16 +50,14 @@ def holds_data(manifest: Mapping[str, Any]) -> bool:
 
 def lacks_prune_option(manifest: Mapping[str, Any]) -> bool:
     """Return whether the object holds data and has no sync option that decides how Argo CD prunes it."""
-    annotations = mapping(manifest, "metadata", "annotations")
-    is_hook = labels.HOOK in annotations or labels.HELM_HOOK in annotations
-    return holds_data(manifest) and not is_hook and "Prune" not in _sync_options(manifest)
+    return holds_data(manifest) and not argo.is_hook(manifest) and "Prune" not in argo.option_values(manifest)
 
 
 def with_confirmed_deletion(manifest: Manifest) -> Manifest:
     """Return the object with `CONFIRM_DELETION` if it holds data. Options that it already sets are kept."""
     if not holds_data(manifest) or is_sops_encrypted(manifest):
         return manifest
-    options = _sync_options(manifest)
+    options = argo.option_values(manifest)
     if not lacks_prune_option(manifest) and options.get("Prune") != "confirm":
         return manifest
     for name, value in CONFIRM_DELETION.items():
@@ -73,7 +72,7 @@ def with_ignored_removal(manifest: Manifest) -> Manifest:
     Otherwise its Application stays OutOfSync after the object is removed from Git, and later regions wait.
     """
     existing = text(manifest, "metadata", "annotations", labels.COMPARE_OPTIONS)
-    is_kept = _sync_options(manifest).get("Prune") == "false"
+    is_kept = argo.option_values(manifest).get("Prune") == "false"
     if not is_kept or _IGNORE_EXTRANEOUS in existing or is_sops_encrypted(manifest):
         return manifest
     options = f"{existing},{_IGNORE_EXTRANEOUS}" if existing else _IGNORE_EXTRANEOUS
@@ -84,12 +83,3 @@ def with_annotation(manifest: Manifest, name: str, value: str) -> Manifest:
     """Return a copy of the object with one annotation set."""
     annotations = {**mapping(manifest, "metadata", "annotations"), name: value}
     return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
-
-
-def _sync_options(manifest: Mapping[str, Any]) -> dict[str, str]:
-    options = {}
-    for option in text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS).split(","):
-        name, _, value = option.strip().partition("=")
-        if name:
-            options[name] = value
-    return options

@@ -99,6 +99,9 @@ DELETION_APPROVED: Final = "argocd.argoproj.io/deletion-approved"
 PRUNES_REMOVED: Final = "novacron.io/prunes-removed"
 """Marks an Application that stays able to prune whatever is removed from Git, unlike those of 3.1.0."""
 
+HANDOVER: Final = "novacron.io/handover"
+"""Lists the changes of ownership that a rollout's Application may not have completed."""
+
 CHART: Final = "novacron.io/chart"
 """The chart or manifest directory that an Application syncs, if it has its own."""
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import ARGOCD, GENERATED, INSTALL
 from charts_py.inputs.documents import parse_objects
@@ -46,7 +47,7 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
                 projects[instance, name] = Grants.of_project(mapping(manifest, "spec"))
                 continue
             object_labels = mapping(manifest, "metadata", "labels")
-            if labels.REGION not in object_labels:
+            if labels.REGION not in object_labels or argo.is_skipped(manifest):
                 continue
             application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
             if object_labels.get(labels.PART) == names.ADD_ONS:
@@ -87,4 +88,5 @@ def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool
         is_emptied=value_at(spec, "syncPolicy", "automated", "allowEmpty") is True,
         prunes_removed=labels.PRUNES_REMOVED in mapping(manifest, "metadata", "annotations"),
         rollout_wave=int(wave) if in_rollout and wave.isdecimal() else None,
+        handovers=frozenset(argo.annotation_values(manifest, labels.HANDOVER)),
     )

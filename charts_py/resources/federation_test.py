@@ -145,7 +145,7 @@ def test_new_federation_starts_at_the_sum_of_the_minimums_and_argo_cd_then_keeps
             for region in fleet.regions
         ]
         application = (
-            rollout_applications(argocd, layers, "novacron")[0]
+            rollout_applications(argocd, layers, "novacron", {})[0]
             if by_region
             else application_set(argocd, layers, "novacron")["spec"]["template"]
         )

@@ -5,11 +5,12 @@ from __future__ import annotations
 import datetime
 import operator
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
@@ -17,11 +18,18 @@ from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import argocd as argocd_files
-from charts_py.resources.argocd.layers import LayerObjects, application_layer, region_layers
-from charts_py.synth.committed import Committed
+from charts_py.resources.argocd.layers import (
+    LayerObjects,
+    RegionLayer,
+    application_layer,
+    region_layers,
+    with_handovers,
+)
+from charts_py.synth.committed import FORGOTTEN_FILE, Committed, forgotten_text
+from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
-from charts_py.synth.removals import refuse_stranded_objects, removal_files
+from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
 from charts_py.synth.session import BuildSession
 from charts_py.validation.checks import waivers
 from charts_py.validation.finding import Finding
@@ -70,24 +78,30 @@ def build_tree(
     for region_path, result in built.items():
         files |= {f"{GENERATED}/{region_path}/{path}": objects for path, objects in result.objects.items()}
 
+    layers = []
+    for environment in environments:
+        layers += region_layers(environment, layer_objects, committed.deployed)
+        for region in environment.regions if environment.argocd.mode != "none" else ():
+            for version in committed.replaced:
+                refuse_stranded_objects(region, built[region.path].objects, version)
+    for version in committed.replaced:
+        refuse_delete_hooks(layers, version)
+    removals = find_removals(layers, files, committed)
+    for path, content in removals.files.items():
+        *unit, relative_path = path.split("/", 3)
+        units["/".join(unit)][relative_path] = content
+    layers = _with_details(layers, built, committed, removals)
+
     def build_argocd() -> list[Finding]:
-        manifests = argocd_files.files(environments, layer_objects, committed.deployed, dependencies)
+        manifests = argocd_files.layer_files(environments, layers, committed.deployed, dependencies)
         argocd = session.build_argocd(manifests)
-        units[ARGOCD] = dict(argocd.files)
+        units[ARGOCD] = {**argocd.files, FORGOTTEN_FILE: forgotten_text(committed)} if manifests else {}
         return session.schemas.run(ARGOCD, regions[0].kubernetes, argocd.manifests)
 
     # Only the first step needs Node.js, so a worker can take the second.
     steps = [build_argocd, lambda: _argocd_findings(session, environments, layer_objects, files)]
     processes = min(len(steps), region_processes(len(regions)))
     findings_by_cluster[ARGOCD], rule_findings = parallel_map(operator.call, steps, processes=processes)
-    layers = []
-    for environment in environments:
-        layers += region_layers(environment, layer_objects, committed.deployed)
-        for region in environment.regions if environment.argocd.mode != "none" else ():
-            refuse_stranded_objects(region, built[region.path].objects, committed)
-    for path, content in removal_files(layers, files, committed).items():
-        *unit, relative_path = path.split("/", 3)
-        units["/".join(unit)][relative_path] = content
     for finding in rule_findings:
         sources = [
             each for build in built.values() for each in build.sources if each.object == finding.object
@@ -111,6 +125,24 @@ def _layer_objects(regions: Sequence[Region], built: Mapping[str, BuildResult]) 
             key = region.environment, region.name, application_layer(region, path)
             objects.setdefault(key, []).extend(map(ObjectId.of, manifests))
     return objects
+
+
+def _with_details(
+    layers: Sequence[RegionLayer], built: Mapping[str, BuildResult], committed: Committed, removals: Removals
+) -> list[RegionLayer]:
+    """Add to each layer what the IDs of its objects do not show."""
+    hooks = {
+        path: {ObjectId.of(manifest) for manifest in result.manifests if argo.is_hook(manifest)}
+        for path, result in built.items()
+    }
+    result = []
+    for layer in layers:
+        has_only_hooks = all(identity in hooks[layer.region.path] for identity in layer.objects)
+        released = removals.released.get(layer.directory, ())
+        result.append(
+            with_handovers(replace(layer, has_only_hooks=has_only_hooks), committed.deployed, released)
+        )
+    return result
 
 
 def _chart_dependencies(

@@ -19,6 +19,7 @@ from charts_py.output.file_names import directory_name
 from charts_py.resources.additions import USER_COMPONENT, is_omitted, with_additions
 from charts_py.resources.argocd.layers import application_layer
 from charts_py.resources.region_layers import LAYERS
+from charts_py.synth.delete_hooks import without_helm_delete_hook
 from charts_py.validation.schemas.check import SchemaCheck
 
 APP_DIRECTORY: Final = "app"
@@ -35,7 +36,7 @@ _PLATFORM_NAMESPACES: Final = (names.NAMESPACE, names.MONITORING_NAMESPACE)
 class Placement(NamedTuple):
     objects: list[PlacedObject]
     omitted: frozenset[ObjectId]
-    """The objects that a patch in the fleet file deletes, or that `existing` replaces."""
+    """The objects that a patch in the fleet file deletes or that `existing` replaces, and delete hooks."""
 
 
 class InvalidObjectError(ValueError):
@@ -75,7 +76,9 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
                 directory = _directory(path, in_core=path in core_paths)
                 placed.append(PlacedObject(directory, manifest, path, None))
     if region.synced_by_argocd:
-        placed = [_with_tracked_crd(region, item) for item in placed]
+        synced = [(each, without_helm_delete_hook(each.manifest)) for each in placed]
+        omitted.update(ObjectId.of(each.manifest) for each, kept in synced if kept is None)
+        placed = [_with_tracked_crd(region, _with_manifest(each, kept)) for each, kept in synced if kept]
     return Placement(placed, frozenset(omitted))
 
 
@@ -191,6 +194,15 @@ def _directory(path: str, *, in_core: bool) -> str:
         return f"{chart}/{APP_DIRECTORY}"
     parent = f"core/{APP_DIRECTORY}" if in_core else names.APP_PART
     return f"{parent}/{directory_name(chart)}"
+
+
+def _with_manifest(item: PlacedObject, manifest: Manifest) -> PlacedObject:
+    """Replace the manifest, without making the change look like one by the user's app."""
+    if manifest is item.manifest:
+        return item
+    return item._replace(
+        manifest=manifest, original=manifest if item.manifest is item.original else item.original
+    )
 
 
 def _with_tracked_crd(region: Region, item: PlacedObject) -> PlacedObject:

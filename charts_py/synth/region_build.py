@@ -18,7 +18,7 @@ from charts_py.resources import federation
 from charts_py.resources.additions import user_objects
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
-from charts_py.validation.checks import registry, severity
+from charts_py.validation.checks import registry, severity, synced_objects
 from charts_py.validation.checks.memo import Memo
 from charts_py.validation.finding import Finding
 from charts_py.validation.schemas.check import SchemaCheck
@@ -123,6 +123,7 @@ def region_findings(
         *registry.run_region(
             region, federation.member_cluster_objects(region, built.by_layer()), built.omitted, memo
         ),
+        *synced_objects.findings(region, built.objects),
         *registry.check_file_count(region.path, len(built.manifests), list(built.objects)),
     ]
     for problem in built.ignored_dependencies:

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Final
+from functools import cache
+from typing import Final, NamedTuple
 
-from charts_py.contract import labels, names
+from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import CRD, lacks_prune_option, with_annotation
+from charts_py.contract.data_holders import lacks_prune_option
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import EMPTIED_FILE, is_moved_copy, layer_directory, moved_copy_path
-from charts_py.inputs.documents import parse_objects
 from charts_py.output.canonical import provenance_header
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import Deployed, DeployedApplication
+from charts_py.resources.argocd.handover import skipped_copy
 from charts_py.resources.argocd.layers import RegionLayer
-from charts_py.synth.committed import Committed
+from charts_py.synth.committed import Committed, Version
 
 _HEADER: Final = provenance_header("fleet/")
 _EMPTIED_TEXT: Final = (
@@ -29,10 +30,17 @@ _EMPTIED_TEXT: Final = (
 _MAX_LISTED: Final = 5
 
 
-def removal_files(
+class Removals(NamedTuple):
+    files: dict[str, bytes]
+    """The files that keep an emptied directory, and those that keep moved objects from being pruned."""
+    released: dict[str, set[ObjectId]]
+    """The objects that have moved to another Application, by the directory of their previous one."""
+
+
+def find_removals(
     layers: Sequence[RegionLayer], objects: Mapping[str, Sequence[Manifest]], committed: Committed
-) -> dict[str, bytes]:
-    """Return the files that keep an emptied directory, and those that keep moved objects from being pruned.
+) -> Removals:
+    """Return what Argo CD needs to prune the removed objects, and to keep the moved ones.
 
     Args:
         layers: What each Application of the new manifests syncs.
@@ -44,30 +52,34 @@ def removal_files(
     """
     files = {f"{layer.directory}/{EMPTIED_FILE}": _EMPTIED_TEXT for layer in layers if not layer.objects}
     current = Deployed(applications={layer.directory: _application(layer) for layer in layers})
-    vanished = list(_vanished_files(committed, current, objects))
-    if not vanished:
-        return files
-    locations = {}
-    for path, manifests in objects.items():
-        application = current.application_of(path)
-        if application is not None:
-            locations[application.cluster, ObjectId.of(manifests[0])] = path
-    removed = []
-    for old_path, identity, application in vanished:
-        new_path = locations.get((application.cluster, identity))
-        if new_path is None:
-            removed.append(old_path)
+
+    @cache
+    def locations() -> dict[tuple[object, ObjectId], str]:
+        paths: dict[tuple[object, ObjectId], str] = {}
+        for path, manifests in objects.items():
+            application = current.application_of(path)
+            if application is not None:
+                paths[application.cluster, ObjectId.of(manifests[0])] = path
+        return paths
+
+    for version in filter(None, (*committed.replaced, committed.last_removed)):
+        vanished = _vanished_files(version, current, objects)
+        removed = [path for path, identity, owner in vanished if (owner.cluster, identity) not in locations()]
+        _refuse_unconfirmed_data_loss(removed, version)
+    released: dict[str, set[ObjectId]] = {}
+    for old_path, identity, application in _vanished_files(committed, current, objects):
+        new_path = locations().get((application.cluster, identity))
+        if new_path is None or argo.is_hook(objects[new_path][0]):
             continue
+        old_directory = committed.deployed.directory_of(old_path) or ""
         # An Application that syncs both directories never misses the object.
-        old_directory, new_directory = (
-            committed.deployed.directory_of(old_path),
-            current.directory_of(new_path),
-        )
-        is_seen = new_path.startswith(f"{old_directory}/") or old_path.startswith(f"{new_directory}/")
-        if not is_seen and not argo.is_hook(objects[new_path][0]):
-            files[moved_copy_path(old_path, new_path)] = _skipped_copy(objects[new_path][0], new_path)
-    _refuse_unconfirmed_data_loss([path for path in removed if not is_moved_copy(path)], committed)
-    return files
+        if new_path.startswith(f"{old_directory}/") or old_path.startswith(
+            f"{current.directory_of(new_path)}/"
+        ):
+            continue
+        files[moved_copy_path(old_path, new_path)] = _moved_copy(objects[new_path][0], new_path)
+        released.setdefault(current.directory_of(old_path) or "", set()).add(identity)
+    return Removals(files, released)
 
 
 def _application(layer: RegionLayer) -> DeployedApplication:
@@ -77,7 +89,7 @@ def _application(layer: RegionLayer) -> DeployedApplication:
 
 
 def _vanished_files(
-    committed: Committed, current: Deployed, objects: Mapping[str, Sequence[Manifest]]
+    committed: Committed | Version, current: Deployed, objects: Mapping[str, Sequence[Manifest]]
 ) -> Iterator[tuple[str, ObjectId, DeployedApplication]]:
     """Yield each committed file that has left a directory that Argo CD still syncs to the same cluster."""
     for path in sorted(committed.paths):
@@ -89,14 +101,9 @@ def _vanished_files(
             yield path, identity, before
 
 
-def _skipped_copy(manifest: Manifest, new_path: str) -> bytes:
-    """Return a copy of a moved object that its old Application neither applies nor prunes.
-
-    The two Applications sync independently, so the old one would otherwise prune the object if it synced
-    first. The copy is complete, because Argo CD sends it to the API server in a dry run. It is Jsonnet, which
-    Argo CD reads and kubectl does not.
-    """
-    skipped = json.dumps(with_annotation(manifest, labels.HOOK, "Skip"), indent=2, ensure_ascii=False)
+def _moved_copy(manifest: Manifest, new_path: str) -> bytes:
+    """Return the `skipped_copy` of a moved object as Jsonnet, which Argo CD reads and kubectl does not."""
+    skipped = json.dumps(skipped_copy(manifest), indent=2, ensure_ascii=False)
     return (
         f"// {_HEADER}\n"
         f"// This object has moved to {new_path}.\n"
@@ -105,27 +112,27 @@ def _skipped_copy(manifest: Manifest, new_path: str) -> bytes:
     ).encode()
 
 
-def _refuse_unconfirmed_data_loss(paths: Sequence[str], committed: Committed) -> None:
+def _refuse_unconfirmed_data_loss(paths: Sequence[str], committed: Version) -> None:
     """Raise UserError if a removed file has a data holder from before NovaCron added `Prune=confirm`.
 
     Argo CD reads that option from the live object, so the commit that removes the object cannot add it.
     """
-    unprotected = []
-    for path, content in zip(paths, committed.read(paths) if paths else (), strict=True):
-        for identity, manifest in (parse_objects(content) or {}).items():
-            # Argo CD does not prune the CRDs of those versions.
-            if lacks_prune_option(manifest) and (identity.group, identity.kind) != CRD:
-                unprotected.append(f"{identity} ({path})")
+    # Argo CD does not prune the CRDs of those versions.
+    unprotected = [
+        name
+        for name, manifest in committed.objects(paths)
+        if lacks_prune_option(manifest) and not argo.is_crd(manifest)
+    ]
     if unprotected:
         raise UserError(
             "this change removes objects that hold data and are committed without the sync option "
-            f"Prune=confirm, so Argo CD would delete them without confirmation:\n  {_listed(unprotected)}\n"
-            "Restore them, run novacron synth to add the option, and merge. Remove them in a later commit, "
-            "after every region has synced."
+            f"Prune=confirm, so Argo CD would delete them without confirmation:\n  {listed(unprotected)}\n"
+            "Restore them, run novacron synth to add the option, and merge. Remove them in a later pull "
+            "request, after every region has synced the option."
         )
 
 
-def refuse_stranded_objects(region: Region, paths: Collection[str], committed: Committed) -> None:
+def refuse_stranded_objects(region: Region, paths: Collection[str], committed: Version) -> None:
     """Raise UserError if a change of the `applications` setting also removes objects of the region's charts.
 
     Only the Application that synced an object prunes it, and the change deletes that Application.
@@ -152,20 +159,15 @@ def refuse_stranded_objects(region: Region, paths: Collection[str], committed: C
         and identity_of_file(path) not in kept
         and not is_moved_copy(path)
     ]
-    # `committed` also lists the files that the last commit has already removed. They have no content.
-    stranded = [
-        f"{identity_of_file(path)} ({path})"
-        for path, content in zip(removed, committed.read(removed) if removed else (), strict=True)
-        if content is not None
-    ]
+    stranded = [name for name, _ in committed.objects(removed)]
     if stranded:
         raise UserError(
             "this change switches the setting `applications` and also removes objects, which would stay in "
-            f"the cluster because their Application is replaced:\n  {_listed(stranded)}\n"
+            f"the cluster because their Application is replaced:\n  {listed(stranded)}\n"
             "Merge the switch and the removal separately, and let every region sync in between."
         )
 
 
-def _listed(lines: Sequence[str]) -> str:
+def listed(lines: Sequence[str]) -> str:
     more = len(lines) - _MAX_LISTED
     return "\n  ".join([*lines[:_MAX_LISTED], *([f"and {more} more"] if more > 0 else [])])

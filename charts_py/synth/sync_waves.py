@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping, text, walk
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -44,11 +45,7 @@ class _Phase(IntEnum):
     POST_SYNC = 1
 
 
-_HOOK_PHASES: Final = {
-    **dict.fromkeys(("PreSync", "pre-install", "pre-upgrade"), _Phase.PRE_SYNC),
-    **dict.fromkeys(("Sync", "crd-install"), _Phase.SYNC),
-    **dict.fromkeys(("PostSync", "post-install", "post-upgrade"), _Phase.POST_SYNC),
-}
+_PHASES: Final = {"PreSync": _Phase.PRE_SYNC, "Sync": _Phase.SYNC, "PostSync": _Phase.POST_SYNC}
 
 
 class Ordering(NamedTuple):
@@ -162,10 +159,7 @@ def _conflict(phase: _Phase, wave: int, limits: Mapping[_Phase, int]) -> str:
 
 def _phase(manifest: Manifest) -> _Phase | None:
     """Return the first phase in which Argo CD applies an object, or None if a sync does not apply it."""
-    annotations = mapping(manifest, "metadata", "annotations")
-    hooks = text(annotations, "argocd.argoproj.io/hook") or text(annotations, "helm.sh/hook") or "Sync"
-    names = {name.strip() for name in hooks.split(",")}
-    return min((_HOOK_PHASES[name] for name in names & _HOOK_PHASES.keys()), default=None)
+    return min((_PHASES[name] for name in argo.sync_phases(manifest) if name in _PHASES), default=None)
 
 
 def _fixed_wave(manifest: Manifest) -> int | None:

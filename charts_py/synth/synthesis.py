@@ -27,7 +27,7 @@ from charts_py.output.write_plan import WritePlan, is_index
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.synth.app_error import AppError
 from charts_py.synth.cache import record_up_to_date, write_cache_file
-from charts_py.synth.committed import Committed, read_committed, record_forgotten
+from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.git_paths import path_in_git_repository, with_default_argocd_folder
 from charts_py.synth.model import PlanReviewer, Request, SynthResult
@@ -62,8 +62,8 @@ def run_pipeline(
         [file.environment for file in sources], path_in_git_repository(request.root)
     )
     committed = Committed()
-    if any(environment.argocd.mode != "none" for environment in environments):
-        committed = read_committed(request.root, forget_removed=request.forget_removed)
+    if branches := {each.argocd.revision for each in environments if each.argocd.mode != "none"}:
+        committed = read_committed(request.root, branches, forget_removed=request.forget_removed)
     wait_for_cdk8s()
     tree, failures = _build(request, progress, environments, committed, session or BuildSession(request.root))
     unusable = (*unusable, *failures)
@@ -138,8 +138,6 @@ def _write_tree(
             outcome.warnings += reviewer(request.root, plans.values())
         apply_plans(request.root, list(plans.values()))
         generator_version.record(request.root)
-        if request.forget_removed:
-            record_forgotten(request.root)
     if ARGOCD in all_plans and ARGOCD not in plans and all_plans[ARGOCD].differences:
         outcome.warnings.append(ARGOCD_NOT_UPDATED)
     return plans.keys() == all_plans.keys() and not outcome.unusable and not outcome.differences

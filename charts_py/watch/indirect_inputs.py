@@ -10,7 +10,6 @@ from typing import NamedTuple
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.git import run_git
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
-from charts_py.synth.committed import FORGOTTEN_FILE
 from charts_py.watch.snapshot import Watch
 
 
@@ -24,7 +23,6 @@ class GitFiles(NamedTuple):
 def git_files(root: Path) -> GitFiles:
     """Return the files of the Git repository around `root`. They change with the branch."""
     watches = {Watch("file", str(directory / ".git")) for directory in (root, *root.parents)}
-    watches.add(Watch("file", str(root / FORGOTTEN_FILE)))
     try:
         branch = os.fsdecode(run_git(root, "symbolic-ref", "--quiet", "HEAD").stdout).split()
         arguments = []

@@ -148,7 +148,7 @@ def test_data_holder_cannot_be_removed_in_the_commit_that_upgrades(fleet):
     result = novacron(fleet, "synth")
     assert result.returncode == 2
     assert "PersistentVolumeClaim default/data" in result.stderr
-    assert "Remove them in a later commit" in result.stderr
+    assert "Remove them in a later pull request" in result.stderr
 
 
 def test_emptied_layer_keeps_its_application_and_waits_for_confirmation(fleet):

@@ -30,6 +30,7 @@ spec:
         novacron.io/part: core
       annotations:
         argocd.argoproj.io/compare-options: ServerSideDiff=true
+        argocd.argoproj.io/client-side-apply-migration-manager: argocd-applicationset-controller
       finalizers:
       - resources-finalizer.argocd.argoproj.io
     spec:

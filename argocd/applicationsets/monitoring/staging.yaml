@@ -52,8 +52,7 @@ spec:
         - ServerSideApply=true
         - CreateNamespace=true
         retry:
-          limit: -1
-          refresh: true
+          limit: 10
           backoff:
             duration: 10s
             factor: 2

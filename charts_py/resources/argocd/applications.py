@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Sized
+from collections.abc import Iterator, Mapping, Sequence, Sized
 from typing import Any, Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.api import rollout as api_rollout
+from charts_py.resources.argocd import handover
 from charts_py.resources.argocd import rollout as argocd_rollout
+from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.resources.argocd.projects import Destination, argocd_object
 
@@ -22,8 +25,7 @@ server-side defaults as drift, especially in volumeClaimTemplates and in the lis
 
 REGION_ANNOTATIONS: Final = {**SERVER_SIDE_DIFF, labels.PRUNES_REMOVED: "true"}
 
-FINALIZER: Final = "resources-finalizer.argocd.argoproj.io"
-"""Deleting an Application that has this finalizer also deletes the objects that it synced."""
+_ROLLOUT_ANNOTATIONS: Final = {**SERVER_SIDE_DIFF, **handover.ADOPTION_ANNOTATIONS}
 
 CREATE_NAMESPACE: Final = "CreateNamespace=true"
 
@@ -32,8 +34,8 @@ RETRY: Final[dict[str, Any]] = {
     "refresh": True,
     "backoff": {"duration": "10s", "factor": 2, "maxDuration": "1m"},
 }
-"""A layer that needs an object of another layer, such as a namespace, fails and is retried until the object
-exists. With `refresh`, each retry uses the newest commit, which may contain a fix.
+"""The retry policy of add-ons, and of Applications that create Applications. With `refresh`, each retry uses
+the newest commit, which may contain a fix.
 """
 
 SYNC_POLICY: Final[dict[str, Any]] = {
@@ -50,9 +52,11 @@ EMPTIED_SYNC_POLICY: Final[dict[str, Any]] = {
 }
 """The policy of an Application whose objects were all removed. Otherwise Argo CD refuses to prune them."""
 
-_PINNED_RETRY: Final = {**RETRY, "limit": 10}
-"""The retry policy of an Application that a rollout has pinned to a commit. Argo CD retries a sync at the
-commit that it started with, so without a limit a rejected sync would block the commit that fixes it.
+_REGION_RETRY: Final = {"limit": 10, "backoff": RETRY["backoff"]}
+"""The retry policy of a region's Application, which retries the commit that the sync started with.
+
+Do not add `refresh`. A confirmation approves every deletion until the sync ends, so it would also approve
+those of newer commits. Without a limit, a rejected sync would block the commit that fixes it.
 """
 
 
@@ -120,19 +124,20 @@ def region_application(argocd: ArgoCd, layer: RegionLayer, namespace: str) -> Ma
 
 
 def application_set(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> Manifest:
-    """Return the hub's ApplicationSet for one layer of the regions of an environment.
-
-    It creates one Application per region. For a region-by-region rollout, it instead creates one rollout
-    Application, which creates the others in the order of the fleet file.
-    """
+    """Return the hub's ApplicationSet that creates one Application for each region of a layer."""
     environment, layer = layers[0].region.environment, layers[0].name
-    if not rolls_out(argocd, layers):
-        return _application_set(argocd, environment, layer, _parallel_spec(argocd, layers, namespace))
+    return _application_set(argocd, environment, layer, _parallel_spec(argocd, layers, namespace))
+
+
+def rollout_application_set(argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Manifest:
+    """Return the hub's ApplicationSet that creates the rollout of a layer, in place of `application_set`."""
+    environment, layer = layers[0].region.environment, layers[0].name
     name = names.rollout_application(environment, layer)
-    source = argocd_rollout.source(argocd, "{{.path}}")
-    return _application_set(
-        argocd, environment, layer, _parent_spec(argocd, environment, layer, name, source)
-    )
+    body = _parent_spec(argocd, environment, layer, name, argocd_rollout.source(argocd, "{{.path}}"))
+    body["template"]["metadata"]["annotations"] = _ROLLOUT_ANNOTATIONS
+    if any(ADOPTED in each.handovers for each in layers):
+        body |= handover.KEEP_APPLICATIONS
+    return _application_set(argocd, environment, layer, body)
 
 
 def charts_application_set(argocd: ArgoCd, environment: str) -> Manifest:
@@ -161,7 +166,7 @@ def chart_rollout_application(argocd: ArgoCd, environment: str, layer: str) -> M
         metadata["name"],
         parent["spec"],
         labels=metadata["labels"],
-        annotations=SERVER_SIDE_DIFF,
+        annotations=_ROLLOUT_ANNOTATIONS,
     )
     application["metadata"]["finalizers"] = metadata["finalizers"]
     return application
@@ -222,7 +227,7 @@ def _parent_application(
             "labels": _labels(environment, layer),
             "annotations": SERVER_SIDE_DIFF,
             # Deletion cascades to the regions' Applications. Those have no finalizer, so the workloads stay.
-            "finalizers": [FINALIZER],
+            "finalizers": [RESOURCES_FINALIZER],
         },
         "spec": {
             "project": argocd.project or names.rollout_project(layer.partition("/")[0]),
@@ -233,14 +238,22 @@ def _parent_application(
     }
 
 
-def rollout_applications(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> list[Manifest]:
+def rollout_applications(
+    argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str, previous_waves: Mapping[str, int]
+) -> list[Manifest]:
     """Return the Applications that a rollout creates, without the commit that the rollout sets."""
+    first_wave = argocd_rollout.first_wave([layer.region.name for layer in layers], previous_waves)
     applications = []
     for position, layer in enumerate(layers):
         application = region_application(argocd, layer, namespace)
-        application["metadata"]["annotations"][labels.SYNC_WAVE] = str(position)
-        del application["spec"]["source"]["targetRevision"]
-        application["spec"]["syncPolicy"] |= {"retry": _PINNED_RETRY}
+        annotations, spec = application["metadata"]["annotations"], application["spec"]
+        annotations[labels.SYNC_WAVE] = str(first_wave + position if argocd.region_by_region else first_wave)
+        if layer.handovers:
+            annotations[labels.HANDOVER] = ",".join(sorted(layer.handovers))
+        if layer.released:
+            rules = handover.ignore_rules(layer.released)
+            spec["ignoreDifferences"] = [*spec.get("ignoreDifferences", ()), *rules]
+        del spec["source"]["targetRevision"]
         applications.append(application)
     return applications
 
@@ -254,11 +267,13 @@ def _region_spec(
     """
     environment, layer = layers[0].region.environment, layers[0].name
     regions = [entry.region for entry in layers if entry.objects]
+    # Argo CD does not count hooks when it checks whether a sync would prune everything.
+    is_emptied = any(entry.has_only_hooks or not entry.objects for entry in layers)
     spec: dict[str, Any] = {
         "project": argocd.project or names.layer_project(environment, layer),
         "source": _source(argocd, layer_directory(environment, region_name, layer)),
         "destination": destination.manifest(namespace),
-        "syncPolicy": dict(SYNC_POLICY if len(regions) == len(layers) else EMPTIED_SYNC_POLICY),
+        "syncPolicy": {**(EMPTIED_SYNC_POLICY if is_emptied else SYNC_POLICY), "retry": _REGION_RETRY},
     }
     options = list(SYNC_POLICY["syncOptions"])
     if layer == "core" and any(region.api.is_judged for region in regions):

@@ -19,7 +19,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import add_ons as argocd_add_ons
-from charts_py.resources.argocd import install
+from charts_py.resources.argocd import handover, install
 from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.applications import (
     application_set,
@@ -27,11 +27,12 @@ from charts_py.resources.argocd.applications import (
     charts_application_set,
     creates_namespace,
     region_application,
+    rollout_application_set,
     rollout_applications,
     rolls_out,
     root_application,
 )
-from charts_py.resources.argocd.deployed import HUB, Deployed
+from charts_py.resources.argocd.deployed import ADOPTED, HUB, RELEASED, Deployed
 from charts_py.resources.argocd.layers import (
     LayerObjects,
     RegionLayer,
@@ -63,11 +64,24 @@ def files(
     deployed: Deployed = _NOTHING_DEPLOYED,
     dependencies: Mapping[str, Dependencies] | None = None,
 ) -> Files:
+    """Return `layer_files` for objects of which only the IDs are known."""
+    layers = []
+    for environment in environments:
+        layers += region_layers(environment, layer_objects, deployed)
+    return layer_files(environments, layers, deployed, dependencies or {})
+
+
+def layer_files(
+    environments: Sequence[Environment],
+    layers: Sequence[RegionLayer],
+    deployed: Deployed,
+    dependencies: Mapping[str, Dependencies],
+) -> Files:
     """Return every file under `argocd/` for these environments.
 
     Args:
         environments: The environments of the fleet.
-        layer_objects: The generated objects.
+        layers: What the Applications of their regions sync.
         deployed: What earlier commits deployed. Argo CD stays able to prune it.
         dependencies: The dependencies between charts, by environment.
 
@@ -78,19 +92,20 @@ def files(
     result: Files = {}
     hub = [environment for environment in environments if environment.argocd.mode == "hub"]
     hub_settings = _shared_settings(hub) if hub else None
-    all_layers: list[RegionLayer] = []
+    namespaces = namespaces_by_region(layers)
+    by_environment: dict[str, list[RegionLayer]] = {}
+    for layer in layers:
+        by_environment.setdefault(layer.region.environment, []).append(layer)
     for environment in environments:
-        layers = region_layers(environment, layer_objects, deployed)
-        all_layers += layers
-        order = _ChartOrder((dependencies or {}).get(environment.name, ()))
-        for group in _grouped(layers).values():
+        own_layers = by_environment.get(environment.name, [])
+        order = _ChartOrder(dependencies.get(environment.name, ()))
+        for group in _grouped(own_layers).values():
             if group[0].instance == HUB:
-                result |= _hub_files(environment.argocd, group, order)
+                result |= _hub_files(environment.argocd, group, order, deployed)
             else:
                 result |= _cluster_files(environment.argocd, group[0], order)
         if environment.argocd.mode == "per-cluster":
-            result |= _project_files(environment.argocd, layers, deployed)
-            namespaces = namespaces_by_region(layers)
+            result |= _project_files(environment.argocd, own_layers, deployed)
             for region in environment.regions:
                 root = f"{region.path}/{names.argocd_application(names.ADD_ONS)}"
                 targets = [(Destination.in_cluster(), region)]
@@ -98,49 +113,50 @@ def files(
                     environment.argocd, f"{region.path}/add-ons", root, targets, deployed, namespaces
                 )
     if hub_settings:
-        result |= _project_files(
-            hub_settings, [layer for layer in all_layers if layer.instance == HUB], deployed
-        )
-        result |= _departing_charts_project(hub_settings, all_layers, deployed)
+        hub_layers = [layer for layer in layers if layer.instance == HUB]
+        result |= _project_files(hub_settings, hub_layers, deployed)
+        result |= _earlier_rollout_projects(hub_settings, hub_layers, deployed)
         targets = []
         for environment in hub:
             targets += [(Destination.named(region.cluster), region) for region in environment.regions]
         root = names.argocd_application(names.ADD_ONS)
-        namespaces = namespaces_by_region(all_layers)
         result |= _add_on_files(hub_settings, "applicationsets/add-ons", root, targets, deployed, namespaces)
-    return result | _install_files(environments, all_layers) if result else {}
+    return result | _install_files(environments, layers) if result else {}
 
 
-def _departing_charts_project(argocd: ArgoCd, layers: Sequence[RegionLayer], deployed: Deployed) -> Files:
-    """Return the project of the charts' parent Application, if a shared Application replaces that parent.
-
-    Argo CD cannot delete the parent and its Applications without their project.
-    """
-    is_deployed = (HUB, names.rollout_project(names.APP_PART)) in deployed.projects or any(
-        application.instance == HUB and names.is_chart_layer(directory.split("/", 3)[-1])
-        for directory, application in deployed.applications.items()
-    )
-    if not is_deployed or not any(layer.instance == HUB and layer.name == names.APP_PART for layer in layers):
-        return {}
-    return _project_file(f"applicationsets/{names.APP_PART}", argocd, rollout_project(names.APP_PART, argocd))
+def _earlier_rollout_projects(argocd: ArgoCd, layers: Sequence[RegionLayer], deployed: Deployed) -> Files:
+    """Return the projects of earlier rollouts. Argo CD cannot delete a rollout without its project."""
+    result: Files = {}
+    for part in {layer.name.partition("/")[0] for layer in layers}:
+        if (HUB, names.rollout_project(part)) in deployed.projects:
+            result |= _project_file(f"applicationsets/{part}", argocd, rollout_project(part, argocd))
+    return result
 
 
 def _install_files(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> Files:
     in_order = False
     for environment in environments:
+        # A hub needs the check before it gets a second region, which would otherwise not wait.
+        in_order |= environment.argocd.mode == "hub" and environment.argocd.region_by_region
         in_order |= rolls_out(environment.argocd, environment.regions)
         in_order |= any(region.add_ons for region in environment.regions)
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
     separate_charts = any(environment.regions[0].separate_applications for environment in environments)
     has_app = any(layer.name not in names.PARTS for layer in layers)
     has_redis = any(layer.region.redis is not None for layer in layers)
-    result: Files = {install.SETTINGS_FILE: [], install.GUARD_FILE: []}
+    has_runtime = any(region.runtime for environment in environments for region in environment.regions)
+    result: Files = {install.SETTINGS_FILE: [], install.GUARD_FILE: [], install.CONFIRMATIONS_FILE: []}
     for namespace in sorted({argocd.namespace for argocd in synced}):
         result[install.SETTINGS_FILE].append(
             install.health_config_map(
-                namespace, in_order=in_order, separate_charts=separate_charts, has_redis=has_redis
+                namespace,
+                in_order=in_order,
+                separate_charts=separate_charts,
+                has_redis=has_redis,
+                has_runtime=has_runtime,
             )
         )
+        result[install.CONFIRMATIONS_FILE] += install.confirmation_policy(namespace)
         result[install.GUARD_FILE] += install.single_fleet_policy(
             namespace, names.ALL_PARTS if has_app else names.PARTS
         )
@@ -164,31 +180,61 @@ def _grouped(layers: Sequence[RegionLayer]) -> dict[tuple[str, str, str], list[R
     return groups
 
 
-def _hub_files(argocd: ArgoCd, layers: Sequence[RegionLayer], order: _ChartOrder) -> Files:
+def _hub_files(
+    argocd: ArgoCd, layers: Sequence[RegionLayer], order: _ChartOrder, deployed: Deployed
+) -> Files:
     """Return the files for one layer or chart of the regions of one environment, except its project."""
     environment, name = layers[0].region.environment, layers[0].name
     part = name.partition("/")[0]
     directory = f"applicationsets/{part}"
-    rollout_directory = argocd_rollout.directory(environment, name)
     namespace = destination_namespace(layers)
     result = _root_files(
         part, argocd, directory, ("AppProject", "ApplicationSet"), names.argocd_application(part)
     )
-    in_order = rolls_out(argocd, layers)
-    if in_order:
-        result[f"{rollout_directory}/{argocd_rollout.FILE}"] = rollout_applications(argocd, layers, namespace)
-    if in_order or names.is_chart_layer(name):
+    previous_waves = deployed.rollout_waves(environment, name)
+    # A rollout stays even for one region, because deleting it would delete that region's Application.
+    has_rollout = rolls_out(argocd, layers) or bool(previous_waves)
+    if has_rollout:
+        result |= _rollout_files(argocd, layers, namespace, previous_waves)
+    if has_rollout or names.is_chart_layer(name):
         result |= _project_file(directory, argocd, rollout_project(part, argocd))
-    if not names.is_chart_layer(name):
-        return result | {f"{directory}/{environment}.yaml": [application_set(argocd, layers, namespace)]}
-    if in_order:
-        applications = [chart_rollout_application(argocd, environment, name)]
+    if names.is_chart_layer(name):
+        parent = charts_application_set(argocd, environment)
+        applications = _chart_applications(argocd, layers, namespace, has_rollout=has_rollout)
+        path = f"{argocd_rollout.directory(environment, name)}/applications.yaml"
+        result[path] = _after_dependencies(applications, name, order)
+    elif has_rollout:
+        parent = rollout_application_set(argocd, layers)
     else:
-        applications = [region_application(argocd, layer, namespace) for layer in layers]
-    return result | {
-        f"{directory}/{environment}.yaml": [charts_application_set(argocd, environment)],
-        f"{rollout_directory}/applications.yaml": _after_dependencies(applications, name, order),
-    }
+        parent = application_set(argocd, layers, namespace)
+    return result | {f"{directory}/{environment}.yaml": [parent]}
+
+
+def _rollout_files(
+    argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str, previous_waves: Mapping[str, int]
+) -> Files:
+    """Return the Applications of a rollout, and the ApplicationSets that release their moved objects."""
+    directory = argocd_rollout.directory(layers[0].region.environment, layers[0].name)
+    applications = rollout_applications(argocd, layers, namespace, previous_waves)
+    result = {f"{directory}/{argocd_rollout.FILE}": applications}
+    for layer, application in zip(layers, applications, strict=True):
+        if RELEASED in layer.handovers:
+            path = f"{_project_directory(layer)}/released_{application['metadata']['name']}.yaml"
+            result[path] = [handover.release_set(argocd, application)]
+    return result
+
+
+def _chart_applications(
+    argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str, *, has_rollout: bool
+) -> list[Manifest]:
+    """Return what the parent of an environment's charts syncs for one chart."""
+    if not has_rollout:
+        return [region_application(argocd, layer, namespace) for layer in layers]
+    applications = [chart_rollout_application(argocd, layers[0].region.environment, layers[0].name)]
+    for layer in layers:
+        if ADOPTED in layer.handovers:
+            applications.append(handover.skipped_copy(region_application(argocd, layer, namespace)))
+    return applications
 
 
 def _cluster_files(argocd: ArgoCd, layer: RegionLayer, order: _ChartOrder) -> Files:

@@ -1,11 +1,11 @@
-"""Build the files that an administrator applies to each Argo CD: health checks and an admission policy."""
+"""Build the files that an administrator applies to each Argo CD: health checks and admission policies."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.resources import redis
 from charts_py.resources.admission import match_writes, validating_policy
@@ -18,6 +18,8 @@ SETTINGS_FILE: Final = "install/argocd-cm.yaml"
 
 GUARD_FILE: Final = "install/one-fleet.yaml"
 """The path, relative to `argocd/`, of the single-fleet policy. It is applied together with the settings."""
+
+CONFIRMATIONS_FILE: Final = "install/confirmations.yaml"
 
 _FLEET_ID: Final = (
     "{}.kind == 'AppProject' ? {}.spec.?sourceRepos.orValue([]).join(' ') : "
@@ -63,8 +65,44 @@ def single_fleet_policy(namespace: str, layers: Sequence[str] = names.PARTS) -> 
     )
 
 
+def confirmation_policy(namespace: str) -> list[Manifest]:
+    """Return an admission policy that keeps a confirmed deletion from also approving the next sync.
+
+    Argo CD accepts a confirmation that is not older than the start of the sync, in whole seconds. The next
+    sync can start within the same second, or the clock of the person who confirmed can be ahead. CEL has no
+    clock, so the policy waits for a later time in the Application's status.
+    """
+    confirmed = f"object.metadata.?annotations[?'{labels.DELETION_APPROVED}'].orValue('')"
+    times = "[?oldObject.?status.?reconciledAt, ?oldObject.?status.?operationState.?finishedAt]"
+    return validating_policy(
+        f"{names.PRODUCT}-confirmations-{namespace}",
+        component=COMPONENT,
+        requests=match_writes(API_VERSION, "applications", operations=("UPDATE",)),
+        conditions={
+            "generated": f"object.metadata.?labels[?'{labels.PART}'].hasValue()",
+            "starts-sync": "has(object.operation) && !has(oldObject.operation)",
+            "confirmed": f"!format.datetime().validate({confirmed}).hasValue()",
+        },
+        validations=[
+            {
+                "expression": f"{times}.exists(time, timestamp(time) > timestamp({confirmed}))",
+                "message": (
+                    "an earlier confirmation would also approve the deletions of this sync. Refresh the "
+                    f"Application and try again, or remove its annotation {labels.DELETION_APPROVED}"
+                ),
+            }
+        ],
+        namespaces=(namespace,),
+    )
+
+
 def health_config_map(
-    namespace: str, *, in_order: bool, separate_charts: bool = False, has_redis: bool = False
+    namespace: str,
+    *,
+    in_order: bool,
+    has_runtime: bool,
+    separate_charts: bool = False,
+    has_redis: bool = False,
 ) -> Manifest:
     """Return the `argocd-cm` ConfigMap with the health checks for the Argo CD in `namespace`.
 
@@ -75,6 +113,7 @@ def health_config_map(
     script = (argocd_rollout.CHART_HEALTH_SCRIPT if separate_charts else "") + argocd_rollout.HEALTH_SCRIPT
     ordered = {argocd_rollout.HEALTH_KEY: script} if in_order or separate_charts else {}
     redis_health = {redis.HEALTH_KEY: redis.HEALTH_SCRIPT} if has_redis else {}
+    data = {**ordered, **(health_scripts() if has_runtime else {}), **redis_health}
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -83,7 +122,8 @@ def health_config_map(
             "namespace": namespace,
             "labels": {"app.kubernetes.io/part-of": "argocd"},
         },
-        "data": {**ordered, **health_scripts(), **redis_health},
+        # A field manager that applies empty `data` owns all of it.
+        **({"data": data} if data else {}),
     }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
@@ -11,7 +11,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.environment import Environment
-from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
+from charts_py.resources.argocd.deployed import HUB, RELEASED, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
 
 LayerObjects = Mapping[tuple[str, str, str], Collection[ObjectId]]
@@ -33,6 +33,11 @@ class RegionLayer:
     """Empty if the Application only prunes what it synced before."""
     previous_namespace: str = ""
     """The destination namespace that the Application had before it was emptied."""
+    has_only_hooks: bool = False
+    released: Collection[ObjectId] = ()
+    """The objects that have moved from this Application to another one."""
+    handovers: frozenset[str] = frozenset()
+    """The value of `DeployedApplication.handovers` if a rollout has the Application."""
 
     @property
     def directory(self) -> str:
@@ -85,6 +90,15 @@ def region_layers(
             layer for layer in _deployed_layers(region, instance, earlier) if layer.name not in current
         ]
     return layers
+
+
+def with_handovers(layer: RegionLayer, deployed: Deployed, released: Collection[ObjectId]) -> RegionLayer:
+    """Return the layer with the objects that it has released, and with its earlier handovers."""
+    handovers = {RELEASED} if released else set()
+    previous = deployed.applications.get(layer.directory)
+    if previous is not None and previous.instance == layer.instance:
+        handovers |= previous.rollout_handovers
+    return replace(layer, released=released, handovers=frozenset(handovers))
 
 
 def _destination(instance: str, cluster: str) -> Destination:

@@ -11,7 +11,7 @@ with it self-heal.
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final
 
 from charts_py.contract import labels
@@ -112,6 +112,17 @@ end
 
 def directory(environment: str, layer: str) -> str:
     return f"{DIRECTORY}/{environment}/{layer}"
+
+
+def first_wave(regions: Collection[str], previous_waves: Mapping[str, int]) -> int:
+    """Return the sync wave of the first region, given the wave of each region in earlier commits.
+
+    Argo CD prunes Applications in the waves that they had. The rollout starts after those waves, because the
+    old and the new Application of a renamed region would otherwise revert each other's changes.
+    """
+    remaining = [wave for region, wave in previous_waves.items() if region in regions]
+    after_removed = [wave + 1 for region, wave in previous_waves.items() if region not in regions]
+    return max([min(remaining, default=0), *after_removed])
 
 
 def source(argocd: ArgoCd, path: str) -> dict[str, Any]:

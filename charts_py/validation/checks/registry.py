@@ -15,7 +15,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
 from charts_py.resources.argocd import rollout
 from charts_py.resources.prerequisites.externals import externals
-from charts_py.validation.checks import patches, severity, waivers
+from charts_py.validation.checks import patches, severity, synced_objects, waivers
 from charts_py.validation.checks.argocd_view import ArgoView, Files, index_directories
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.memo import Memo
@@ -103,6 +103,7 @@ RULE_DOCS: Final = {
     severity.INVALID_SETTING: "Every key under checks.rules is a rule whose severity can be changed.",
     severity.DEPENDENCY_IGNORED: "Argo CD can respect every add_dependency call of the app.",
     **patches.DOCS,
+    **synced_objects.DOCS,
     **waivers.DOCS,
 }
 """The description of every rule by its ID, including the rules about waivers."""

@@ -37,7 +37,6 @@ local common = {
       },
       "retry": {
         "limit": 10,
-        "refresh": true,
         "backoff": {
           "duration": "10s",
           "factor": 2,

@@ -41,7 +41,6 @@ local common = {
       ],
       "retry": {
         "limit": 10,
-        "refresh": true,
         "backoff": {
           "duration": "10s",
           "factor": 2,

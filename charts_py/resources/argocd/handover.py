@@ -1,0 +1,78 @@
+"""Hand an Application over to a rollout, or an object to another Application, without deleting it.
+
+The rollout's Application lists its handovers in the annotation `labels.HANDOVER`. Each run carries them
+forward until `novacron synth --forget-removed`, because Git does not show when a cluster has completed one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any, Final
+
+from charts_py.contract import labels
+from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.resources.argocd.projects import argocd_object
+
+ADOPTION_ANNOTATIONS: Final = {
+    "argocd.argoproj.io/client-side-apply-migration-manager": "argocd-applicationset-controller"
+}
+"""Makes a rollout take over the fields that an ApplicationSet wrote to an Application. Its next apply then
+removes the owner reference, with which Argo CD would never prune that Application.
+"""
+
+KEEP_APPLICATIONS: Final = {"syncPolicy": {"applicationsSync": "create-update"}}
+"""Keeps an ApplicationSet from deleting the Applications that its rollout is about to adopt."""
+
+_CONTENT: Final = '.[keys[] | select(. != "apiVersion" and . != "kind" and . != "metadata")]'
+
+
+def skipped_copy(manifest: Manifest) -> Manifest:
+    """Return a copy of an object that its previous Application neither applies nor prunes.
+
+    The previous and the next owner sync independently, so the previous one would otherwise prune the object
+    if it synced first. The copy is complete, because Argo CD sends it to the API server in a dry run.
+    """
+    return with_annotation(manifest, labels.HOOK, "Skip")
+
+
+def ignore_rules(objects: Collection[ObjectId]) -> list[dict[str, Any]]:
+    """Return the `ignoreDifferences` entries with which these objects are never OutOfSync."""
+    return [
+        {
+            "group": identity.group,
+            "kind": identity.kind,
+            "name": identity.name,
+            **({"namespace": identity.namespace} if identity.namespace else {}),
+            "jqPathExpressions": [".metadata.labels", ".metadata.annotations", _CONTENT],
+        }
+        for identity in sorted(objects)
+    ]
+
+
+def release_set(argocd: ArgoCd, application: Manifest) -> Manifest:
+    """Return an ApplicationSet that updates only the `ignoreDifferences` of a rollout's Application.
+
+    A rollout that is held in an earlier region does not update the Application, which would keep reverting
+    the objects that have moved to another one. The root Application syncs this ApplicationSet without
+    waiting. It sets no owner reference, so deleting it leaves the Application in place.
+    """
+    name, spec = application["metadata"]["name"], application["spec"]
+    fields = ("project", "source", "destination", "ignoreDifferences")
+    body = {
+        "goTemplate": True,
+        "generators": [{"list": {"elements": [{"application": name}]}}],
+        "template": {
+            "metadata": {"name": "{{.application}}"},
+            "spec": {field: spec[field] for field in fields if field in spec},
+        },
+        "ignoreApplicationDifferences": [
+            {
+                "jsonPointers": ["/metadata"],
+                "jqPathExpressions": ['.spec | .[keys[] | select(. != "ignoreDifferences")]'],
+            }
+        ],
+        "syncPolicy": {"preserveResourcesOnDeletion": True},
+    }
+    return argocd_object(argocd, "ApplicationSet", f"{name}-released", body)

@@ -1,0 +1,59 @@
+"""Keep delete hooks from running beside live workloads.
+
+Argo CD runs them whenever their Application is deleted, even if its objects stay. The generated Applications
+are deleted only in that way: a rename replaces them, and a removed region keeps running.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from charts_py.contract import labels
+from charts_py.contract.argocd import objects as argo
+from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.user_error import UserError
+from charts_py.resources.argocd.layers import RegionLayer
+from charts_py.synth.committed import Version
+from charts_py.synth.removals import listed
+
+_HELM_DELETE_HOOKS: Final = frozenset(["pre-delete", "post-delete"])
+
+
+def without_helm_delete_hook(manifest: Manifest) -> Manifest | None:
+    """Return the object without Helm's delete hook types, or None if it has no other type.
+
+    An object that also has Argo CD's own hook annotation is kept, and only that annotation counts.
+    """
+    hooks = argo.annotation_values(manifest, labels.HELM_HOOK)
+    if hooks.isdisjoint(_HELM_DELETE_HOOKS):
+        return manifest
+    others = sorted(hooks - _HELM_DELETE_HOOKS - {""})
+    if not others and not argo.annotation_values(manifest, labels.HOOK):
+        return None
+    return with_annotation(manifest, labels.HELM_HOOK, ",".join(others))
+
+
+def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> None:
+    """Raise UserError if an Application with a delete hook is replaced in a cluster that stays in use."""
+    directories = {layer.directory for layer in layers}
+    clusters = {(layer.instance, layer.destination) for layer in layers}
+    # A region's own Argo CD is known by the region's name, which a rename moves to `cluster`.
+    instances = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
+    replaced = set()
+    for directory, application in committed.deployed.applications.items():
+        stays_in_use = application.cluster in clusters or application.instance in instances
+        if stays_in_use and directory not in directories:
+            replaced.add(directory)
+    if not replaced:
+        return
+    paths = [path for path in sorted(committed.paths) if committed.deployed.directory_of(path) in replaced]
+    hooks = [name for name, manifest in committed.objects(paths) if argo.is_delete_hook(manifest)]
+    if hooks:
+        raise UserError(
+            "this change replaces Applications that have delete hooks, so Argo CD would run the hooks beside "
+            f"the live workloads:\n  {listed(hooks)}\n"
+            "Undo the change, remove the hooks, run novacron synth, and merge. Repeat the change after every "
+            "region has synced. You can restore the hooks in that commit."
+        )
