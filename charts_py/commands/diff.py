@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 import argparse
-import datetime
 import gc
 import json
 import os
 import re
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes
 from charts_py.contract.program import terminal
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import APP
 from charts_py.synth.streams import print_output
 
 if TYPE_CHECKING:
@@ -33,12 +31,6 @@ EXIT_CODES = (
 )
 
 _SEVERITIES = ("notice", "warning", "danger")
-_REGENERATE: Final = "Run novacron synth and commit the result"
-_CHECK_FAILED: Final = (
-    f"novacron synth --check failed, so this diff may not reflect your edits. {_REGENERATE}; "
-    "if the sources have errors, that command lists them"
-)
-_SYNTH_CHECK_WARNINGS: Final = {"success": "", "failure": _CHECK_FAILED}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -86,8 +78,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--synth-check",
         choices=("success", "failure"),
-        help="the outcome of novacron synth --check, if CI has already run it. After a failure, the report "
-        "starts with a warning and the command to run",
+        help="the outcome of novacron synth --check, if CI has already run it. A failure is a danger. "
+        "Without this option, a fleet's app counts as not evaluated",
     )
     parser.add_argument("--root", **ROOT_OPTION)
 
@@ -117,7 +109,9 @@ def _run(arguments: argparse.Namespace) -> int:
             "--cluster needs --directory; in a fleet repository, the fleet file names the clusters"
         )
     else:
-        report = _build_report(arguments.root, arguments.base, synth_check=arguments.synth_check)
+        from charts_py.commands.fleet_diff import build_report
+
+        report = build_report(arguments.root, arguments.base, synth_check=arguments.synth_check)
     from charts_py.contract.risks import Severity
     from charts_py.review.report import formats
 
@@ -160,45 +154,6 @@ def _build_directory_report(arguments: argparse.Namespace) -> Report:
     return replace(report, directories=(os.path.relpath(directory),))
 
 
-def _build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -> Report:
-    from charts_py.generated_files.git_tree import GitComparison, working_tree
-    from charts_py.inputs.git import file_at, read_file, resolve_base
-
-    base = resolve_base(root, base_ref)
-    comparison = GitComparison(root, base)
-    # Import these while Git runs: loading them takes about as long as the comparison.
-    from charts_py.causes.verdicts import Sources
-    from charts_py.commands.diff_waivers import apply_waivers
-    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
-    from charts_py.review.fleet.files import other_files, review_files
-    from charts_py.review.fleet.renamed_regions import overlap_warning
-    from charts_py.review.fleet.unchanged_images import unchanged_image_notes
-    from charts_py.review.model import Report
-
-    files = comparison.files()
-    destinations = read_destinations(
-        root,
-        files,
-        lambda name: file_at(root, base, f"fleet/{name}"),
-        lambda name: read_file(root / "fleet" / name),
-    )
-    verdicts = review_files(with_moved_files(root, files, destinations), working_tree(root), destinations)
-    sources = Sources(root, base, comparison.paths)
-    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    if synth_check:
-        staleness = _SYNTH_CHECK_WARNINGS[synth_check]
-    else:
-        staleness = _staleness_warning(root, comparison.paths, regenerated=bool(files))
-    overlap = overlap_warning(destinations.before.deployed, destinations.after.deployed)
-    return Report(
-        verdicts=apply_waivers(sources.with_causes(verdicts), waivers, _today()),
-        other_files=other_files(files, verdicts),
-        warning=". ".join(filter(None, (staleness, overlap))),
-        base=base,
-        notes=unchanged_image_notes(verdicts, working_tree(root)),
-    )
-
-
 def _print_styled(lines: Iterable[tuple[str, str]]) -> None:
     """Print lines, in color on a terminal. Follows the NO_COLOR and FORCE_COLOR conventions."""
     is_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
@@ -209,26 +164,3 @@ def _print_styled(lines: Iterable[tuple[str, str]]) -> None:
         terminal.write_control_codes(sys.stdout, f"\x1b[0;{style}m" if style else "\x1b[0m")
         print_output(text)
     terminal.write_control_codes(sys.stdout, "\x1b[0m")
-
-
-def _today() -> datetime.date:
-    return datetime.datetime.now(tz=datetime.UTC).date()
-
-
-def _staleness_warning(root: Path, paths: Sequence[str], *, regenerated: bool) -> str:
-    """Return a warning if the generated manifests may not match their sources, otherwise an empty string."""
-    from charts_py.synth.cache import is_up_to_date
-    from charts_py.synth.outdated import outdated_warning
-
-    # If no generated file differs, someone may have restored them since the last run of synth.
-    if not paths or (regenerated and is_up_to_date(root)):
-        return ""
-    if os.path.lexists(root / APP):
-        # Reviewers run this command on other people's branches, so it must never execute the app.
-        return (
-            f"generated/ may be out of date, because novacron diff never runs {APP}. "
-            "If you trust this branch, verify it with novacron synth --check"
-        )
-    if not any(path.startswith("fleet/") for path in paths):
-        return ""
-    return outdated_warning(root)

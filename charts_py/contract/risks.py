@@ -36,6 +36,7 @@ class RiskRule(Enum):
         DANGER,
         "An object moves to another Argo CD Application and can be pruned on the way.",
     )
+    APPLICATION_EMPTIED = "application-emptied", DANGER, "Argo CD prunes every object of an Application."
     AUTHENTICATION_WEAKENED = (
         "authentication-weakened",
         DANGER,
@@ -77,6 +78,7 @@ class RiskRule(Enum):
         DANGER,
         "A region moves to a cluster whose volumes hold another region's data.",
     )
+    DELETE_HOOK_RUNS = "delete-hook-runs", DANGER, "An Application with a delete hook is deleted."
     DEPENDENCY_REMOVED = (
         "dependency-removed",
         WARNING,
@@ -100,6 +102,11 @@ class RiskRule(Enum):
     )
     FEWER_VOTERS = "fewer-voters", WARNING, "An etcd cluster loses voting members."
     FIELDS_REMOVED = "fields-removed", WARNING, "A CRD loses fields or stops serving a version."
+    HOOK_NEEDS_LATER_OBJECT = (
+        "hook-needs-later-object",
+        DANGER,
+        "The pods of a hook need an object that Argo CD applies in a later sync phase.",
+    )
     IMAGE_FROM_ELSEWHERE = (
         "image-from-elsewhere",
         WARNING,
@@ -110,7 +117,9 @@ class RiskRule(Enum):
         NOTICE,
         "Production gets a container image that no earlier environment has.",
     )
+    IMAGE_TAG_LOST = "image-tag-lost", DANGER, "A container image loses its tag, so pods run `latest`."
     IMAGE_UNPINNED = "image-unpinned", WARNING, "A container image is no longer pinned by digest."
+    KIND_IGNORED = "kind-ignored", WARNING, "Argo CD does not apply objects of this kind."
     KIND_REMOVED = "kind-removed", DANGER, "A CRD is deleted, together with all objects of its kind."
     LARGER_PODS = "larger-pods", NOTICE, "A resource request at least doubles."
     LEFT_RUNNING = (
@@ -121,6 +130,7 @@ class RiskRule(Enum):
     LESS_MEMORY = "less-memory", WARNING, "A memory limit is lowered."
     LESS_TIME_TO_END = "less-time-to-end", WARNING, "The termination grace period of pods is shortened."
     MAJOR_VERSION = "major-version", WARNING, "A container image or Helm chart moves to a new major version."
+    MANIFESTS_OUTDATED = "manifests-outdated", DANGER, "The generated manifests do not match their sources."
     MONITORING_REMOVED = "monitoring-removed", WARNING, "Alert rules or scrape targets are removed."
     MORE_RIGHTS = "more-rights", DANGER, "An RBAC role or an Argo CD project gains permissions."
     MORE_SUBJECTS = (
@@ -153,6 +163,11 @@ class RiskRule(Enum):
         "quorum-unprotected",
         DANGER,
         "A node drain can evict enough etcd members to lose quorum.",
+    )
+    RECORD_DROPPED = (
+        "record-dropped",
+        DANGER,
+        "The record of a removed or moved object is dropped, although a region may still need it.",
     )
     REGION_BEGINS_EMPTY = (
         "region-begins-empty",
@@ -187,6 +202,7 @@ class RiskRule(Enum):
         DANGER,
         "Backups lose the hook that makes a volume consistent before its snapshot.",
     )
+    SYNC_NOT_STARTED = "sync-not-started", WARNING, "Only hooks change, so Argo CD starts no sync."
     TLS_WEAKENED = (
         "tls-weakened",
         DANGER,

@@ -2,23 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text, value_at
-from charts_py.contract.argocd import objects as argo
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.argocd.objects import annotation_values, is_skipped
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import ARGOCD, GENERATED, INSTALL
 from charts_py.inputs.documents import parse_objects
 from charts_py.resources.argocd import rollout
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
-from charts_py.resources.argocd.projects import Destination, Grants
+from charts_py.resources.argocd.projects import API_VERSION, Destination, Grants
 from charts_py.validation.application_sets.generators import expand_application_set
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError
 
 _HUB_DIRECTORIES: Final = ("applicationsets", rollout.DIRECTORY, INSTALL)
+_ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/.+/{re.escape(rollout.FILE)}")
+_RELEASE_SET_SUFFIX: Final = "-released"
+"""Marks an ApplicationSet that only patches the Application of another owner."""
 _MIN_REGION_PATH_DEPTH: Final = 4
 """The minimum number of segments in the path of a file for a region's own Argo CD."""
 
@@ -26,6 +31,10 @@ _MIN_REGION_PATH_DEPTH: Final = 4
 def is_argocd_file(path: str) -> bool:
     """Return whether a file of the fleet repository can define Applications or AppProjects."""
     return path.startswith(f"{ARGOCD}/") and path.endswith((".yaml", rollout.FILE))
+
+
+def is_rollout_file(path: str) -> bool:
+    return _ROLLOUT_FILE.fullmatch(path) is not None
 
 
 def instance_of(path: str) -> str:
@@ -41,13 +50,15 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
     applications, add_ons, projects = {}, {}, {}
     for path, content in files.items():
         instance = instance_of(path)
-        for manifest in _objects(path, content):
+        for manifest in (argocd_objects(path, content) or {}).values():
             name = text(manifest, "metadata", "name")
             if manifest.get("kind") == "AppProject":
                 projects[instance, name] = Grants.of_project(mapping(manifest, "spec"))
                 continue
+            if manifest.get("kind") != "Application":
+                continue
             object_labels = mapping(manifest, "metadata", "labels")
-            if labels.REGION not in object_labels or argo.is_skipped(manifest):
+            if labels.REGION not in object_labels:
                 continue
             application = _application(instance, manifest, in_rollout=path.endswith(rollout.FILE))
             if object_labels.get(labels.PART) == names.ADD_ONS:
@@ -61,19 +72,34 @@ def parse_deployed(files: Mapping[str, bytes]) -> Deployed:
     return Deployed(applications=applications, add_ons=add_ons, projects=projects)
 
 
-def _objects(path: str, content: bytes) -> Iterator[Mapping[str, Any]]:
-    """Yield the objects in a file. An ApplicationSet is replaced by the Applications that it generates."""
-    manifests: list[Manifest]
-    if path.endswith(rollout.FILE):
-        manifests = rollout.from_jsonnet(content.decode(errors="replace"))
-    else:
-        manifests = list((parse_objects(content) or {}).values())
-    for manifest in manifests:
-        if value_at(manifest, "kind") == "ApplicationSet":
+def argocd_objects(path: str, content: bytes | None) -> Mapping[ObjectId, Manifest] | None:
+    """Return the objects in a file, with the Applications that its rollout or ApplicationSets generate.
+
+    Returns None if a YAML file is invalid.
+    """
+    if is_rollout_file(path):
+        return _rollout_applications(content or b"")
+    written = parse_objects(content)
+    if written is None:
+        return None
+    objects = {identity: manifest for identity, manifest in written.items() if not is_skipped(manifest)}
+    for owner, manifest in written.items():
+        if owner.kind == "ApplicationSet" and not owner.name.endswith(_RELEASE_SET_SUFFIX):
             with suppress(UnsupportedApplicationSetError):
-                yield from expand_application_set(manifest)
-        elif isinstance(manifest, dict):
-            yield manifest
+                for generated in expand_application_set(manifest):
+                    metadata = {**generated["metadata"], "namespace": owner.namespace}
+                    application = {"apiVersion": API_VERSION, "kind": "Application", **generated}
+                    application["metadata"] = metadata
+                    objects[replace(owner, kind="Application", name=text(metadata, "name"))] = application
+    return objects
+
+
+def _rollout_applications(content: bytes) -> dict[ObjectId, Manifest]:
+    try:
+        applications = rollout.from_jsonnet(content.decode(errors="replace"))
+        return {ObjectId.of(application): application for application in applications}
+    except (AttributeError, KeyError, TypeError, RecursionError):
+        return {}
 
 
 def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool) -> DeployedApplication:
@@ -88,5 +114,5 @@ def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool
         is_emptied=value_at(spec, "syncPolicy", "automated", "allowEmpty") is True,
         prunes_removed=labels.PRUNES_REMOVED in mapping(manifest, "metadata", "annotations"),
         rollout_wave=int(wave) if in_rollout and wave.isdecimal() else None,
-        handovers=frozenset(argo.annotation_values(manifest, labels.HANDOVER)),
+        handovers=frozenset(annotation_values(manifest, labels.HANDOVER)),
     )

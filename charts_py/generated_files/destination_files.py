@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
+from charts_py.contract.argocd.objects import is_hook
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.generated_files.argocd_files import parse_deployed
@@ -17,7 +18,9 @@ from charts_py.generated_files.destinations import (
     parse_fleet_clusters,
     root_directory,
 )
-from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.generated_files.git_tree import ChangedFile, objects_below
+
+_PROJECT_FILE: Final = "/AppProject."
 
 FleetFileReader = Callable[[str], bytes | None]
 """Returns the content of a file in `fleet/` by name, or None if the file does not exist."""
@@ -30,10 +33,11 @@ def read_destinations(
     files = list(files)
     new = read_destination_files(root)
     old = {**new, **{file.path: file.old or b"" for file in files if is_destination_file(file.path)}}
-    # The projects only decide whether a removed object can be pruned, and they are slow to parse.
+    # The projects are slow to parse, and they matter only for a removed object or a changed project.
     has_removal = any(file.new is None for file in files)
+    has_project = any(_PROJECT_FILE in file.path for file in files)
     revisions = [
-        Revision(deployed=parse_deployed(_without_projects(old))),
+        Revision(deployed=parse_deployed(old if has_project else _without_projects(old))),
         Revision(deployed=parse_deployed(new if has_removal else _without_projects(new))),
     ]
     hub_clusters = [revision.hub_clusters for revision in revisions]
@@ -55,12 +59,18 @@ def read_destinations(
             target |= {} if is_on_hub else by_region
     empty = frozenset(directory for directory in changed if not any((root / directory).rglob("*.yaml")))
     roots = filter(None, (root_directory(file.path) for file in files if file.new is None))
+    with_removals = {revisions[1].deployed.directory_of(file.path) for file in files if file.new is None}
     return Destinations(
         before=replace(revisions[0], fleet_clusters=fleet_clusters[0]),
         after=replace(
             revisions[1],
             fleet_clusters=fleet_clusters[1],
             empty_layers=empty,
+            emptied_applications=frozenset(
+                directory
+                for directory in with_removals
+                if directory and all(map(is_hook, objects_below(root / directory)))
+            ),
             missing_roots=frozenset(
                 directory for directory in roots if not any((root / directory).rglob("*.yaml"))
             ),
@@ -69,7 +79,7 @@ def read_destinations(
 
 
 def _without_projects(files: Mapping[str, bytes]) -> dict[str, bytes]:
-    return {path: content for path, content in files.items() if "/AppProject." not in path}
+    return {path: content for path, content in files.items() if _PROJECT_FILE not in path}
 
 
 def read_destination_files(root: Path) -> dict[str, bytes]:

@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory, path_in_region
-from charts_py.generated_files.argocd_files import instance_of, is_argocd_file
+from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_rollout_file
 from charts_py.resources.argocd.deployed import HUB, Deployed
 
 
@@ -37,6 +37,8 @@ class Revision:
     """The cluster of each region without a hub, by `<environment>/<region>`."""
     empty_layers: Collection[str] = frozenset()
     """The layer directories that contain no manifest."""
+    emptied_applications: Collection[str] = frozenset()
+    """The directories of Applications that lose a file, and then contain only hooks or nothing."""
     missing_roots: Collection[str] = frozenset()
     """The directories of `argocd/` that a root Application used to sync, and that no longer exist."""
 
@@ -156,10 +158,12 @@ def is_destination_file(path: str) -> bool:
 
 
 def root_directory(path: str) -> str | None:
-    """Return the directory around a file that a root Application syncs, or None if there is none."""
+    """Return the directory of the root Application that syncs a file or its rollout, or else None."""
     segments = path.split("/")
     if segments[0] != ARGOCD:
         return None
+    if is_rollout_file(path):
+        return f"{ARGOCD}/{_APPLICATION_SETS_DIR}/{segments[3]}"
     depth = 3 if segments[1] == _APPLICATION_SETS_DIR else 0 if instance_of(path) == HUB else 4
     return "/".join(segments[:depth]) if 0 < depth < len(segments) else None
 

@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
-from charts_py.inputs.documents import parse_objects
+from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.inputs.git import git_output, read_at_commit, read_file, read_output, start_git
 
 _OUTPUT_DIRS: Final = (GENERATED, ARGOCD)
@@ -90,6 +90,10 @@ class WorkingTree:
             manifests += (parse_objects(read_file("/".join(file))) or {}).values()
         return manifests
 
+    def in_directory(self, directory: str) -> Iterator[Manifest]:
+        """Yield the objects in and below a directory. Files that cannot be parsed are skipped."""
+        return objects_below(self._root / directory)
+
     def _list_files(self, cluster: str) -> dict[str, list[list[str]]]:
         """Return the path segments of a region's manifests, sorted, by the kind that starts the file name."""
         files: list[list[str]] = []
@@ -121,6 +125,12 @@ class WorkingTree:
                 by_region[region.name] = by_content.setdefault(content, [])
                 by_region[region.name].append(region.name)
         return by_region
+
+
+def objects_below(directory: Path) -> Iterator[Manifest]:
+    for file in directory.rglob("*"):
+        if is_manifest_file(file.name) and file.is_file():
+            yield from (parse_objects(read_file(file)) or {}).values()
 
 
 def working_tree(root: Path) -> WorkingTree:

@@ -34,6 +34,9 @@ class ClusterChange:
         for kind in kinds:
             yield from self._changed.get(kind, ())
 
+    def all_changed(self) -> Iterator[ObjectReview]:
+        return self.changed(*self._changed)
+
     def remaining(self, *kinds: str) -> Iterator[Manifest]:
         """Yield the objects of these kinds that exist after the sync, including those left behind."""
         for kind in kinds:

@@ -9,11 +9,14 @@ from charts_py.contract.accessors import value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.model import (
+    APPLICATION,
     CONTROLLER_RESTART,
     CRD,
     POSTGRESQL,
+    PROJECT,
     REDIS,
     WORKLOADS,
     Effect,
@@ -45,7 +48,8 @@ _UNPRUNABLE_DETAIL: Final = (
     "its AppProject no longer allows it, so Argo CD cannot prune it; delete it manually"
 )
 _CONFIRMATION_DETAIL: Final = (
-    "Argo CD waits until you run argocd app confirm-deletion, and syncs no later commit until then"
+    "in each cluster that has synced its Prune=confirm option, Argo CD waits until you run "
+    "argocd app confirm-deletion, and syncs no later commit until then"
 )
 
 
@@ -68,6 +72,8 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
     """Return the effect on the object in its cluster, and a description of the details."""
     if review.applied_manually:
         return _manual_effect(review)
+    if reason := _reason_to_skip(review):
+        return Effect.NOT_APPLIED, reason
     if review.old is None:
         return (
             Effect.CREATED,
@@ -77,8 +83,12 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
         return _removal_effect(review)
     if argo.is_hook(review.new):
         return Effect.RECREATED, "Argo CD runs this hook again during the next sync"
-    if argo.is_recreated(review.new):
-        return Effect.RECREATED, "Argo CD deletes it and creates it again, because of Force=true,Replace=true"
+    if argo.is_recreated(review.old, review.new):
+        source = "" if argo.is_recreated(None, review.new) else ", which it also reads from the live object"
+        return (
+            Effect.RECREATED,
+            f"Argo CD deletes and recreates it because of Force=true,Replace=true{source}",
+        )
     if reason := refusal(review):
         return Effect.REFUSED, reason
     if review.is_a(*WORKLOADS) and any(
@@ -88,6 +98,20 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
             return Effect.PATCHED, "pods keep the old template until you delete them"
         return Effect.RESTARTED, describe_restart(review)
     return Effect.PATCHED, _patch_detail(review)
+
+
+def _reason_to_skip(review: ObjectReview) -> str:
+    """Return why no sync applies or prunes the object, or "" if a sync does."""
+    manifest = review.new or review.old
+    if excluded := exclusion(review.object):
+        return excluded[0]
+    if argo.sync_phases(manifest):
+        return ""
+    if argo.is_delete_hook(manifest):
+        return "Argo CD runs this hook only when its Application is deleted"
+    if argo.is_hook(manifest):
+        return "Argo CD never runs hooks of this type"
+    return "it has the hook type Skip" if review.new is not None else ""
 
 
 def _manual_effect(review: ObjectReview) -> tuple[Effect, str]:
@@ -111,8 +135,8 @@ def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
     if not outcome.deleted:
         return Effect.LEFT, outcome.reason
     if review.unprunable:
-        return Effect.LEFT, _UNPRUNABLE_DETAIL
-    if review.is_a("Application.argoproj.io") and not ArgoApplication(manifest=old).cascades:
+        return Effect.LEFT, pruning.UNTRACKED if argo.is_untracked(old) else _UNPRUNABLE_DETAIL
+    if review.is_a(APPLICATION) and not ArgoApplication(manifest=old).cascades:
         return Effect.PRUNED, "the resources that it deployed remain"
     confirm = _CONFIRMATION_DETAIL if outcome.needs_confirmation else ""
     return Effect.PRUNED, "; ".join(filter(None, (_PRUNE_CONSEQUENCES.get(kind_of(review.object)), confirm)))
@@ -125,12 +149,14 @@ def _patch_detail(review: ObjectReview) -> str:
         return (
             "Argo CD prunes the add-on's objects, except its CRDs, when you run argocd app confirm-deletion"
         )
-    if review.is_a("AppProject.argoproj.io") and _allows_more(review):
+    if review.is_a(PROJECT) and review.built_in and _allows_more(review):
         return "Argo CD also prunes any leftover object that the project now allows; see novacron leftovers"
     if review.changes and all(change.is_same_quantity for change in review.changes):
         return "only the notation of a quantity changes"
-    if review.is_a("Application.argoproj.io") and any(review.changed("spec.destination")):
-        return "the resources that it deployed to the old destination remain there"
+    if review.is_a(APPLICATION) and any(review.changed("spec.destination.name", "spec.destination.server")):
+        return "the resources that it deployed to the old cluster remain there"
+    if argo.is_never_pruned(review.new) and not argo.is_never_pruned(review.old):
+        return "Prune=false protects it only after every cluster has synced this change"
     if any(review.changed(*_OPERATOR_RESTARTS.get(kind_of(review.object), ()))):
         return CONTROLLER_RESTART
     return ""

@@ -33,6 +33,9 @@ class ManifestLookup(Protocol):
     def of_kind(self, cluster: str, kind: str) -> Sequence[Manifest]:
         """Return the objects of a kind in a region."""
 
+    def in_directory(self, directory: str) -> Iterable[Manifest]:
+        """Return the objects in and below a directory of the repository."""
+
     def copies(self, path: str) -> Iterable[str]:
         """Return the files in other regions of the environment that have the same name and content."""
 
@@ -47,6 +50,7 @@ class Effect(StrEnum):
     RESTARTED = "rolling restart"
     PATCHED = "patched in place"
     CREATED = "created"
+    NOT_APPLIED = "not applied"
 
 
 CONTROLLER_RESTART: Final = "its controller then restarts the pods"
@@ -64,6 +68,8 @@ class Risk:
     """What to do about it, or what to check first."""
     reduced_severity: Severity | None = None
     """The severity, if it is lower than the rule's."""
+    fleet_advice: str = ""
+    """The continuation of `fix` that applies only in a fleet repository."""
 
     @property
     def severity(self) -> Severity:
@@ -84,7 +90,9 @@ CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
 REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
 WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
-APPLICATIONS: Final = ("Application.argoproj.io", "ApplicationSet.argoproj.io")
+APPLICATION: Final = "Application.argoproj.io"
+APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")
+PROJECT: Final = "AppProject.argoproj.io"
 _KINDS_WITH_VOLUMES: Final = ("PersistentVolumeClaim", "StatefulSet.apps", POSTGRESQL, REDIS)
 
 _NOT_CONFIGURATION: Final = ("ConfigMap", CRD, "Secret")
@@ -169,6 +177,8 @@ class ObjectReview:
     """The layer or chart whose Application takes over the object, if the old one cannot prune it."""
     removal: Removal | None = None
     """The outcome of a removal, if the sync policy of the user's own Application decides it."""
+    known_risks: tuple[Risk, ...] = ()
+    """The risks that follow from other files of the repository, which the rules cannot see."""
 
     @property
     def content_key(self) -> ContentKey:

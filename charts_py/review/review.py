@@ -5,13 +5,14 @@ The same change in several clusters is one verdict.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from charts_py.contract.manifest import Manifest
 from charts_py.review.change import Change, changes
 from charts_py.review.effect import EffectPredictor
-from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Risk, Verdict
+from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Removal, Risk, Verdict
 from charts_py.review.redact import CleanValues, redacted
 from charts_py.review.risks import RiskFinder
 
@@ -22,11 +23,10 @@ def judge_objects(
     """Return the sorted verdicts for objects, each given with its file and its `VersionPair.fingerprint`."""
     risk_finder = RiskFinder(lookup)
     predictor = EffectPredictor()
-    predictions = []
-    for review, path, fingerprint in reviews:
-        effect, detail = predictor.predict(review)
-        risk_finder.add(review, effect)
-        predictions.append(_Prediction(review, path, fingerprint, effect, detail))
+    predictions = [_Prediction(*entry, *predictor.predict(entry[0])) for entry in reviews]
+    predictions = list(_with_deleted_namespaces(predictions, predictor))
+    for prediction in predictions:
+        risk_finder.add(prediction.review, prediction.effect)
     groups: dict[tuple[tuple[Risk, ...], object], list[_Prediction]] = {}
     for prediction in predictions:
         review, _, fingerprint, effect, detail = prediction
@@ -42,6 +42,25 @@ class _Prediction(NamedTuple):
     fingerprint: str
     effect: Effect
     detail: str
+
+
+def _with_deleted_namespaces(
+    predictions: Sequence[_Prediction], predictor: EffectPredictor
+) -> Iterator[_Prediction]:
+    """Correct the effect on each object that would stay in its cluster, if its Namespace is pruned."""
+    deleted = {
+        (review.cluster, review.argocd_cluster, review.object.name)
+        for review, _, _, effect, _ in predictions
+        if effect is Effect.PRUNED and review.is_a("Namespace")
+    }
+    for prediction in predictions:
+        review, path, fingerprint, effect, _ = prediction
+        namespace = review.object.namespace
+        if effect is Effect.LEFT and (review.cluster, review.argocd_cluster, namespace) in deleted:
+            removal = Removal(Effect.PRUNED, f"it is deleted with the Namespace {namespace}")
+            review = replace(review, removal=removal, no_longer_synced=False)
+            prediction = _Prediction(review, path, fingerprint, *predictor.predict(review))
+        yield prediction
 
 
 def _verdict(group: Sequence[_Prediction], risks: tuple[Risk, ...]) -> Verdict:

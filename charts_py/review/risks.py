@@ -16,6 +16,7 @@ from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Risk
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.rules import (
     access,
+    applications,
     availability,
     backups,
     crd_fields,
@@ -30,6 +31,7 @@ from charts_py.review.rules import (
     removal,
     secret_removal,
     stale_config,
+    syncs,
     versions,
 )
 from charts_py.review.rules.promotion import DeployedImages
@@ -41,8 +43,17 @@ _ClusterRule = Callable[[ObjectReview, ClusterChange], Iterator[Risk]]
 _LEFT_RULES: Final[Sequence[_Rule]] = (regions.data_left_behind, left_behind.running, left_behind.grants)
 """The rules for an object that is removed from Git but stays in the cluster."""
 
-_DELETE_RULES: Final[Sequence[_Rule]] = (removal.removed, regions.consensus_removed, regions.vms)
-_DELETE_CLUSTER_RULES: Final[Sequence[_ClusterRule]] = (policy_removal.policies, secret_removal.secrets)
+_DELETE_RULES: Final[Sequence[_Rule]] = (
+    removal.removed,
+    applications.deleted,
+    regions.consensus_removed,
+    regions.vms,
+)
+_DELETE_CLUSTER_RULES: Final[Sequence[_ClusterRule]] = (
+    policy_removal.policies,
+    secret_removal.secrets,
+    removal.namespace_contents,
+)
 """The rules for an object that Argo CD prunes."""
 
 _APPLY_RULES: Final[Sequence[_Rule]] = (
@@ -54,7 +65,7 @@ _APPLY_RULES: Final[Sequence[_Rule]] = (
     *(network.services, network.policies, network.authorization, network.tls, network.routes),
     *(pods.node_access, pods.root, pods.namespaces, pods.managed_namespaces),
     *(availability.replicas, availability.capacity, availability.updates, availability.containers),
-    versions.images,
+    *(versions.images, syncs.ignored_kind, applications.dropped_handover, applications.narrowed_project),
 )
 _APPLY_CLUSTER_RULES: Final[Sequence[_ClusterRule]] = (
     exposure.entry_points,
@@ -63,6 +74,11 @@ _APPLY_CLUSTER_RULES: Final[Sequence[_ClusterRule]] = (
     crd_fields.used_too_early,
     stale_config.consumers,
     data.replaced_api_tokens,
+    data.new_claims,
+    versions.lost_tags,
+    syncs.not_started,
+    syncs.hook_order,
+    applications.widened_project,
 )
 """The rules for an object that is created or updated."""
 
@@ -97,6 +113,8 @@ def _plan(review: ObjectReview, effect: Effect) -> list[_Step]:
         rules, cluster_rules = _APPLY_RULES, _APPLY_CLUSTER_RULES
     elif effect is Effect.LEFT:
         rules, cluster_rules = _LEFT_RULES, ()
+    elif effect is Effect.NOT_APPLIED:
+        rules, cluster_rules = (), ()
     else:
         rules, cluster_rules = _DELETE_RULES, _DELETE_CLUSTER_RULES
     anywhere = replace(review, region_objects=_NO_OBJECTS, exists_in_other_region=_needs_cluster)
@@ -118,7 +136,8 @@ class RiskFinder:
     """Finds the risks of a change. Add every changed object before you ask for the risks of any of them."""
 
     def __init__(self, lookup: ManifestLookup | None) -> None:
-        """Without `lookup`, nothing is known about other environments, so promotions are not checked."""
+        """Only a fleet repository has a `lookup`. Without it, promotions are not checked."""
+        self._in_fleet = lookup is not None
         self._clusters: dict[tuple[str, str], ClusterChange] = {}
         self._plans: dict[object, list[_Step]] = {}
         self._images = DeployedImages(lookup) if lookup is not None else None
@@ -137,11 +156,13 @@ class RiskFinder:
         if key not in self._plans:
             self._plans[key] = _plan(review, effect)
         cluster = self._clusters[review.cluster, review.argocd_cluster]
-        risks: list[Risk] = []
+        risks = list(review.known_risks)
         for step in self._plans[key]:
             risks += step if isinstance(step, tuple) else step(review, cluster)
         if review.new is not None and self._images is not None:
             risks += self._images.risks(review)
+        if self._in_fleet and risks:
+            risks = [replace(risk, fix=risk.fix + risk.fleet_advice) for risk in risks]
         limit = review.removal.max_severity if review.removal is not None else None
         if limit is not None:
             risks = [

@@ -273,7 +273,10 @@ def test_every_rule_has_an_example():
     covered = {*CASES, *(rule for rule, *_ in RISKY), RiskRule.APPLICATION_CHANGED.id}
     # These depend on several objects, and have their own tests in rules/.
     covered |= {"access-left", "crd-field-too-early", "image-not-promoted", "old-config-in-use"}
-    covered.add("dns-owner-changed")
+    covered |= {"dns-owner-changed", "hook-needs-later-object", "image-tag-lost", "kind-ignored"}
+    covered.add("sync-not-started")
+    # These depend on the Applications or the sources, and have their tests in tests/review/.
+    covered |= {"application-emptied", "delete-hook-runs", "manifests-outdated", "record-dropped"}
     assert covered == {rule.id for rule in RiskRule}
 
 
@@ -284,7 +287,9 @@ def test_every_rule_has_an_example():
         ("helm.sh/hook", "pre-install,pre-upgrade", Effect.RECREATED),
         (OPTIONS, "Force=true,Replace=true", Effect.RECREATED),
         (OPTIONS, "Replace=true", Effect.REFUSED),
-        (HOOK, "Skip", Effect.REFUSED),
+        (HOOK, "Skip", Effect.NOT_APPLIED),
+        ("helm.sh/hook", "pre-delete", Effect.NOT_APPLIED),
+        ("helm.sh/hook", "test", Effect.NOT_APPLIED),
         ("team", "shop", Effect.REFUSED),
     ],
 )

@@ -38,6 +38,9 @@ class _Lookup:
         in_region = (value for path, value in self._files.items() if path.startswith(f"generated/{cluster}/"))
         return [value for value in in_region if value["kind"] == kind]
 
+    def in_directory(self, directory):
+        return [value for path, value in self._files.items() if path.startswith(f"{directory}/")]
+
     def copies(self, path):
         return ()
 

@@ -126,7 +126,6 @@ def test_both_edits_of_a_file_in_a_config_map_are_shown():
     ("path", "old", "new"),
     [
         (PATH, to_yaml(SHOP["Service"], "one"), to_yaml(SHOP["Service"], "another")),
-        ("generated/production/us-east-1/.novacron-index", b"a\n", b"b\n"),
         ("generated/production/us-east-1/core/notes.txt", None, b"\xff"),
     ],
 )
@@ -138,11 +137,11 @@ def test_file_that_changes_no_object_is_counted_with_the_command_that_shows_it(p
         assert "git diff BASE -- generated argocd" in output
 
 
-def test_change_of_a_jsonnet_program_is_shown():
+def test_change_of_a_rollout_is_shown_in_its_applications():
     path = "argocd/rollouts/production/core/applications.jsonnet"
     old = (ROOT / path).read_bytes()
     result = report_of(ChangedFile(path=path, old=old, new=old.replace(b'"prune": true', b'"prune": false')))
-    assert '+        "prune": false,' in markdown(result)
+    assert "+      prune: false" in markdown(result)
 
 
 @pytest.mark.parametrize("suffix", [".yml", ".json"])

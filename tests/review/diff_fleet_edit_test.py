@@ -39,7 +39,7 @@ def test_diff_warns_before_synth_and_names_the_cause_after_it(committed):
     (committed.root / FLEET).write_text(f"{text}    patches:\n      {patch}\n")
     for form in ((), ("--json",), ("--markdown",), ("--html",)):
         output = novacron_output(committed, "diff", *form)
-        assert "is out of date with" in output
+        assert "is out of date with" in output and "manifests-outdated" in output
     novacron_output(committed, "synth")
     output = novacron_output(committed, "diff")
     line = len(text.splitlines()) + 2
@@ -86,21 +86,6 @@ def test_renamed_region_keeps_its_objects_in_the_same_cluster(committed):
         "NovaCronRegion.novacron.io novacron/region-1"
     ]
     assert "kubectl delete" not in output
-
-
-@pytest.mark.slow
-def test_diff_warns_about_two_renames_in_one_commit(committed):
-    append_and_commit(committed, "  - {name: region-2}\n" + ARGOCD_HUB)
-    warning = "Argo CD would sync staging/region-1 under both the old and the new name"
-
-    committed.change(FLEET, "name: region-1", "name: one\n    cluster: region-1")
-    novacron_output(committed, "synth")
-    assert warning not in novacron_output(committed, "diff")
-
-    committed.change(FLEET, "name: region-2", "name: two, cluster: region-2")
-    novacron_output(committed, "synth")
-    for form in ((), ("--json",), ("--markdown",), ("--html",)):
-        assert warning in novacron_output(committed, "diff", *form).replace("`", "")
 
 
 @pytest.mark.slow

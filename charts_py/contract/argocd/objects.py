@@ -56,7 +56,7 @@ def is_hook(manifest: _Object) -> bool:
     annotations = mapping(manifest, "metadata", "annotations")
     if labels.HOOK in annotations:
         return not is_skipped(manifest)
-    return annotations.get(labels.HELM_HOOK, "crd-install") != "crd-install"
+    return labels.HELM_HOOK in annotations and text(annotations, labels.HELM_HOOK) != "crd-install"
 
 
 def sync_phases(manifest: _Object) -> list[str]:
@@ -78,12 +78,17 @@ def is_delete_hook(manifest: _Object) -> bool:
     )
 
 
-def is_recreated(manifest: _Object) -> bool:
-    """Return whether a sync deletes the object and creates it again.
+def is_recreated(live: _Object, desired: _Object) -> bool:
+    """Return whether a sync deletes the live object and creates it again.
 
+    Argo CD reads `Force` and `Replace` from both versions, and never recreates a CRD or Namespace for them.
     `Replace=true` alone runs `kubectl replace`, which cannot change immutable fields either.
     """
-    return is_hook(manifest) or {"Replace=true", "Force=true"} <= sync_options(manifest)
+    if is_hook(desired):
+        return bool(sync_phases(desired))
+    if is_skipped(desired) or is_crd(desired) or value_at(desired, "kind") == "Namespace":
+        return False
+    return {"Replace=true", "Force=true"} <= sync_options(live) | sync_options(desired)
 
 
 def is_never_pruned(manifest: _Object) -> bool:
@@ -97,7 +102,7 @@ def needs_confirmation(manifest: _Object) -> bool:
 
 
 def is_crd(manifest: _Object) -> bool:
-    return value_at(manifest, "kind") == "CustomResourceDefinition"
+    return text(manifest, "kind") == "CustomResourceDefinition"
 
 
 def is_untracked(manifest: _Object) -> bool:

@@ -5,11 +5,13 @@ Argo CD reads the options of the live object, so pass the version of the object 
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from charts_py.contract.argocd import objects
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import Manifest
+
+UNTRACKED: Final = "Argo CD does not track this CRD, so it does not prune it; delete it manually"
 
 
 class Outcome(NamedTuple):
@@ -24,15 +26,17 @@ class Outcome(NamedTuple):
 def after_removal(manifest: Manifest, application: ArgoApplication | None = None) -> Outcome:
     """Return what a sync does with an object that the Application's sources no longer contain.
 
-    An unknown Application is assumed to prune automatically.
+    An unknown Application is assumed to prune automatically, and to track CRDs.
     """
     if objects.is_hook(manifest):
         return Outcome(False, "Argo CD no longer runs this hook, and it does not prune hooks")
-    if objects.is_untracked(manifest):
-        return Outcome(False, "Argo CD does not track this CRD, so it does not prune it; delete it manually")
+    if application is not None and objects.is_untracked(manifest):
+        return Outcome(False, UNTRACKED)
     option = _option("Prune", manifest, application)
     if option == "false":
-        return Outcome(False, "Argo CD no longer syncs it, but it has Prune=false")
+        return Outcome(
+            False, "it has Prune=false, but a cluster that has not synced that option yet prunes it"
+        )
     if application is not None and not application.automates("prune"):
         name = application.description
         return Outcome(

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import cache, partial
 from typing import Final, NamedTuple
 
@@ -13,6 +14,7 @@ from charts_py.contract.data_holders import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (
+    ARGOCD,
     GENERATED,
     chart_directory,
     containing_layer_directory,
@@ -20,6 +22,8 @@ from charts_py.contract.repository import (
     moved_copy_path,
     path_in_region,
 )
+from charts_py.contract.risks import RiskRule
+from charts_py.generated_files.argocd_files import argocd_objects, is_rollout_file
 from charts_py.generated_files.destinations import (
     Destinations,
     TargetCluster,
@@ -28,14 +32,25 @@ from charts_py.generated_files.destinations import (
 )
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file, parse_objects
-from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Verdict
+from charts_py.output.file_names import identity_of_file
+from charts_py.output.write_plan import INDEX_NAME, is_generated
+from charts_py.review.fleet.known_risks import KnownRisks
+from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Risk, Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
-from charts_py.review.unified_diff import text_diff
+from charts_py.review.unified_diff import Line, text_diff
 
 _USER_COMPONENT: Final = "own"
 """The component that holds the manifests from `fleet/manifests/`."""
+_BOOKKEEPING_FILES: Final = (INDEX_NAME, "forgotten.txt")
+
+_COPY_DROPPED: Final = Risk(
+    RiskRule.RECORD_DROPPED,
+    "its copy in moved/ is dropped, so its previous Application prunes it in every region where the new one "
+    "has not synced it yet",
+    "make sure that both Applications have synced the move in every region",
+)
 
 
 def review_files(
@@ -55,18 +70,19 @@ def review_files(
 
 
 def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> list[OtherFile]:
-    """Return the changed files that no verdict covers: Jsonnet programs, indexes and formatting changes."""
+    """Return the changed files that no verdict covers, except the indexes that only NovaCron reads."""
     covered = {path for verdict in verdicts for path in verdict.files}
     others = []
     for file in files:
+        if file.path in covered or file.path.rpartition("/")[2] in _BOOKKEEPING_FILES:
+            continue
+        diff: tuple[Line, ...] = ()
         if file.path.endswith(".jsonnet") and not is_moved_copy(file.path):
             before, after = (
                 {"text": (side or b"").decode(errors="replace")} for side in (file.old, file.new)
             )
-            old, new = (str((side or {})["text"]) for side in redacted(before, after))
-            others.append(OtherFile(path=file.path, diff=text_diff(old, new)))
-        elif file.path not in covered:
-            others.append(OtherFile(path=file.path))
+            diff = text_diff(*(str((side or {})["text"]) for side in redacted(before, after)))
+        others.append(OtherFile(path=file.path, diff=diff))
     return others
 
 
@@ -75,10 +91,11 @@ class _ObjectInFile(NamedTuple):
 
     path: str
     manifest: Manifest
+    is_generated: bool = True
 
 
 _ObjectKey = tuple[TargetCluster | str, ObjectId]
-"""An object in its cluster. The objects of the hub are identified by their file instead of a cluster."""
+"""An object in its cluster. In place of a cluster, the hub has `ARGOCD`, and a hand-written file its path."""
 
 
 def _object_reviews(
@@ -87,8 +104,12 @@ def _object_reviews(
     """Yield each changed object with its file and its `VersionPair.fingerprint`."""
     files = list(files)
     moved_copies = {file.path for file in files if file.new is not None and is_moved_copy(file.path)}
-    files = [file for file in files if is_manifest_file(file.path)]
+    known_risks = KnownRisks(files, lookup, destinations)
     old, new = _index_objects(files, destinations)
+    unguarded = dict(_unguarded_objects(files, lookup, destinations))
+    for key, entry in unguarded.items():
+        if key not in old and key not in new:
+            old[key] = new[key] = entry
     old_layers = {containing_layer_directory(entry.path) for entry in old.values()}
     edited = {file.path for file in files if file.old != file.new}
     pairs = VersionPairs()
@@ -106,8 +127,14 @@ def _object_reviews(
             region_objects=region_objects(_cluster(path)),
             exists_in_other_region=partial(_exists_in_other_region, lookup, path, edited),
         )
+        risks = known_risks.of(review, path)
+        if after is not None and object_key in unguarded:
+            risks += (_COPY_DROPPED,)
+        if risks:
+            review = replace(review, known_risks=risks)
         if (
             not review.updated
+            or review.known_risks
             or review.changes
             or review.layers
             or review.new_application
@@ -122,23 +149,50 @@ def _index_objects(
     old: dict[_ObjectKey, _ObjectInFile] = {}
     new: dict[_ObjectKey, _ObjectInFile] = {}
     for file in files:
-        after = parse_objects(file.new)
+        if not (is_manifest_file(file.path) or is_rollout_file(file.path)):
+            continue
+        in_argocd = file.path.startswith(f"{ARGOCD}/")
+        parse = partial(argocd_objects, file.path) if in_argocd else parse_objects
+        is_ours = not in_argocd or is_generated(file.old or file.new)
+        after = parse(file.new)
         if after is None:
             raise UserError(
                 f"{file.path}: not a valid manifest file, possibly because of a merge conflict; "
                 "run novacron synth to regenerate it, or delete it if NovaCron did not generate it"
             )
-        before = parse_objects(file.old) or {}  # an unreadable file never reached a cluster
+        before = parse(file.old) or {}  # an unreadable file never reached a cluster
         directory = containing_layer_directory(file.path) or layer_of_regional_argocd(file.path)
-        old_target = destinations.old(directory) if directory else file.path
-        new_target = destinations.new(directory) if directory else file.path
+        # A generated Application keeps its identity if it moves from an ApplicationSet to a rollout.
+        hub = ARGOCD if in_argocd and is_ours else file.path
+        old_target = destinations.old(directory) if directory else hub
+        new_target = destinations.new(directory) if directory else hub
         if layer_of_regional_argocd(file.path):
             new_target = new_target or old_target  # a region without the runtime can lose its `core` layer
         for index, manifests, target in ((old, before, old_target), (new, after, new_target)):
             if target is not None:
                 for identity, manifest in manifests.items():
-                    index[target, identity] = _ObjectInFile(file.path, _without_application_name(manifest))
+                    index[target, identity] = _ObjectInFile(
+                        file.path, _without_application_name(manifest), is_ours
+                    )
     return old, new
+
+
+def _unguarded_objects(
+    files: Sequence[ChangedFile], lookup: ManifestLookup, destinations: Destinations
+) -> Iterator[tuple[_ObjectKey, _ObjectInFile]]:
+    """Yield each moved object that loses the copy that keeps its previous Application from pruning it."""
+    dropped = [file.path for file in files if file.new is None and is_moved_copy(file.path)]
+    directory_of = destinations.after.deployed.directory_of
+    kept = {(directory_of(file.path), identity_of_file(file.path)) for file in files if dropped and file.new}
+    for path in dropped:
+        identity, target = identity_of_file(path), destinations.new(containing_layer_directory(path) or "")
+        if identity is None or target is None or directory_of(path) is None:
+            continue
+        if (directory_of(path), identity) in kept:
+            continue
+        for manifest in lookup.of_kind(_cluster(path), identity.kind):
+            if ObjectId.of(manifest) == identity:
+                yield (target, identity), _ObjectInFile(path, manifest)
 
 
 def _without_application_name(manifest: Manifest) -> Manifest:
@@ -206,9 +260,10 @@ def _locate(
         unprunable=new is None
         and synced_directory is not None
         and (argo.is_untracked(entry.manifest) or not destinations.after.can_prune(entry.path, identity)),
-        built_in=directory is None
+        built_in=(directory is None and entry.is_generated)
         or (
-            _layer(directory) in names.PARTS
+            directory is not None
+            and _layer(directory) in names.PARTS
             and not is_user_manifest(entry.path)
             and chart_directory(entry.path) is None
         ),

@@ -51,11 +51,10 @@ def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
         return []  # New objects never get a warning here.
     # Imported here, because most runs change none of these kinds.
     from charts_py.review.fleet.files import review_files
-    from charts_py.review.model import Effect
     from charts_py.review.report import formats
 
     verdicts = review_files(files, working_tree(root), destinations)
-    return formats.warning_lines([verdict for verdict in verdicts if verdict.effect is not Effect.CREATED])
+    return formats.warning_lines([verdict for verdict in verdicts if verdict.old is not None])
 
 
 def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:

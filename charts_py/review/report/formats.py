@@ -112,8 +112,10 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
         "object": str(verdict.object),
         "clusters": list(verdict.clusters),
         "places": list(verdict.argocd_clusters),
+        "argocd_clusters": list(verdict.argocd_clusters),
         "moves": verdict.moves,
         "effect": verdict.effect.value,
+        "detail": verdict.detail,
         "words": verdict.detail,
         "changes": [
             {"path": each.path, "old": each.old, "new": each.new, "op": each.op, "pointer": each.pointer}

@@ -71,10 +71,8 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED_BYTES - _size(url)
     names = _NameFormatter(full=full, all_regions=grouping.regions(report.verdicts))
     head = [HEADING]
-    if report.warning:
-        head.append(f"> [!WARNING]\n> {_format_warning(report.warning)}")
     head.append(f"**{totals(report)[:1].upper()}{totals(report)[1:]}.**")
-    head += [f"{_risk_label(risk)}: {_risk_text(risk)}" for risk in report.risks]
+    head += [f"{_risk_label(risk)}: {_with_commands(_risk_text(risk))}" for risk in report.risks]
     if report.not_evaluated:
         head.append(_not_evaluated_section(report, names, space // 4))
     if report.notes:
@@ -87,7 +85,7 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     changes, omitted = _changes_section(report, names, space - _size(effects, images))
     full_report = f"the [full report]({url})" if url else "the output of `novacron diff --full`"
     if omitted:
-        footer = f"The diffs of {omitted} do not fit in GitHub's size limit. See {full_report}."
+        footer = f"The diffs of {omitted} do not fit in the size limit of a comment. See {full_report}."
     else:
         is_shortened = _IN_FULL_REPORT in changes or re.search(
             r"(`|</code>) and \d+ more", effects + risks + images + changes
@@ -100,8 +98,8 @@ def _size(*blocks: str) -> int:
     return sum(len(block.encode()) + 2 for block in blocks)
 
 
-def _format_warning(text: str) -> str:
-    return re.sub(r"novacron synth( --check)?", r"`\g<0>`", prose(text).replace("`--check`", "--check")) + "."
+def _with_commands(text: str) -> str:
+    return re.sub(r"[Nn](ovacron synth( --check)?)", r"`n\1`", text.replace("`--check`", "--check"))
 
 
 def _sentence(text: str) -> str:

@@ -6,19 +6,21 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, named_entries, sequence, value_at
+from charts_py.contract.accessors import mapping, mappings, named_entries, sequence, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.images import find_images
 from charts_py.review.model import REDIS, ObjectReview, Risk, kind_of
 
+_STATEFUL_SET: Final = "StatefulSet.apps"
 _RECLAIM: Final = {
     "StorageClass.storage.k8s.io": (("reclaimPolicy",), "Delete"),
     "VolumeSnapshotClass.snapshot.storage.k8s.io": (("deletionPolicy",), "Delete"),
     "PersistentVolume": (("spec.persistentVolumeReclaimPolicy",), "Retain"),
-    "StatefulSet.apps": (
+    _STATEFUL_SET: (
         tuple(f"spec.persistentVolumeClaimRetentionPolicy.{when}" for when in ("whenDeleted", "whenScaled")),
         "Retain",
     ),
@@ -90,6 +92,40 @@ def _mounted_claims(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
     volumes = (fields for fields in configuration.values() if "persistentVolumeClaim" in fields)
     claims = (value_at(volume, "persistentVolumeClaim", "claimName") for volume in volumes)
     return set(map(str, filter(None, claims)))
+
+
+def new_claims(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Yield a risk if a StatefulSet, or its successor under another name or namespace, gets other PVCs."""
+    if not review.is_a(_STATEFUL_SET):
+        return
+    claims = _claim_templates(review.new)
+    predecessors = []
+    if review.updated and argo.is_recreated(review.old, review.new):
+        predecessors = [review] if _claim_templates(review.old) - claims else []
+    elif review.old is None:
+        removed = (other for other in cluster.changed(_STATEFUL_SET) if other.new is None)
+        predecessors = [
+            other for other in removed if _claim_templates(other.old) and _succeeds(review, other)
+        ]
+    for predecessor in predecessors:
+        yield Risk(
+            RiskRule.VOLUME_REPLACED,
+            f"it starts with empty volumes, and the data stays in the PVCs of {predecessor.object}",
+            "keep the namespace and the names of the StatefulSet and its claim templates, or copy the data",
+        )
+
+
+def _claim_templates(stateful_set: Manifest | None) -> set[str]:
+    return {
+        text(claim, "metadata", "name") for claim in mappings(stateful_set, "spec", "volumeClaimTemplates")
+    }
+
+
+def _succeeds(added: ObjectReview, removed: ObjectReview) -> bool:
+    """Return whether two workloads have the same name or run the same program."""
+    old, new = find_images(removed.configurations[0]), find_images(added.configurations[1])
+    programs = {image.name for image in old.values()} & {image.name for image in new.values()}
+    return added.object.name == removed.object.name or bool(programs)
 
 
 def crds(review: ObjectReview) -> Iterator[Risk]:

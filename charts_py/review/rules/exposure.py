@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, string_set, value_at
+from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
@@ -44,7 +44,10 @@ _INTERNAL_VALUES: Final = {
 _PUBLIC_VALUE: Final = "internet-facing"
 """AWS creates an internal load balancer without this value. Other providers default to a public one."""
 _CLASS_KEYS: Final = ("ingressClassName", "className", "gatewayClassName", "kubernetes.io/ingress.class")
-_INTERNAL_CLASS: Final = re.compile(r"internal|private|rilb")
+_INTERNAL_CLASS: Final = re.compile(r"internal|private|rilb|^tailscale$")
+_INTERNAL_GATEWAY: Final = re.compile(r"(^|[-.])(internal|private)($|[-.])")
+_FUNNEL: Final = "tailscale.com/funnel"
+"""With this annotation, Tailscale also serves an Ingress to the internet."""
 _SOURCE_RANGE_KEYS: Final = (
     "loadBalancerSourceRanges",
     f"{_BETA}/load-balancer-source-ranges",
@@ -54,7 +57,17 @@ _SOURCE_RANGE_KEYS: Final = (
     "nginx.ingress.kubernetes.io/whitelist-source-range",
 )
 _RELEVANT_KEYS: Final = frozenset(
-    {"type", "serviceType", "enabled", "externalIPs", *_INTERNAL_VALUES, *_CLASS_KEYS, *_SOURCE_RANGE_KEYS}
+    {
+        "type",
+        "serviceType",
+        "enabled",
+        "externalIPs",
+        "parentRefs",
+        _FUNNEL,
+        *_INTERNAL_VALUES,
+        *_CLASS_KEYS,
+        *_SOURCE_RANGE_KEYS,
+    }
 )
 _ENTRY_POINT_PARTS: Final = re.compile(r"((^|\.)(metadata|spec|service|annotations|serviceAnnotations))+$")
 """Matches the end of a path below an entry point, so that `service.annotations` belongs with `service`."""
@@ -74,6 +87,8 @@ class _EntryPoint:
     is_internal: bool | None = None
     """None if the provider's default applies."""
     has_internal_class: bool = False
+    """Whether its ingress class, its gateway class or all of its Gateways are internal."""
+    has_funnel: bool = False
     source_ranges: set[str] = field(default_factory=set)
     external_ips: set[str] = field(default_factory=set)
 
@@ -89,7 +104,9 @@ class _EntryPoint:
 
     @property
     def is_private(self) -> bool:
-        return bool(self.is_internal) or self.has_internal_class or self.is_restricted
+        return (
+            bool(self.is_internal) or (self.has_internal_class and not self.has_funnel) or self.is_restricted
+        )
 
 
 def entry_points(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
@@ -168,8 +185,11 @@ def _lifted_restrictions(old: _EntryPoint, new: _EntryPoint, where: str) -> Iter
         consequence = f"the internal load balancer{where} becomes internet-facing"
         yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "set the annotation that makes it internal")
     if old.has_internal_class and not new.has_internal_class:
-        consequence = f"it leaves an internal ingress or gateway class{where}"
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "make sure that the new class is internal too")
+        consequence = f"it leaves an internal ingress class, gateway class or Gateway{where}"
+        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "make sure that the new one is internal too")
+    if new.has_funnel and not old.has_funnel:
+        consequence = f"Tailscale Funnel serves it to the internet{where}"
+        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, f"remove the annotation {_FUNNEL}")
     if not old.is_restricted:
         return
     if not new.is_restricted:
@@ -215,6 +235,10 @@ def _read(fields: Mapping[str, Any], point: _EntryPoint) -> None:
             break
     if any(_INTERNAL_CLASS.search(str(fields.get(key))) for key in _CLASS_KEYS):
         point.has_internal_class = True
+    if parents := mappings(fields, "parentRefs"):
+        point.has_internal_class = all(_INTERNAL_GATEWAY.search(text(parent, "name")) for parent in parents)
+    if str(fields.get(_FUNNEL)).lower() == "true":
+        point.has_funnel = True
     for key in _SOURCE_RANGE_KEYS:
         ranges = fields.get(key)
         entries = ranges if isinstance(ranges, list) else str(ranges or "").split(",")

@@ -22,3 +22,23 @@ def external_dns(name, owner, cluster="eu"):
 )
 def test_new_owner_id_in_the_same_cluster_is_a_risk(after, is_reported):
     assert ("warning dns-owner-changed" in ratings([external_dns("old", "old-id")], [after])) == is_reported
+
+
+def route(*gateways):
+    spec = {"parentRefs": [{"name": name} for name in gateways], "hostnames": ["shop.example.com"]}
+    return manifest("HTTPRoute.gateway.networking.k8s.io", "web", {"spec": spec})
+
+
+def test_route_is_a_danger_unless_all_of_its_gateways_are_internal():
+    assert ratings([], [route("edge-internal-lan")]) == {"warning service-exposed"}
+    assert ratings([], [route("edge-internal-lan", "edge")]) == {"danger service-exposed"}
+    assert ratings([route("internal")], [route("internal", "edge")]) == {"danger service-open-to-all"}
+
+
+def test_tailscale_ingress_is_a_danger_only_with_funnel():
+    spec = "spec: {ingressClassName: tailscale, defaultBackend: {service: {name: web}}}"
+    private = manifest("Ingress.networking.k8s.io", "web", spec)
+    public = manifest("Ingress.networking.k8s.io", "web", spec, annotations={"tailscale.com/funnel": "true"})
+    assert ratings([], [private]) == {"warning service-exposed"}
+    assert ratings([], [public]) == {"danger service-exposed"}
+    assert ratings([private], [public]) == {"danger service-open-to-all"}

@@ -101,3 +101,10 @@ def test_rule_for_a_source_namespace_matters_only_while_that_namespace_has_pods(
     before = [DATABASE, deny, allow, CLIENT]
     assert ratings(before, [DATABASE, deny, CLIENT]) == {"warning traffic-denied"}
     assert not ratings(before, [DATABASE, deny], allow["kind"])
+
+
+def test_policy_for_pods_of_an_operator_is_not_covered_by_a_policy_for_other_pods(allow):
+    other = {**allow, "metadata": {**allow["metadata"], "name": "other"}}
+    selector_field = "podSelector" if allow["kind"] == "NetworkPolicy" else "selector"
+    other["spec"] = {**allow["spec"], selector_field: {"matchLabels": {"app": "database", "tier": "cache"}}}
+    assert "danger policy-removed" in ratings([allow, other], [other])

@@ -8,11 +8,12 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.data_holders import holds_data
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.model import (
-    APPLICATIONS,
     CRD,
     REDIS,
     WORKLOADS,
@@ -22,13 +23,15 @@ from charts_py.review.model import (
 )
 
 _KEEP_DATA_ADVICE: Final = (
-    "back up the data first, or keep the object by merging the sync option Prune=false before you remove it"
+    "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
+    "cluster sync that before you remove it"
 )
 _DATA: Final = Risk(RiskRule.DATA_DELETED, "its volumes are deleted with it", _KEEP_DATA_ADVICE)
 _BACKUPS: Final = Risk(
     RiskRule.BACKUPS_END,
     "it no longer creates or stores backups",
-    "make sure that another object covers the same data; novacron restore plan finds existing Velero backups",
+    "make sure that another object covers the same data",
+    fleet_advice="; novacron restore plan finds existing Velero backups",
 )
 _WORKLOAD: Final = Risk(RiskRule.WORKLOAD_REMOVED, "its pods stop", "make sure that nothing depends on them")
 _ROUTE: Final = Risk(RiskRule.ROUTE_REMOVED, "clients that use it lose their route", "move the clients first")
@@ -142,15 +145,6 @@ def removed(review: ObjectReview) -> Iterator[Risk]:
         and value_at(review.old, "spec", "databaseRoleReclaimPolicy") != "delete"
     ):
         yield _ROLE_KEPT
-    if _deletion_cascades(review):
-        yield Risk(
-            RiskRule.DATA_DELETED,
-            "Argo CD deletes everything that it deployed, including PVCs",
-            "to keep them, first remove the resources finalizer or set preserveResourcesOnDeletion",
-        )
-    elif _orphans_its_objects(review):
-        consequence = "the objects that it deployed keep running, and receive no updates"
-        yield Risk(RiskRule.LEFT_RUNNING, consequence, "delete them manually when you no longer need them")
     if (
         review.is_a("PeerAuthentication.security.istio.io")
         and value_at(review.old, "spec", "mtls", "mode") == "STRICT"
@@ -167,10 +161,24 @@ def emptied(review: ObjectReview) -> Iterator[Risk]:
         yield Risk(RiskRule.WORKLOAD_REMOVED, consequence, "make sure that nothing else uses the add-on")
 
 
+def namespace_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    if not review.is_a("Namespace"):
+        return
+    remaining = map(ObjectId.of, cluster.all_remaining())
+    contents = sorted(str(identity) for identity in remaining if identity.namespace == review.object.name)
+    if contents:
+        consequence = f"objects that are still in Git are deleted with it: {join_truncated(contents, 5)}"
+        yield Risk(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
+
+
 def recreated(review: ObjectReview) -> Iterator[Risk]:
-    if review.updated and argo.is_recreated(review.new) and _data_loss(review):
+    if review.updated and argo.is_recreated(review.old, review.new) and _data_loss(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
-        yield Risk(RiskRule.DATA_DELETED, consequence, "remove the hook annotation or Force=true")
+        fix = "remove the hook annotation or Force=true, from Git and with kubectl from the live object"
+        yield Risk(RiskRule.DATA_DELETED, consequence, fix)
+    elif argo.is_recreated(None, review.new) and holds_data(review.new or {}):
+        consequence = "every later sync of its Application deletes and recreates it, with its data"
+        yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
 
 
 def application_changed(review: ObjectReview) -> Iterator[Risk]:
@@ -180,7 +188,7 @@ def application_changed(review: ObjectReview) -> Iterator[Risk]:
             RiskRule.APPLICATION_CHANGED,
             f"it moves from the {old} Application to the {new} Application, "
             f"and {old} prunes it if it syncs first",
-            "merge the sync option Prune=false before you move the object",
+            "set the sync option Prune=false, and let every cluster sync that before you move the object",
             reduced_severity=None if _data_loss(review) else Severity.WARNING,
         )
 
@@ -195,19 +203,3 @@ def _data_loss(review: ObjectReview) -> Risk | None:
     if storage.get("keepAfterDelete") and storage.get("volumeClaimTemplate"):
         return None
     return replace(_DATA, consequence="all of its keys are deleted with it")
-
-
-def _orphans_its_objects(review: ObjectReview) -> bool:
-    """Return whether a deleted Application leaves objects behind that have no verdicts of their own."""
-    deploys_chart = any("chart" in fields for fields in review.configurations[0].values())
-    return review.is_a(*APPLICATIONS) and (deploys_chart or not review.built_in)
-
-
-def _deletion_cascades(review: ObjectReview) -> bool:
-    if review.built_in:
-        return False  # a rollout cascades only to the regions' Applications, which have no finalizer
-    if review.is_a("Application.argoproj.io"):
-        return ArgoApplication(manifest=review.old or {}).cascades
-    if review.is_a("ApplicationSet.argoproj.io"):
-        return not value_at(review.old, "spec", "syncPolicy", "preserveResourcesOnDeletion")
-    return False

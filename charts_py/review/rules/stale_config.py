@@ -17,10 +17,8 @@ from charts_py.validation.checks.pods import PodTemplate, pod_template
 _NEW_PODS: Final = (Effect.CREATED, Effect.RECREATED, Effect.RESTARTED)
 _ALL_KEYS: Final = ""
 _MAX_LISTED: Final = 10
-_FIX: Final = (
-    "restart them after the sync with kubectl rollout restart, "
-    f"or give each workload the annotation {labels.RESTART_ON_CONFIG_CHANGE}=true"
-)
+_FIX: Final = "restart them after the sync with kubectl rollout restart"
+_FLEET_ADVICE: Final = f", or give each workload the annotation {labels.RESTART_ON_CONFIG_CHANGE}=true"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,15 +43,20 @@ def consumers(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
         if use.key == _ALL_KEYS or keys & {use.key, _ALL_KEYS}:
             (updated if use.is_updated else frozen).add(use.workload)
     if frozen:
-        yield Risk(
-            RiskRule.OLD_CONFIG_IN_USE, f"the running pods of {_names(frozen)} keep the old value", _FIX
-        )
+        consequence = f"the running pods of {_names(frozen)} keep the old value"
+        yield Risk(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, fleet_advice=_FLEET_ADVICE)
     if updated - frozen and not review.built_in:  # NovaCron's own programs reload their files
         consequence = (
             f"the running pods of {_names(updated - frozen)} get the new files, "
             "but keep the old value unless they reload them"
         )
-        yield Risk(RiskRule.OLD_CONFIG_IN_USE, consequence, _FIX, reduced_severity=Severity.NOTICE)
+        yield Risk(
+            RiskRule.OLD_CONFIG_IN_USE,
+            consequence,
+            _FIX,
+            reduced_severity=Severity.NOTICE,
+            fleet_advice=_FLEET_ADVICE,
+        )
 
 
 def _names(workloads: set[ObjectId]) -> str:

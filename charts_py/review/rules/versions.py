@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.images import Image, image_changes
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
+from charts_py.review.pod_index import POD_KINDS
 
 
 def images(review: ObjectReview) -> Iterator[Risk]:
@@ -14,6 +16,32 @@ def images(review: ObjectReview) -> Iterator[Risk]:
         if old is not None and new is not None:
             yield from _origin_risks(old, new)
             yield from _version_risks(review, old, new)
+
+
+def lost_tags(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Yield a risk for an untagged image that had a tag in this object, or in one that the change removes."""
+    if not review.is_a(*POD_KINDS):
+        return  # In Helm values and custom resources, an omitted tag selects a default version.
+    for old, new in image_changes(*review.changed_configurations):
+        if new is None or new.tag or new.digest:
+            continue
+        previous = old or cluster.index(_removed_images).get(new.name)
+        if previous is not None and (previous.digest or previous.tag not in ("", "latest")):
+            yield Risk(
+                RiskRule.IMAGE_TAG_LOST,
+                f"{new.name} has no tag, so pods run latest instead of {previous.revision}",
+                "set the tag",
+                fleet_advice="; an entry in fleet/images/ applies only to its own namespace and workload",
+            )
+
+
+def _removed_images(cluster: ClusterChange) -> dict[str, Image]:
+    images = {}
+    for review in cluster.changed(*POD_KINDS):
+        for old, new in image_changes(*review.changed_configurations):
+            if old is not None and new is None and (old.tag or old.digest):
+                images[old.name] = old
+    return images
 
 
 def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
@@ -25,7 +53,8 @@ def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
         yield Risk(
             RiskRule.IMAGE_UNPINNED,
             consequence,
-            "pin the digest; novacron release does so for NovaCron's images",
+            "pin the digest",
+            fleet_advice="; novacron release does so for NovaCron's images",
         )
     if old.tag != new.tag and old.digest == new.digest != "":
         consequence = (

@@ -1,0 +1,80 @@
+"""Build the report of `novacron diff` for a fleet repository."""
+
+from __future__ import annotations
+
+import datetime
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from charts_py.contract.repository import APP
+from charts_py.contract.risks import RiskRule
+from charts_py.generated_files.git_tree import GitComparison, working_tree
+from charts_py.inputs.git import file_at, read_file, resolve_base
+from charts_py.review.model import NotEvaluated, Report, Risk
+
+_CHECK_FAILED: Final = Risk(
+    RiskRule.MANIFESTS_OUTDATED,
+    "novacron synth --check failed, so this diff may not reflect your edits",
+    "run novacron synth and commit the result; if the sources have errors, that command lists them",
+)
+# Reviewers run the diff on other people's branches, so it must never execute the app.
+_APP_NOT_RUN: Final = NotEvaluated(
+    file=APP,
+    reason="generated/ may be out of date, because novacron diff never runs the app",
+    remedy="if you trust this branch, run novacron synth --check, and then pass --synth-check success",
+)
+
+
+def build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -> Report:
+    base = resolve_base(root, base_ref)
+    comparison = GitComparison(root, base)
+    # Import these while Git runs: loading them takes about as long as the comparison.
+    from charts_py.causes.verdicts import Sources
+    from charts_py.commands.diff_waivers import apply_waivers
+    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+    from charts_py.review.fleet.files import other_files, review_files
+    from charts_py.review.fleet.unchanged_images import unchanged_image_notes
+    from charts_py.review.fleet.unread_files import unread_files
+
+    files = comparison.files()
+    destinations = read_destinations(
+        root,
+        files,
+        lambda name: file_at(root, base, f"fleet/{name}"),
+        lambda name: read_file(root / "fleet" / name),
+    )
+    tree = working_tree(root)
+    verdicts = review_files(with_moved_files(root, files, destinations), tree, destinations)
+    sources = Sources(root, base, comparison.paths)
+    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
+    not_evaluated = list(unread_files(files, destinations))
+    risks = []
+    if synth_check == "failure":
+        risks.append(_CHECK_FAILED)
+    elif synth_check is None and comparison.paths and os.path.lexists(root / APP):
+        not_evaluated.append(_APP_NOT_RUN)
+    elif synth_check is None:
+        risks += _outdated_risks(root, comparison.paths, regenerated=bool(files))
+    today = datetime.datetime.now(tz=datetime.UTC).date()
+    return Report(
+        verdicts=apply_waivers(sources.with_causes(verdicts), waivers, today),
+        other_files=other_files(files, verdicts),
+        not_evaluated=not_evaluated,
+        risks=risks,
+        base=base,
+        notes=unchanged_image_notes(verdicts, tree),
+    )
+
+
+def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:
+    """Return a risk if the generated manifests do not match the fleet files."""
+    from charts_py.synth.cache import is_up_to_date
+    from charts_py.synth.outdated import outdated_warning
+
+    # If no generated file differs, someone may have restored them since the last run of synth.
+    if not any(path.startswith("fleet/") for path in paths) or (regenerated and is_up_to_date(root)):
+        return []
+    consequence, _, fix = outdated_warning(root).partition("; ")
+    return [Risk(RiskRule.MANIFESTS_OUTDATED, consequence, fix)] if consequence else []

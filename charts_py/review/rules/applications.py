@@ -1,0 +1,124 @@
+"""Risks of deleting an Application, and of changing what an AppProject allows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from charts_py.contract import labels
+from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd import pruning
+from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.risks import RiskRule, Severity
+from charts_py.resources.argocd.projects import Grants
+from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.model import APPLICATION, PROJECT, ObjectReview, Risk
+
+_MAX_LISTED: Final = 5
+_RECORD_ADVICE: Final = (
+    "make sure that every region has synced the removal; novacron leftovers checks a cluster"
+)
+
+
+def emptied_risks(review: ObjectReview) -> tuple[Risk, ...]:
+    """Return the risks of removing an object from an Application that keeps no objects except hooks."""
+    if review.unprunable or not pruning.after_removal(review.old or {}).deleted:
+        return ()
+    consequence = "its Application has no objects left, and Argo CD prunes them all"
+    fix = "make sure that you mean to remove all of them, and that no condition or path is mistyped"
+    return (Risk(RiskRule.APPLICATION_EMPTIED, consequence, fix),)
+
+
+def delete_hook_risks(objects: Iterable[Manifest]) -> tuple[Risk, ...]:
+    """Return the risks of deleting an Application whose sources contain these objects."""
+    hooks = sorted({str(ObjectId.of(manifest)) for manifest in objects if argo.is_delete_hook(manifest)})
+    if not hooks:
+        return ()
+    consequence = (
+        f"deleting the Application runs its delete hooks, even beside workloads that stay: "
+        f"{join_truncated(hooks, _MAX_LISTED)}"
+    )
+    fix = "remove the hooks, and let every cluster sync that change before you delete the Application"
+    return (Risk(RiskRule.DELETE_HOOK_RUNS, consequence, fix),)
+
+
+def deleted(review: ObjectReview) -> Iterator[Risk]:
+    if not review.is_a(APPLICATION, "ApplicationSet.argoproj.io") or review.old is None:
+        return
+    application = ArgoApplication(manifest=review.old)
+    if review.is_a(APPLICATION):
+        # A rollout cascades only to the regions' Applications, which have their own verdicts.
+        is_rollout = review.built_in and labels.REGION not in mapping(review.old, "metadata", "labels")
+        cascades = application.cascades and not is_rollout
+    else:
+        preserves = value_at(review.old, "spec", "syncPolicy", "preserveResourcesOnDeletion")
+        cascades = not preserves and not review.built_in
+    deploys_chart = any("chart" in fields for fields in review.configurations[0].values())
+    if cascades:
+        yield Risk(
+            RiskRule.DATA_DELETED,
+            "its resources finalizer makes Argo CD delete everything that it deployed, including PVCs",
+            "to keep them, remove the finalizer or set preserveResourcesOnDeletion, and let that sync first",
+        )
+    elif deploys_chart or not review.built_in:  # The objects of the others have their own verdicts.
+        consequence = "the objects that it deployed keep running, and receive no updates"
+        yield Risk(RiskRule.LEFT_RUNNING, consequence, "delete them manually when you no longer need them")
+    elif application.automates("allowEmpty"):
+        consequence = "the objects that this emptied Application has not pruned yet stay in the cluster"
+        yield Risk(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, reduced_severity=Severity.WARNING)
+
+
+def dropped_handover(review: ObjectReview) -> Iterator[Risk]:
+    if review.is_a(APPLICATION) and review.updated:
+        old, new = (argo.annotation_values(side, labels.HANDOVER) for side in (review.old, review.new))
+        if old - new:
+            consequence = (
+                "its previous owner can delete it or revert its objects where the handover is incomplete"
+            )
+            fix = "make sure that its rollout has reached every region"
+            yield Risk(RiskRule.RECORD_DROPPED, consequence, fix, reduced_severity=Severity.WARNING)
+
+
+def narrowed_project(review: ObjectReview) -> Iterator[Risk]:
+    if not (review.is_a(PROJECT) and review.built_in and review.updated):
+        return
+    old, new = _grants(review.old), _grants(review.new)
+    clusters = {cluster for cluster, _ in new.namespaces}
+    lost = {kind for _, kind in old.kinds - new.kinds}
+    lost |= {f"{kind} {name}" for _, kind, name in old.cluster_objects - new.cluster_objects}
+    lost |= {f"the namespace {name}" for _, name in old.within(clusters).namespaces - new.namespaces}
+    if lost:
+        listed = join_truncated(sorted(lost), _MAX_LISTED)
+        consequence = (
+            f"the project stops allowing {listed}, so Argo CD can no longer prune what is left there"
+        )
+        yield Risk(RiskRule.RECORD_DROPPED, consequence, _RECORD_ADVICE, reduced_severity=Severity.WARNING)
+
+
+def widened_project(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Compare a hand-written AppProject with the others. `review/fleet/` compares the generated ones."""
+    if review.is_a(PROJECT) and not review.built_in:
+        projects = {ObjectId.of(project).name: _grants(project) for project in cluster.remaining(PROJECT)}
+        projects |= {other.object.name: _grants(other.old) for other in cluster.changed(PROJECT)}
+        yield from entered_namespaces(review, projects)
+
+
+def entered_namespaces(review: ObjectReview, projects: Mapping[str, Grants]) -> Iterator[Risk]:
+    """Yield a risk for each namespace that an AppProject gains, and that one of `projects` already had."""
+    known = {namespace for _, namespace in _grants(review.old).namespaces}
+    gained = {pair for pair in _grants(review.new).namespaces if pair[1] not in known}
+    for name, grants in sorted(projects.items()):
+        for namespace in sorted({namespace for _, namespace in gained & grants.namespaces}):
+            yield Risk(
+                RiskRule.MORE_RIGHTS,
+                f"it gains the namespace {namespace} of the project {name}, so its pods can read the Secrets "
+                "there",
+                "use a namespace of this team, or make sure that the other team agrees",
+            )
+
+
+def _grants(project: Manifest | None) -> Grants:
+    return Grants.of_project(mapping(project, "spec"))

@@ -1,0 +1,135 @@
+"""The gate sees what happens to a fleet's Applications, projects and removal records."""
+
+import pytest
+
+from charts_py.contract import labels
+from tests.fakes.reviewed_change import manifest, workload
+from tests.in_process_cli import novacron_output
+from tests.repository import git
+from tests.review.small_fleet import FLEET, WEST, SmallFleet, risks
+
+pytestmark = pytest.mark.slow
+
+ROLLOUT = "argocd/rollouts/lab/app/shop/applications.jsonnet"
+SETTINGS, PRICES = manifest("ConfigMap", "settings"), manifest("ConfigMap", "prices")
+LEDGER = manifest("ConfigMap", "ledger", namespace="payments")
+UNINSTALL = workload(
+    "uninstall",
+    "{restartPolicy: Never, containers: [{name: main, image: 'registry.example.com/wipe:1'}]}",
+    kind="Job.batch",
+    annotations={labels.HOOK: "PreDelete"},
+)
+
+
+@pytest.fixture(scope="module")
+def committed(tmp_path_factory):
+    root = tmp_path_factory.mktemp("fleet")
+    fleet = SmallFleet.create(root, shop=[SETTINGS, PRICES, UNINSTALL], payments=[LEDGER])
+    git(root, "tag", "start")
+    return fleet
+
+
+@pytest.fixture
+def fleet(committed):
+    git(committed.root, "reset", "-q", "--hard", "start")
+    git(committed.root, "clean", "-qfd")
+    return committed
+
+
+def test_new_order_of_regions_patches_their_applications(fleet):
+    fleet.change(FLEET, WEST, "")
+    fleet.change(FLEET, "regions:\n", f"regions:\n{WEST}")
+    fleet.set_objects()
+    report = fleet.report(code=0)
+    verdict = next(each for each in report["verdicts"] if each["object"].endswith("lab-west-app-shop"))
+    assert [(change["old"], change["new"]) for change in verdict["changes"]] == [("1", "0")]
+    assert (verdict["detail"], verdict["argocd_clusters"]) == (verdict["words"], verdict["places"])
+    assert report["other_files"] == []
+
+
+def test_removed_region_runs_the_delete_hook_of_its_application(fleet):
+    fleet.change(FLEET, WEST, "")
+    git(fleet.root, "rm", "-rq", "generated/lab/west")
+    fleet.set_objects()
+    report = fleet.report(code=1)
+    dangerous = [each["object"] for each in report["verdicts"] if each["risks"]]
+    assert dangerous == ["Application.argoproj.io argocd/novacron-lab-west-app-shop"]
+    assert risks(report) == {"danger delete-hook-runs Application"}
+
+
+def test_application_that_keeps_only_a_hook_is_emptied(fleet):
+    fleet.set_objects(shop=[SETTINGS, UNINSTALL])
+    assert fleet.report(code=0)["other_files"] == []
+    fleet.set_objects(shop=[UNINSTALL])
+    assert risks(fleet.report(code=1)) == {"danger application-emptied ConfigMap"}
+
+
+def test_team_that_enters_the_namespace_of_another_team_gains_rights(fleet):
+    fleet.set_objects(shop=[SETTINGS, PRICES, UNINSTALL, manifest("ConfigMap", "spy", namespace="payments")])
+    report = fleet.report(code=1)
+    assert risks(report) == {"danger more-rights AppProject"}
+    assert not any("remain there" in verdict["detail"] for verdict in report["verdicts"])
+
+
+def test_renamed_team_has_no_risk_until_its_records_are_dropped(fleet):
+    fleet.set_objects(payments=[], billing=[LEDGER])
+    assert not risks(fleet.report(code=0))
+    fleet.commit()
+    novacron_output(fleet, "synth", "--forget-removed")
+    assert risks(fleet.report(code=0)) == {"warning record-dropped Application"}
+
+
+def test_dropped_copy_of_a_moved_object_is_a_danger_only_while_the_object_is_in_git(fleet):
+    fleet.set_objects(shop=[SETTINGS, UNINSTALL], payments=[LEDGER, PRICES])
+    fleet.commit()
+    for copy in fleet.root.glob("generated/**/moved/*/*.jsonnet"):
+        copy.unlink()
+    assert risks(fleet.report(code=1)) == {"danger record-dropped ConfigMap"}
+    git(fleet.root, "checkout", "-q", ".")
+    fleet.set_objects(payments=[LEDGER])
+    assert "danger record-dropped ConfigMap" not in risks(fleet.report(code=0))
+
+
+def test_narrowed_project_drops_a_record(fleet):
+    fleet.set_objects(shop=[SETTINGS, PRICES])
+    fleet.commit()
+    novacron_output(fleet, "synth", "--forget-removed")
+    assert risks(fleet.report(code=0)) == {"warning record-dropped AppProject"}
+
+
+@pytest.mark.parametrize(
+    ("path", "old", "new"),
+    [
+        (ROLLOUT, "for region in regions", "for region in regions[:1]"),
+        (ROLLOUT, "local regions = [", "local regions = [7, "),
+        ("generated/lab/east/app/shop/extra.jsonnet", "", "{}"),
+        ("generated/lab/east/app/shop/own/moved/other/ConfigMap_shop_a.jsonnet", "", "{}"),
+    ],
+)
+def test_edited_jsonnet_is_not_evaluated(fleet, path, old, new):
+    if old:
+        fleet.change(path, old, new)
+    else:
+        fleet.write({path: new})
+    assert [entry["file"] for entry in fleet.report(code=1)["not_evaluated"]] == [path]
+
+
+def test_deleted_file_that_was_invalid_is_not_evaluated(fleet):
+    path = "generated/lab/east/app/shop/own/ConfigMap_shop_prices.yaml"
+    fleet.write({path: "<<<<<<< HEAD\n"})
+    fleet.commit()
+    fleet.write({path: ""})
+    (entry,) = fleet.report(code=1)["not_evaluated"]
+    assert (entry["file"], entry["application"]) == (path, "novacron-lab-east-app-shop")
+
+
+def test_fleet_with_an_app_passes_only_after_a_successful_check(fleet):
+    fleet.write({"fleet/app/main.py": "raise SystemExit('the diff must not run the app')\n"})
+    assert fleet.report(code=1)["not_evaluated"][0]["file"] == "fleet/app/main.py"
+    assert risks(fleet.report("--synth-check", "failure", code=1)) == {"danger manifests-outdated"}
+    assert not fleet.report("--synth-check", "success", code=0)["not_evaluated"]
+
+
+def test_fleet_edit_without_synth_fails_the_gate(fleet):
+    fleet.write({"fleet/manifests/lab/payments/objects.yaml": [LEDGER, manifest("ConfigMap", "new")]})
+    assert risks(fleet.report(code=1)) == {"danger manifests-outdated"}
