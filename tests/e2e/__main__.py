@@ -86,7 +86,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
-            toolchain = find_toolchain("e2e")
+            unused = () if options.only in (None, "strategies") else ("rollouts-controller",)
+            toolchain = find_toolchain("e2e", unused=unused)
             needs_trees = options.only not in WITH_OWN_FLEETS or os.environ.get("KUBECONFIG")
             selected = _selected_trees(options, Path(directory)) if needs_trees else []
             mirror = mirror_directory(options.crds)

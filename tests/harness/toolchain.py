@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import sys
+from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -24,14 +25,14 @@ class Toolchain:
     versions: dict[str, str]
 
 
-def find_toolchain(*groups: str) -> Toolchain:
-    """Return the toolchain for the given tool groups of `tools/build.py`.
+def find_toolchain(*groups: str, unused: Collection[str] = ()) -> Toolchain:
+    """Return the toolchain for the given tool groups of `tools/build.py`, except the `unused` tools.
 
     Raises:
         MissingToolError: A tool of one of the groups has not been built.
     """
     build = _load_build_script()
-    tools = build.wanted(groups)
+    tools = [tool for tool in build.wanted(groups) if tool.name not in unused]
     missing = [tool.name for tool in tools if not (BINARIES / tool.name).exists()]
     if missing:
         raise MissingToolError(
