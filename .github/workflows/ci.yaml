@@ -48,7 +48,7 @@ jobs:
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
           python-version: "3.13"
-      - run: python -m pip install .
+      - run: python -m pip install './charts_py[synth]'
       - name: Create and generate a repository outside the checkout
         working-directory: ${{ runner.temp }}
         run: |

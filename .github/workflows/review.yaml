@@ -23,10 +23,13 @@ jobs:
         with:
           fetch-depth: 2
           persist-credentials: false
-      - run: make env
-      - run: .venv/bin/novacron synth --check
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version: "3.13"
+      - run: pip install './charts_py[synth]'
+      - run: novacron synth --check
       - name: Write the report with the pull request's NovaCron
-        run: .venv/bin/novacron diff HEAD^1 --markdown --full --synth-check success >> "$GITHUB_STEP_SUMMARY"
+        run: novacron diff HEAD^1 --markdown --full --synth-check success >> "$GITHUB_STEP_SUMMARY"
 
   # This job holds the write token, so it must run nothing from the pull request.
   review:
@@ -38,12 +41,17 @@ jobs:
       contents: read
       pull-requests: write
     env:
-      # Git checks out symlinks as plain files, and runs no filters.
+      # Git checks out symlinks as plain files, runs no filters, and takes no committed directory for a repository.
       GIT_CONFIG_NOSYSTEM: 1
-      GIT_CONFIG_COUNT: 1
+      GIT_CONFIG_COUNT: 2
       GIT_CONFIG_KEY_0: core.symlinks
       GIT_CONFIG_VALUE_0: "false"
+      GIT_CONFIG_KEY_1: safe.bareRepository
+      GIT_CONFIG_VALUE_1: explicit
     steps:
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version: "3.13"
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           fetch-depth: 2
@@ -51,7 +59,10 @@ jobs:
       - name: Install the base branch's NovaCron
         run: |
           git -c core.symlinks=true worktree add --quiet --detach "$RUNNER_TEMP/base" HEAD^1
-          make -C "$RUNNER_TEMP/base" env
+          cd "$RUNNER_TEMP/base"
+          awk '/^[a-z]/ { keep = /^(jsonschema-rs|msgspec|pyyaml|zstandard)==/ } keep' requirements.lock > locked.txt
+          pip install --require-hashes --requirement locked.txt
+          pip install ./charts_py
       - id: report
         name: Write the report
         env:
@@ -62,8 +73,8 @@ jobs:
           mkdir "$RUNNER_TEMP/bin"
           ln -s "$(command -v git)" "$RUNNER_TEMP/bin/git"
           report() {
-            PATH="$RUNNER_TEMP/bin" "$RUNNER_TEMP/base/.venv/bin/novacron" \
-              diff HEAD^1 --markdown --synth-check "$CHECK" "$@"
+            program=$(command -v novacron) &&
+              PATH="$RUNNER_TEMP/bin" "$program" diff HEAD^1 --markdown --synth-check "$CHECK" "$@"
           }
           if ! report --report-url "$RUN_URL" > "$RUNNER_TEMP/review.md"; then
             printf '### What this changes in the clusters\n\n%s\n' \
@@ -78,5 +89,14 @@ jobs:
           github.event.pull_request.head.repo.full_name == github.repository
         env:
           GH_TOKEN: ${{ github.token }}
+          ISSUES: repos/${{ github.repository }}/issues
           NUMBER: ${{ github.event.pull_request.number }}
-        run: gh pr comment "$NUMBER" --edit-last --create-if-none --body-file "$RUNNER_TEMP/review.md"
+        run: |
+          ours='.[] | select(.user.login == "github-actions[bot]")
+            | select(.body | startswith("### What this changes in the clusters")) | .id'
+          comment=$(gh api --paginate "$ISSUES/$NUMBER/comments" --jq "$ours" | head -n 1)
+          if [ "$comment" ]; then
+            gh api --silent --method PATCH "$ISSUES/comments/$comment" --field "body=@$RUNNER_TEMP/review.md"
+          else
+            gh api --silent "$ISSUES/$NUMBER/comments" --field "body=@$RUNNER_TEMP/review.md"
+          fi

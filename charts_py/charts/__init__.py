@@ -8,7 +8,14 @@ the built-in components are in `workloads.py`, `cluster.py` and `add_ons.py`, an
 
 from __future__ import annotations
 
+import importlib.util
+
 from charts_py.charts import nodejs
+from charts_py.contract.distributions import INSTALL_SYNTH_EXTRA
+from charts_py.contract.program.user_error import MissingToolError
+
+if importlib.util.find_spec("cdk8s") is None:
+    raise MissingToolError(f"generating manifests requires cdk8s and Node.js; {INSTALL_SYNTH_EXTRA}")
 
 # jsii reads its environment variables at import time, and only modules in this package import it.
 nodejs.configure()

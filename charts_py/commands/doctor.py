@@ -16,8 +16,8 @@ from pathlib import Path
 
 from charts_py.commands import exit_codes, network_policy_probe
 from charts_py.commands.kubectl import Kubectl
-from charts_py.contract.names import PRODUCT
-from charts_py.contract.program.user_error import UserError
+from charts_py.contract import distributions
+from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import TOOLS
 from charts_py.fleet.read import read_fleet
@@ -38,8 +38,9 @@ EXIT_CODES = (
     exit_codes.MISSING_TOOL,
 )
 
-_PACKAGES = ("cdk8s", "constructs", "jsii", "jsonschema-rs", "pyyaml")
-_RUNTIME_PACKAGE = f"{PRODUCT}-runtime"
+_SYNTH_PACKAGES = ("cdk8s", "constructs", "jsii")
+_PACKAGES = (*_SYNTH_PACKAGES, "jsonschema-rs", "pyyaml")
+_DISTRIBUTIONS = (distributions.FULL, distributions.CLI, distributions.RUNTIME)
 _NODE_MAJORS = (22, 24)
 """The Node releases that jsii supports without a warning."""
 
@@ -107,7 +108,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _status(check: Check) -> str:
-    if check.name == _RUNTIME_PACKAGE:
+    if check.name in _DISTRIBUTIONS:
         return "CONFLICT"
     return "ok" if check.ok else "MISSING" if check.needed else "absent"
 
@@ -119,22 +120,22 @@ def _local_checks(directory: Path) -> Iterator[Check]:
         ok=sys.version_info >= (3, 11),
         advice="install Python 3.11 or newer",
     )
+    installed = {name: version for name in _DISTRIBUTIONS if (version := _package_version(name))}
     for package in _PACKAGES:
         version = _package_version(package)
+        advice = "reinstall novacron with pip, or run `make env` in a clone"
+        if package in _SYNTH_PACKAGES and distributions.CLI in installed:
+            advice = distributions.INSTALL_SYNTH_EXTRA
+        yield Check(name=package, found=version or "missing", ok=version is not None, advice=advice)
+    for name in list(installed)[1:]:
+        first = next(iter(installed))
         yield Check(
-            name=package,
-            found=version or "missing",
-            ok=version is not None,
-            advice="reinstall novacron with pip, or run `make env` in a clone",
-        )
-    if _package_version(PRODUCT) and (runtime := _package_version(_RUNTIME_PACKAGE)):
-        yield Check(
-            name=_RUNTIME_PACKAGE,
-            found=runtime,
+            name=name,
+            found=installed[name],
             ok=False,
             needed=False,
-            advice=f"{PRODUCT} has the same files, so upgrading or removing either package breaks the other; "
-            f"run `pip uninstall {PRODUCT} {_RUNTIME_PACKAGE}`, then install only {PRODUCT}",
+            advice=f"{first} has the same files, so upgrading or removing either package breaks the other; "
+            f"run `pip uninstall {first} {name}`, then install only one of them",
         )
     yield _check_node()
     yield _check_program("git", "--version", advice="install git")
@@ -162,12 +163,12 @@ def _package_version(package: str) -> str | None:
 
 
 def _check_node() -> Check:
-    from charts_py.charts import nodejs
-
     try:
+        from charts_py.charts import nodejs
+
         executable = nodejs.node_executable()
         version = nodejs.version(executable)
-    except nodejs.NodeMissingError as missing:
+    except MissingToolError as missing:
         return Check(name="node", found="missing", ok=False, advice=str(missing))
     major = int(version[1:].split(".")[0])
     return Check(

@@ -106,6 +106,11 @@ def _checkout() -> Iterator[Path]:
     if not bundled.INSTALLED:
         yield _PACKAGE_DIR.parent
         return
+    if not (_PACKAGE_DIR / "bundled" / "checkout").is_dir():
+        raise MissingToolError(
+            "novacron-cli does not contain the runtime's sources. To build the images, install the full "
+            "novacron package into another virtual environment: pip install PATH_TO_CLONE"
+        )
     with tempfile.TemporaryDirectory(prefix="novacron-checkout-") as name:
         directory = Path(name)
         ignored = shutil.ignore_patterns("bundled", "__pycache__")

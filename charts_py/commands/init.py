@@ -204,7 +204,9 @@ def _format_text(
 
 def _requires_novacron(requirements: Path) -> bool:
     text = requirements.read_text("utf-8-sig", errors="replace")
-    return re.search(rf"^\s*{names.PRODUCT}(?![\w.-])", text, re.MULTILINE | re.IGNORECASE) is not None
+    return (
+        re.search(rf"^\s*{names.PRODUCT}([-_]cli)?(?![\w.-])", text, re.MULTILINE | re.IGNORECASE) is not None
+    )
 
 
 def _hint(path: Path, files: dict[str, str]) -> str:

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import json
+import posixpath
 from dataclasses import dataclass
 from importlib import metadata
 from typing import Final
 
-from charts_py.contract.names import PRODUCT
+from charts_py.contract.distributions import CLI, FULL
 from charts_py.contract.version import VERSION
 
-_GIT_EXAMPLE: Final = f"{PRODUCT} @ git+https://HOST/PATH/{PRODUCT}.git@COMMIT"
+_GENERATOR: Final = f"{CLI}[synth]"
+_CLI_DIRECTORY: Final = "charts_py"
+_GIT_EXAMPLE: Final = (
+    f"{_GENERATOR} @ git+https://HOST/PATH/novacron.git@COMMIT#subdirectory={_CLI_DIRECTORY}"
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,37 +33,45 @@ class Requirement:
         return "\n".join([*(f"# {line}" for line in self.advice), *filter(None, [self.line])])
 
 
-def requirement(direct_url: str | None, version: str) -> Requirement:
+def requirement(direct_url: str | None, version: str, distribution: str = FULL) -> Requirement:
     """Return a requirement that points to the origin of an installation, and never anywhere else.
+
+    It names the smallest distribution that can generate manifests, if the origin provides it.
 
     Args:
         direct_url: The installer's PEP 610 record. Installers write none for a package that they found by
             name. A bare name could then resolve to an unrelated package in another index, so the user must
             decide.
         version: The installed version.
+        distribution: The name of the installed distribution.
     """
+    name = _GENERATOR if distribution == CLI else FULL
     if direct_url is None:
         return Requirement(
             line=None,
             advice=(
                 "The origin of this NovaCron installation is unknown. Add it to requirements.txt: either",
-                f"{PRODUCT}=={version} with the --index-url of your package index, or a Git URL:",
+                f"{name}=={version} with the --index-url of your package index, or a Git URL:",
                 f"  {_GIT_EXAMPLE}",
             ),
         )
     origin = json.loads(direct_url)
     url, vcs = origin["url"], origin.get("vcs_info")
     location = f"{vcs['vcs']}+{url}@{vcs['commit_id']}" if vcs else url
-    if subdirectory := origin.get("subdirectory"):
-        location += f"#subdirectory={subdirectory}"
+    subdirectory = origin.get("subdirectory", "")
+    if distribution == FULL and "archive_info" not in origin:
+        name, subdirectory = _GENERATOR, posixpath.join(subdirectory, _CLI_DIRECTORY)
+    if subdirectory:
+        location += f"/{subdirectory}" if "dir_info" in origin else f"#subdirectory={subdirectory}"
     advice = (
         "NovaCron was installed from a local path, which your CI and your colleagues cannot reach.",
         "In requirements.txt, replace that path with the Git URL and commit of your NovaCron clone:",
         f"  {_GIT_EXAMPLE}",
     )
-    return Requirement(line=f"{PRODUCT} @ {location}", advice=advice if url.startswith("file:") else ())
+    return Requirement(line=f"{name} @ {location}", advice=advice if url.startswith("file:") else ())
 
 
 def installed_requirement() -> tuple[str, Requirement]:
     """Return the version of the running NovaCron and the requirement for it."""
-    return VERSION, requirement(metadata.distribution(PRODUCT).read_text("direct_url.json"), VERSION)
+    name = CLI if any(metadata.distributions(name=CLI)) else FULL
+    return VERSION, requirement(metadata.distribution(name).read_text("direct_url.json"), VERSION, name)

@@ -7,36 +7,39 @@ from charts_py.starter.requirement import requirement
 
 COMMIT = "c0ffee" * 6 + "c0ff"
 GIT = {"vcs_info": {"vcs": "git", "commit_id": COMMIT}}
+CLONE = "https://git.example.com/n.git"
+GENERATOR = "novacron-cli[synth]"
 
 
 @pytest.mark.parametrize(
-    ("origin", "url", "local"),
+    ("installed", "origin", "expected"),
     [
+        ("novacron", {"url": CLONE, **GIT}, f"{GENERATOR} @ git+{CLONE}@{COMMIT}#subdirectory=charts_py"),
         (
-            {"url": "https://git.example.com/n.git", **GIT},
-            f"git+https://git.example.com/n.git@{COMMIT}",
-            False,
+            "novacron",
+            {"url": CLONE, "subdirectory": "vendor/n", **GIT},
+            f"{GENERATOR} @ git+{CLONE}@{COMMIT}#subdirectory=vendor/n/charts_py",
         ),
         (
-            {"url": "ssh://git@git.example.com/all.git", "subdirectory": "vendor/n", **GIT},
-            f"git+ssh://git@git.example.com/all.git@{COMMIT}#subdirectory=vendor/n",
-            False,
+            "novacron-cli",
+            {"url": "file:///srv/n", "subdirectory": "charts_py", **GIT},
+            f"{GENERATOR} @ git+file:///srv/n@{COMMIT}#subdirectory=charts_py",
         ),
+        ("novacron", {"url": "file:///a%20b", "dir_info": {}}, f"{GENERATOR} @ file:///a%20b/charts_py"),
+        ("novacron-cli", {"url": "file:///charts_py", "dir_info": {}}, f"{GENERATOR} @ file:///charts_py"),
         (
-            {"url": "http://files.example.com/n.whl", "archive_info": {}},
-            "http://files.example.com/n.whl",
-            False,
+            "novacron",
+            {"url": "http://a.example/n.whl", "archive_info": {}},
+            "novacron @ http://a.example/n.whl",
         ),
-        ({"url": "file:///srv/my%20clone", "dir_info": {"editable": True}}, "file:///srv/my%20clone", True),
-        ({"url": "file:///srv/n.whl", "archive_info": {}}, "file:///srv/n.whl", True),
-        ({"url": "file:///srv/clone", **GIT}, f"git+file:///srv/clone@{COMMIT}", True),
+        ("novacron-cli", {"url": "file:///c.whl", "archive_info": {}}, f"{GENERATOR} @ file:///c.whl"),
     ],
 )
-def test_requirement_points_to_the_origin_and_advises_only_if_that_is_local(origin, url, local):
-    result = requirement(json.dumps(origin), "3.0.0")
+def test_requirement_points_to_the_origin_and_advises_only_if_that_is_local(installed, origin, expected):
+    result = requirement(json.dumps(origin), "3.0.0", installed)
     (line,) = (line for line in result.text.splitlines() if not line.startswith("#"))
-    assert (Requirement(line).name, Requirement(line).url) == ("novacron", url)
-    assert bool(result.advice) is local
+    assert line == expected
+    assert bool(result.advice) is Requirement(line).url.removeprefix("git+").startswith("file:")
 
 
 def test_unknown_origin_gives_advice_instead_of_a_bare_requirement():

@@ -125,6 +125,7 @@ jobs:
         run: |
           git -c core.symlinks=true worktree add --quiet --detach "$$RUNNER_TEMP/base" HEAD^1
           cd "$$RUNNER_TEMP/base/$$FLEET_DIRECTORY"
+          sed -i 's/^novacron-cli\[synth\]/novacron-cli/' requirements.txt # the diff needs no Node.js
           pip install --requirement requirements.txt
           novacron diff --help | grep -e --synth-check > /dev/null
       - id: report

@@ -72,7 +72,7 @@ def test_init_keeps_and_reports_existing_files(repository):
     output = novacron_output(repository, "init")
     assert "kept     README.md\n" in output
     assert "kept     .gitignore; add these lines to it: /.novacron/, __pycache__/\n" in output
-    assert "kept     requirements.txt; add these lines to it: novacron @ file://" in output
+    assert "kept     requirements.txt; add these lines to it: novacron-cli[synth] @ file://" in output
     assert "replace that path with the Git URL" in output
     assert "kept     fleet/production.yaml\n" in output
     assert (repository.root / "README.md").read_text() == "ours\n"
@@ -82,7 +82,11 @@ def test_init_keeps_and_reports_existing_files(repository):
 
 def test_init_from_a_local_clone_writes_that_path_and_says_what_to_replace_it_with(repository):
     assert "replace that path with the Git URL" in novacron_output(repository, "init")
-    assert (repository.root / "requirements.txt").read_text().endswith(f"\nnovacron @ {ROOT.as_uri()}\n")
+    assert (
+        (repository.root / "requirements.txt")
+        .read_text()
+        .endswith(f"\nnovacron-cli[synth] @ {ROOT.as_uri()}/charts_py\n")
+    )
 
     (repository.root / "requirements.txt").write_text(
         "novacron @ git+https://git.example.com/novacron.git@abc\n"

@@ -12,7 +12,7 @@ from charts_py.charts.nodejs import node_executable
 from charts_py.contract.version import VERSION
 from charts_py.output.generator_version import VERSION_FILE
 from tests.packaging.cdk8s_cli import install_cdk8s_cli
-from tests.packaging.wheels import FULL_PROJECT, build
+from tests.packaging.wheels import CLI_PROJECT, FULL_PROJECT, RUNTIME_PROJECT, build
 from tests.repository import ROOT, clone, git
 
 UV = Path(sys.executable).with_name("uv")
@@ -39,18 +39,19 @@ def run_checked(command, directory, **variables):
     return result.stdout
 
 
-def wheel(directory):
-    """Build the wheel of this checkout, and return its path and the commit."""
-    return str(build(FULL_PROJECT, directory / "wheel")), git(ROOT, "rev-parse", "HEAD")
+def wheel(directory, project):
+    """Build the wheel of a project in this checkout, and return its URL and the commit."""
+    return build(project, directory / "wheel").as_uri(), git(ROOT, "rev-parse", "HEAD")
 
 
-def git_url(directory):
-    """Commit this checkout's files to a new Git repository. Return its requirement and the commit."""
+def git_url(directory, project):
+    """Commit this checkout's files to a new Git repository. Return the project's URL and the commit."""
     clone_dir = directory / "clone"
     clone(clone_dir)
     for argv in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "--message", "All")):
         git(clone_dir, *argv)
-    return f"novacron @ git+{clone_dir.as_uri()}", git(clone_dir, "rev-parse", "HEAD")
+    fragment = "" if project == ROOT else f"#subdirectory={project.name}"
+    return f"git+{clone_dir.as_uri()}{fragment}", git(clone_dir, "rev-parse", "HEAD")
 
 
 def restrict_path(directory):
@@ -60,18 +61,53 @@ def restrict_path(directory):
         (directory / "bare" / name).symlink_to(shutil.which(name))
 
 
+def install(directory, *requirement):
+    """Install into the environment `fresh`, which is created if necessary, and return its Python."""
+    python = directory / "fresh" / "bin" / "python"
+    if not python.exists():
+        run_checked([UV, "venv", "--quiet", "--python", sys.executable, "fresh"], directory)
+        restrict_path(directory)
+    result = run_isolated([UV, "pip", "install", "--python", python, *requirement], directory)
+    if result.returncode and any(strings in result.stderr for strings in NO_REGISTRY):
+        pytest.skip("the package index is unreachable, so nothing was installed")
+    assert result.returncode == 0, result.stderr
+    return python
+
+
+@pytest.mark.long(seconds=30)
+@pytest.mark.parametrize("source", [wheel, git_url])
+def test_installed_cli_is_small_and_its_requirements_file_adds_synth(source, tmp_path):
+    url, commit = source(tmp_path, CLI_PROJECT)
+    novacron = install(tmp_path, f"novacron-cli @ {url}").with_name("novacron")
+    files = [path for path in (tmp_path / "fresh/lib").rglob("*") if path.is_file()]
+    assert sum(path.stat().st_size for path in files) <= 70_000_000
+    assert run_isolated([novacron, "--version"], tmp_path).stderr == f"commit {commit}"
+    run_checked([novacron, "validate", ROOT / "examples/rendered"], tmp_path)
+
+    run_checked([novacron, "init", "--app", "own"], tmp_path)
+    refused = run_isolated([novacron, "synth"], tmp_path / "own")
+    assert (refused.returncode, "extra `synth`" in refused.stderr) == (3, True)
+    install(tmp_path, "--requirement", "own/requirements.txt")
+    assert "Generated and validated" in run_checked([novacron, "synth"], tmp_path / "own")
+    assert "CONFLICT" not in run_checked([novacron, "doctor"], tmp_path / "own")
+
+
+@pytest.mark.long(seconds=20)
+@pytest.mark.parametrize("source", [wheel, git_url])
+def test_installed_runtime_runs_its_commands(source, tmp_path):
+    url, commit = source(tmp_path, RUNTIME_PROJECT)
+    python = install(tmp_path, f"novacron-runtime @ {url}")
+    version = run_isolated([python.with_name("dwcp"), "--version"], tmp_path)
+    assert (version.stdout, version.stderr) == (f"dwcp {VERSION}\n", f"commit {commit}")
+    assert "--config" in run_checked([python.with_name("dwcp-runtime"), "network", "--help"], tmp_path)
+
+
 @pytest.mark.long(seconds=60)
 @pytest.mark.parametrize("source", [wheel, git_url])
 def test_installed_novacron_creates_and_synthesizes_a_fleet_without_a_checkout(source, tmp_path):
-    run_checked([UV, "venv", "--quiet", "--python", sys.executable, "fresh"], tmp_path)
-    python = tmp_path / "fresh" / "bin" / "python"
-    url, commit = source(tmp_path)
-    restrict_path(tmp_path)
-    install = run_isolated([UV, "pip", "install", "--python", python, url], tmp_path)
-    if install.returncode and any(strings in install.stderr for strings in NO_REGISTRY):
-        pytest.skip("the package index is unreachable, so nothing was installed")
-    assert install.returncode == 0, install.stderr
-
+    url, commit = source(tmp_path, FULL_PROJECT)
+    python = install(tmp_path, f"novacron @ {url}")
+    assert "replicate VMs" in run_checked([python.with_name("dwcp"), "--help"], tmp_path)
     novacron = python.with_name("novacron")
     version = run_isolated([novacron, "--version"], tmp_path)
     assert (version.stdout, version.stderr) == (f"novacron {VERSION}\n", f"commit {commit}")

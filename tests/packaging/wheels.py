@@ -1,4 +1,4 @@
-"""Build the two wheels, and unpack each into an environment that has only its declared dependencies."""
+"""Build the three wheels, and unpack each into an environment that has only its declared dependencies."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from packaging.utils import canonicalize_name
 from tests.repository import ROOT, program_output
 
 FULL_PROJECT = ROOT
+CLI_PROJECT = ROOT / "charts_py"
 RUNTIME_PROJECT = ROOT / "dwcp_runtime"
 
 _COMMAND = """
@@ -77,18 +78,18 @@ class InstalledWheel:
                 paths[".".join(parts).removesuffix(".__init__")] = path
         return paths
 
-    def python(self, program: str, *arguments: str) -> subprocess.Popen[str]:
+    def python(self, program: str, *arguments: str, cwd: Path | None = None) -> subprocess.Popen[str]:
         """Start a Python program that can import only from this directory and the standard library."""
         return subprocess.Popen(
             # -S disables the interpreter's own site-packages.
             [sys.executable, "-S", "-c", program, *arguments],
-            cwd=self.directory,
+            cwd=cwd or self.directory,
             env={**os.environ, "PYTHONPATH": str(self.directory)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
         )
 
-    def command(self, *argv: str) -> subprocess.Popen[str]:
+    def command(self, *argv: str, cwd: Path | None = None) -> subprocess.Popen[str]:
         """Start one of the wheel's console scripts."""
-        return self.python(_COMMAND, *argv)
+        return self.python(_COMMAND, *argv, cwd=cwd)

@@ -1,4 +1,4 @@
-"""Test both wheels: `novacron`, and `novacron-runtime`, without Node.js, cdk8s and Kubernetes schemas."""
+"""Test the wheels of `novacron` and of its subsets, `novacron-cli` and `novacron-runtime`."""
 
 import ast
 import sys
@@ -7,14 +7,17 @@ import zipfile
 from importlib.metadata import packages_distributions
 
 import pytest
+import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from charts_py.contract.version import COMMIT_FILE, VERSION, commit_record
 from dwcp_runtime.cli import dwcp
 from images import python_files
-from tests.packaging.wheels import FULL_PROJECT, RUNTIME_PROJECT, InstalledWheel, build
-from tests.repository import ROOT, program_output
+from tests.in_process_cli import novacron_output
+from tests.packaging.wheels import CLI_PROJECT, FULL_PROJECT, RUNTIME_PROJECT, InstalledWheel, build
+from tests.repository import ROOT, Repository, git, program_output
+from tests.review.pull_requests import commit
 
 IMPORT_ALL = """
 import importlib, sys
@@ -40,13 +43,18 @@ for name in [name for name in sys.modules if name.startswith("backports")]:
 def wheels(tmp_path_factory):
     return {
         project: build(project, tmp_path_factory.mktemp("wheel"))
-        for project in (FULL_PROJECT, RUNTIME_PROJECT)
+        for project in (FULL_PROJECT, CLI_PROJECT, RUNTIME_PROJECT)
     }
 
 
 @pytest.fixture(scope="module")
 def runtime(wheels, tmp_path_factory):
     return InstalledWheel.from_wheel(wheels[RUNTIME_PROJECT], tmp_path_factory.mktemp("runtime"))
+
+
+@pytest.fixture(scope="module")
+def cli(wheels, tmp_path_factory):
+    return InstalledWheel.from_wheel(wheels[CLI_PROJECT], tmp_path_factory.mktemp("cli"))
 
 
 def wait_for_output(process):
@@ -98,7 +106,7 @@ def transfer(runtime, directory, content, name, *options):
 def test_wheels_contain_no_tests(wheels):
     for wheel in wheels.values():
         names = zipfile.ZipFile(wheel).namelist()
-        assert "dwcp_runtime/cli/dwcp.py" in names
+        assert "charts_py/contract/version.py" in names
         package_files = [name for name in names if not name.startswith("charts_py/bundled/checkout/")]
         assert [name for name in package_files if name.endswith(("conftest.py", "pyproject.toml"))] == []
         assert [name for name in names if name.endswith("_test.py")] == []
@@ -190,7 +198,9 @@ def test_runtime_works_without_backports_on_newer_python_versions(wheels, tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("project", [FULL_PROJECT, RUNTIME_PROJECT], ids=["novacron", "novacron-runtime"])
+@pytest.mark.parametrize(
+    "project", [FULL_PROJECT, CLI_PROJECT, RUNTIME_PROJECT], ids=["full", "cli", "runtime"]
+)
 def test_source_distribution_builds_the_same_wheel_as_the_checkout(wheels, project, tmp_path):
     program_output(
         sys.executable, "-P", "-m", "hatchling", "build", "-t", "sdist", "-d", tmp_path, cwd=project
@@ -216,9 +226,54 @@ def test_version_of_the_installed_runtime_includes_the_commit(runtime):
 
 
 @pytest.mark.slow
-def test_doctor_reports_an_environment_with_both_wheels(wheels, tmp_path):
+@pytest.mark.parametrize(("project", "name"), [(CLI_PROJECT, "cli"), (RUNTIME_PROJECT, "runtime")])
+def test_doctor_reports_an_environment_with_two_wheels(wheels, tmp_path, project, name):
     installed = InstalledWheel.from_wheel(wheels[FULL_PROJECT], tmp_path)
-    zipfile.ZipFile(wheels[RUNTIME_PROJECT]).extractall(tmp_path)
-    report, _ = installed.command("novacron", "doctor").communicate(timeout=60)
+    zipfile.ZipFile(wheels[project]).extractall(tmp_path)
+    report, _ = installed.python("from charts_py.cli import main; main(['doctor'])").communicate(timeout=60)
     assert "CONFLICT" in report
-    assert "pip uninstall novacron novacron-runtime" in report
+    assert f"pip uninstall novacron novacron-{name}" in report
+
+
+@pytest.mark.slow
+def test_cli_wheel_declares_every_package_that_it_imports(cli):
+    declared = {canonicalize_name(Requirement(each).name) for each in cli.requirements()}
+    distributions = packages_distributions()
+    undeclared = {
+        f"{module} imports {package}"
+        for module, path in cli.modules().items()
+        for package in {name.partition(".")[0] for name in imports_of(path)}
+        if package not in sys.stdlib_module_names | {"charts_py", "_typeshed"}
+        and declared.isdisjoint(map(canonicalize_name, distributions.get(package, ())))
+    }
+    assert undeclared == set(), "add these packages to charts_py/pyproject.toml"
+    assert not (cli.directory / "dwcp_runtime").exists()
+
+
+@pytest.mark.slow
+def test_pre_commit_hook_installs_exactly_the_dependencies_of_the_cli_wheel(cli):
+    (hook,) = yaml.safe_load((ROOT / ".pre-commit-hooks.yaml").read_text())
+    option, *listed = hook["additional_dependencies"]
+    required = {each for each in map(Requirement, cli.requirements()) if each.marker is None}
+    assert (option, {*map(Requirement, listed)}) == ("--no-deps", required)
+
+
+@pytest.mark.slow
+def test_cli_wheel_reviews_a_fleet_without_cdk8s_and_names_the_extra_for_synth(cli, tmp_path):
+    assert "validate" in wait_for_output(cli.command("novacron", "--help"))
+    git(tmp_path, "init", "-qb", "main")
+    wait_for_output(cli.command("novacron", "init", "--app", cwd=tmp_path))
+    fleet = Repository(root=tmp_path)
+    commit(fleet)
+    fleet.change("fleet/staging.yaml", "minReplicas: 1", "minReplicas: 2")
+    fleet.change("fleet/app/main.py", 'minReadySeconds", 30', 'minReadySeconds", 45')
+    novacron_output(fleet, "synth")
+    region = "generated/staging/region-1"
+    for argv in (("diff", "--synth-check", "success"), ("diff", "--directory", region), ("validate", region)):
+        expected = novacron_output(fleet, *argv)
+        assert wait_for_output(cli.command("novacron", *argv, cwd=tmp_path)).strip() == expected.strip()
+    fleet.change("fleet/staging.yaml", "minReplicas: 2", "minReplicas: 1")
+    for command, remedy in {"synth": "extra `synth`", "doctor": "extra `synth`", "images": "full"}.items():
+        process = cli.command("novacron", command, cwd=tmp_path)
+        output, _ = process.communicate(timeout=60)
+        assert (process.returncode, remedy in output, "Traceback" in output) == (3, True, False), output

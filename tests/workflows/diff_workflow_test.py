@@ -41,7 +41,8 @@ def commit_unchecked(fleet):
 def add_fleet(top, folder):
     novacron_output(Repository(root=top), "init", folder)
     fleet = Repository(root=top / folder)
-    write(fleet, "requirements.txt", "novacron==base\n")
+    write(fleet, "requirements.txt", "novacron-cli[synth]==base\n")
+    write(fleet, "requirements.lock", "")
     return fleet
 
 
@@ -133,7 +134,7 @@ def test_job_with_credentials_runs_nothing_from_the_pull_request(top, runner, fo
     runner.programs = {"kustomize": record, "kubectl": record}
     *_, report = runner.run().values()
     assert report.file("executed") == ""
-    assert report.file("installed") == "novacron==base\n"
+    assert report.file("installed").endswith("==base\n")
     assert not (report.temp / "workspace" / folder / "fleet/manifests/staging/link.yaml").is_symlink()
     assert "default/blog" in report.file("comment")
 
@@ -158,7 +159,7 @@ def test_upgrade_gets_a_report_from_both_versions(fleet, runner):
     jobs = runner.run()
     assert [job.result for job in jobs.values()] == ["success"] * 3
     assert jobs["manifests"].file("installed") == "novacron==newer\n"
-    assert jobs["report"].file("installed") == "novacron==base\n"
+    assert jobs["report"].file("installed") == "novacron-cli==base\n"
     assert "default/blog" in jobs["manifests"].file("summary")
     assert "default/blog" in jobs["report"].file("comment")
     assert jobs["report"].file("comment").endswith(f"[the summary of the job `manifests`]({RUN_URL}).\n")

@@ -23,11 +23,9 @@ RUN_URL: Final = "https://github.example/platform/fleet/actions/runs/1"
 
 _NOVACRON: Final = shlex.quote(str(Path(sys.executable).with_name("novacron")))
 PROGRAMS: Final = {
-    "pip": f'grep ^novacron "$3" >> "$RUNNER_TEMP/installed" && ln -s {_NOVACRON} "${{0%/*}}/novacron"',
-    "make": f"""
-        [ "$1" != -C ] || cd "$2"
-        grep ^novacron requirements.txt >> "$RUNNER_TEMP/installed"
-        mkdir -p .venv/bin && ln -s {_NOVACRON} .venv/bin
+    "pip": f"""
+        [ "$2" != --require-hashes ] || exit 0
+        grep ^novacron requirements.txt >> "$RUNNER_TEMP/installed" && ln -s {_NOVACRON} "${{0%/*}}/novacron"
     """,
     "gh": 'case "$*" in *review.md) cp "$RUNNER_TEMP/review.md" "$RUNNER_TEMP/comment";; esac',
     "curl": 'echo "curl: no network" >&2; exit 6',

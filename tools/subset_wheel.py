@@ -1,8 +1,8 @@
-"""Build hooks of the `novacron-runtime` distribution, which `pip install ./dwcp_runtime` installs.
+"""Build hooks of `novacron-cli` and `novacron-runtime`, the subsets of the `novacron` distribution.
 
-It is a subset of `novacron`, without Node.js and cdk8s. The checkout's `pyproject.toml` defines the files,
-the version and the dependencies, and these hooks select the ones that the runtime needs. A source
-distribution contains that part of the checkout in the directory `checkout`.
+The checkout's `pyproject.toml` defines the files, the version and the dependencies. These hooks select the
+ones that `charts_py/pyproject.toml` or `dwcp_runtime/pyproject.toml` lists. A source distribution contains
+that part of the checkout in the directory `checkout`.
 """
 
 from __future__ import annotations
@@ -18,20 +18,8 @@ from hatchling.metadata.plugin.interface import MetadataHookInterface
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-INCLUDED_PATHS: Final = (
-    "charts_py/__init__.py",
-    "charts_py/contract/",
-    "charts_py/py.typed",
-    # The manifests that the operator applies in deployments without Git.
-    "charts_py/resources/",
-    "dwcp_runtime/",
-)
-EXCLUDED_PATH: Final = "charts_py/resources/argocd/"
-"""Only the Argo CD manifests need this package, and it depends on other parts of the generator."""
-
-
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
-BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/runtime_wheel.py")
+BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/subset_wheel.py")
 """The other files of the checkout that these hooks read."""
 
 
@@ -43,15 +31,21 @@ def select_requirements(requirements: list[str], names: list[str]) -> list[str]:
     return [by_name[canonicalize_name(name)] for name in names]
 
 
-class RuntimeBuildHook(BuildHookInterface[Any]):
+class SubsetBuildHook(BuildHookInterface[Any]):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory(prefix="novacron-build-")
+        builder = WheelBuilder(str(CHECKOUT))
+        included, excluded = tuple(self.config["include"]), tuple(self.config.get("exclude", ()))
         files = {
             file.distribution_path: file.path
-            for file in WheelBuilder(str(CHECKOUT)).recurse_selected_project_files()
-            if file.distribution_path.startswith(INCLUDED_PATHS)
-            and not file.distribution_path.startswith(EXCLUDED_PATH)
+            for file in builder.recurse_selected_project_files()
+            if file.distribution_path.startswith(included) and not file.distribution_path.startswith(excluded)
         }
+        if self.config.get("schemas"):
+            schemas = str(CHECKOUT / "schemas")
+            files["schemas" if self.target_name == "sdist" else builder.config.force_include[schemas]] = (
+                schemas
+            )
         source = runpy.run_path(str(CHECKOUT / "charts_py/contract/version.py"))
         if record := source["commit_record"]():
             files[source["COMMIT_FILE"]] = self._write("commit", f"{record}\n")
@@ -72,9 +66,14 @@ class RuntimeBuildHook(BuildHookInterface[Any]):
         return str(file)
 
 
-class RuntimeMetadataHook(MetadataHookInterface):
+class SubsetMetadataHook(MetadataHookInterface):
     def update(self, metadata: dict[str, Any]) -> None:
         parent = WheelBuilder(str(CHECKOUT)).metadata
         metadata["version"] = parent.version
         metadata["urls"] = parent.core.urls
         metadata["dependencies"] = select_requirements(parent.core.dependencies, self.config["needs"])
+        if "extras" in self.config:
+            metadata["optional-dependencies"] = {
+                extra: select_requirements(parent.core.dependencies, names)
+                for extra, names in self.config["extras"].items()
+            }

@@ -1,0 +1,14 @@
+"""The names of NovaCron's Python distributions. Their files overlap, so an environment must have only one."""
+
+from __future__ import annotations
+
+from typing import Final
+
+FULL: Final = "novacron"
+CLI: Final = "novacron-cli"
+RUNTIME: Final = "novacron-runtime"
+
+INSTALL_SYNTH_EXTRA: Final = (
+    f"install {CLI} with its extra `synth`: run `pip install -r requirements.txt` in a fleet repository, or "
+    "`pip install './charts_py[synth]'` in a clone of NovaCron"
+)
