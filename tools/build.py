@@ -114,6 +114,7 @@ TOOLS_BY_NAME = {
         _tool("alerts", "prometheus", _PROMETHEUS, main="."),
         _tool("dashboards", "grafana", "github.com/grafana/grafana-foundation-sdk/go", main="."),
         _tool("lua-health", "lua", "github.com/yuin/gopher-lua", main="."),
+        _tool("yaml-to-json", "yaml", "k8s.io/apimachinery", main="."),
         _tool("promtool", "prometheus", _PROMETHEUS, **_NO_SERVICE_DISCOVERY),
         _tool("prometheus", "prometheus", _PROMETHEUS, **_NO_SERVICE_DISCOVERY),
         _tool(
@@ -179,7 +180,7 @@ _CONTROL_PLANE = ("kubectl", "kube-apiserver", "kube-controller-manager", "kube-
 # Names for sets of tools. A group's tools are built in the listed order.
 GROUPS = {
     "all": tuple(TOOLS_BY_NAME),
-    "checks": ("kubeconform", "alerts", "dashboards", "lua-health"),
+    "checks": ("kubeconform", "alerts", "dashboards", "lua-health", "yaml-to-json"),
     "bench-acp": ("etcd", "etcdutl", "etcd-benchmark", "http-load"),
     "bench-api": ("http-load",),
     "consensus": ("etcd", "etcdutl", "porcupine", "elections"),

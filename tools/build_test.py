@@ -67,7 +67,7 @@ def test_go_versions_compare_as_numbers(text, version):
 
 def test_tool_requested_directly_and_through_a_group_is_built_once():
     names = [tool.name for tool in build.wanted(["alerts", "checks"])]
-    assert names == ["alerts", "kubeconform", "dashboards", "lua-health"]
+    assert names == ["alerts", "kubeconform", "dashboards", "lua-health", "yaml-to-json"]
 
 
 def test_tools_are_batched_by_module_and_flags():

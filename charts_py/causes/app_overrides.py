@@ -9,13 +9,13 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
-import yaml
-
 from charts_py.causes.app_sources import AppSource, find_source_files, overlaps, parse_sources
 from charts_py.causes.explain import Origin, Row
 from charts_py.causes.findings import setting_for_field
 from charts_py.contract.accessors import value_at_field
 from charts_py.contract.repository import GENERATED
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
 from charts_py.output.file_names import file_name
 
 _RESOURCES: Final = re.compile(r"containers\[0\]\.resources(\..+)")
@@ -61,6 +61,6 @@ def _patches(directory: Path) -> Iterator[tuple[AppSource, Any]]:
 
 def _read_manifest(file: Path) -> Any:
     try:
-        return yaml.load(file.read_bytes(), yaml.CSafeLoader)
-    except yaml.YAMLError:
+        return load_value(file.read_bytes())
+    except YamlError:
         return None

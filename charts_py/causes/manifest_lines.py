@@ -3,33 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from typing import Any, Final, NamedTuple
-
-import yaml
+from typing import Final
 
 from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
 from charts_py.fleet.problem import format_path
-from charts_py.inputs.documents import as_json
+from charts_py.inputs.positions import Mark, Node
+from charts_py.inputs.yaml_loader import Document, load_manifests
 from charts_py.review.change import Change, changes
 from charts_py.review.images import Image, image_changes
 from charts_py.review.model import Verdict, configuration
 from charts_py.validation.finding import Cause
 
-_Loader: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-
 DocumentKey = tuple[str, str | None]
 """The kind and name of a document. One with `generateName` has no name."""
 _parse_image_file: Final = cache(lambda file, content: parse_image_file(Path(file), content, []))
-
-
-class _Document(NamedTuple):
-    node: yaml.Node
-    value: Any
 
 
 def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: ObjectId) -> list[Cause]:
@@ -41,9 +32,9 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
     if before is None or after is None:
         document = after or before
         return (
-            [] if document is None else [_cause(file, document.node.start_mark, "" if after else "removed")]
+            [] if document is None else [_cause(file, document.positions().mark, "" if after else "removed")]
         )
-    return [_locate_change(file, after.node, change) for change in changes(before.value, after.value)]
+    return [_locate_change(file, after.positions(), change) for change in changes(before.value, after.value)]
 
 
 def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verdict) -> Iterator[Cause]:
@@ -63,35 +54,26 @@ def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verd
             yield Cause(file=file, line=entry.mark.line, column=entry.mark.column, path=path)
 
 
-def _locate_change(file: str, node: yaml.Node, change: Change) -> Cause:
+def _locate_change(file: str, node: Node, change: Change) -> Cause:
     """Return the line of a changed value, or the line of its parent if the value was removed."""
-    mark = node.start_mark
+    mark = node.mark
     for step in change.steps[:-1] if change.op == "remove" else change.steps:
-        key, child = _child(node, step)
-        if key is None or child is None:
-            break  # the value comes from a YAML merge key
-        mark, node = key.start_mark, child
+        if step not in node.entries:
+            break
+        mark, node = node.entries[step]
     cause = _cause(file, mark, change.path)
-    if getattr(node, "style", None) == "|" and isinstance(change.old, str) and isinstance(change.new, str):
+    if node.is_literal_block and isinstance(change.old, str) and isinstance(change.new, str):
         pairs = enumerate(zip(change.old.split("\n"), change.new.split("\n"), strict=False))
         offset = next((index for index, (old_line, new_line) in pairs if old_line != new_line), 0)
-        return Cause(file=file, line=node.start_mark.line + 2 + offset, column=1, path=change.path)
+        return Cause(file=file, line=node.mark.line + 1 + offset, column=1, path=change.path)
     return cause
 
 
-def _child(node: yaml.Node, step: str | int) -> tuple[yaml.Node | None, yaml.Node | None]:
-    """Return the node that marks the start of an entry, and the node of its value."""
-    if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
-        return node.value[step], node.value[step]
-    pairs = node.value if isinstance(node, yaml.MappingNode) else ()
-    return next(((key, value) for key, value in pairs if key.value == step), (None, None))
+def _cause(file: str, mark: Mark, path: str) -> Cause:
+    return Cause(file=file, line=mark.line, column=mark.column, path=path)
 
 
-def _cause(file: str, mark: Any, path: str) -> Cause:
-    return Cause(file=file, line=mark.line + 1, column=mark.column + 1, path=path)
-
-
-def _find_document(content: bytes | None, identity: ObjectId) -> _Document | None:
+def _find_document(content: bytes | None, identity: ObjectId) -> Document | None:
     """Find the document that defines an object.
 
     The match is loose, because `novacron synth` can fill in the namespace and derives a hook's name from
@@ -102,7 +84,7 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
         *documents.get((identity.kind, identity.name), ()),
         *documents.get((identity.kind, None), ()),
     ]
-    for document in sorted(candidates, key=lambda candidate: candidate.node.start_mark.index):
+    for document in sorted(candidates, key=lambda candidate: (candidate.line, candidate.item or 0)):
         name, prefix = (
             value_at(document.value, "metadata", "name"),
             value_at(document.value, "metadata", "generateName"),
@@ -122,30 +104,9 @@ def _find_document(content: bytes | None, identity: ObjectId) -> _Document | Non
 
 
 @cache
-def documents_by_key(content: bytes) -> Mapping[DocumentKey, Sequence[_Document]]:
-    documents: dict[DocumentKey, list[_Document]] = {}
-    for document in _parse_documents(content):
+def documents_by_key(content: bytes) -> Mapping[DocumentKey, Sequence[Document]]:
+    documents: dict[DocumentKey, list[Document]] = {}
+    for document in load_manifests(content):
         kind, name = value_at(document.value, "kind"), value_at(document.value, "metadata", "name")
         documents.setdefault((str(kind), str(name) if name else None), []).append(document)
     return documents
-
-
-def _parse_documents(content: bytes) -> tuple[_Document, ...]:
-    """Parse the documents up to the first error, which `novacron synth` reports."""
-    documents: list[_Document] = []
-    with suppress(yaml.YAMLError, ValueError, TypeError, RecursionError):
-        loader = _Loader(content)
-        while loader.check_node():
-            node = loader.get_node()
-            documents += _flatten_list(
-                _Document(node, as_json(loader.construct_document(node), len(content)))
-            )
-    return tuple(documents)
-
-
-def _flatten_list(document: _Document) -> Iterator[_Document]:
-    _, items_node = _child(document.node, "items")
-    if value_at(document.value, "kind") == "List" and isinstance(items_node, yaml.SequenceNode):
-        yield from map(_Document, items_node.value, document.value["items"])
-    else:
-        yield document

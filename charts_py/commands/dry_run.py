@@ -16,8 +16,6 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Any, Final
 
-import yaml
-
 from charts_py.causes.findings import with_causes
 from charts_py.commands import exit_codes, region_options
 from charts_py.commands.doctor import select_region
@@ -27,6 +25,8 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, layer_directory
 from charts_py.fleet.read import read_sources
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
 from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
 from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
@@ -100,9 +100,9 @@ def _read_manifests(root: Path, region: str) -> dict[str, Manifest]:
         if not file.is_relative_to(federation_dir):
             path = file.relative_to(root).as_posix()
             try:
-                manifests[path] = yaml.load(file.read_bytes(), yaml.CSafeLoader)
+                manifests[path] = load_value(file.read_bytes())
                 ObjectId.of(manifests[path])
-            except (yaml.YAMLError, KeyError, TypeError) as error:
+            except (YamlError, KeyError, TypeError) as error:
                 raise UserError(
                     f"{path}: not a valid manifest, possibly because of a merge conflict; run novacron synth"
                 ) from error

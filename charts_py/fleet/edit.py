@@ -15,7 +15,8 @@ from typing import Any, Final
 
 from charts_py.fleet.positions import KeyPath, Mark, Node
 from charts_py.fleet.problem import FleetError, Problem, format_path
-from charts_py.fleet.yaml_reader import detect_encoding, read_yaml
+from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.text import detect_encoding
 
 _BOM: Final = "\ufeff"
 _LINE = re.compile(r"([^\r\n]*)(\r\n|\r|\n|\Z)")

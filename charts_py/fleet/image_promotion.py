@@ -12,7 +12,8 @@ from charts_py.fleet.edit import format_scalar, set_values
 from charts_py.fleet.image_files import IMAGE_KEY, ImageFile
 from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.problem import FleetError, Problem
-from charts_py.fleet.yaml_reader import detect_encoding, read_yaml
+from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.text import detect_encoding
 
 _VERSION: Final = re.compile(r"v?(\d+(?:\.\d+)+|\d{1,6})(-(?:alpha|beta|rc|pre|dev)|-|$)")
 """Matches the numbers of a version, and the start of its suffix. Seven digits or more could be a commit."""

@@ -17,6 +17,7 @@ from charts_py.fleet.normalize import normalize_manifest
 from charts_py.fleet.problem import Problem
 from charts_py.fleet.suggestions import closest_match
 from charts_py.inputs.kustomizations import FILE_NAMES
+from charts_py.inputs.text import read_limited
 
 SETTINGS_FILE: Final = ".novacron.yaml"
 """The file that sets the default namespace of its directory, and marks the directory as an app directory."""
@@ -158,7 +159,8 @@ class DirectoryReader:
             return
         # Lines of the build output do not exist in any file.
         problems: list[Problem] = []
-        yield from (replace(each, line=1) for each in _parse_documents(built, file, scope, problems))
+        documents = _parse_documents(built, file, scope, problems, is_built=True)
+        yield from (replace(each, line=1) for each in documents)
         self.problems.extend(_problem(file, f"in the build output: {each.message}") for each in problems)
 
     def _read_file(self, file: Path, scope: _Scope) -> Iterator[ManifestDocument]:
@@ -172,7 +174,7 @@ class DirectoryReader:
     def _read_bytes(self, file: Path) -> bytes:
         try:
             if file.is_file():  # reading a named pipe would block
-                return file.read_bytes()
+                return read_limited(file)
             self._report(file, "not a regular file")
         except OSError as error:
             self._report(file, f"cannot read the file: {error.strerror}")
@@ -183,10 +185,10 @@ class DirectoryReader:
 
 
 def _parse_documents(
-    data: bytes, file: Path, scope: _Scope, problems: list[Problem]
+    data: bytes, file: Path, scope: _Scope, problems: list[Problem], *, is_built: bool = False
 ) -> Iterator[ManifestDocument]:
     name = file.as_posix()
-    for line, value in read_documents(data, name, problems):
+    for line, value in read_documents(data, name, problems, refuse_ambiguities=not is_built):
         try:
             manifest = normalize_manifest(value)
         except ValueError as error:

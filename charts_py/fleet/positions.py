@@ -1,58 +1,10 @@
-"""A tree of parsed YAML values that records the line and column of every key and value."""
+"""Find the position of a setting in a fleet file."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from charts_py.inputs.positions import Entry, KeyPath, Mark, Node
 
-KeyPath = tuple[str | int, ...]
-"""The keys and list indexes that lead from the top of a file to a value."""
-
-
-class Mark(NamedTuple):
-    """A position in a file. The name follows PyYAML."""
-
-    line: int
-    """Starts at 1."""
-    column: int
-    """Starts at 1, and counts characters."""
-
-
-class Node(NamedTuple):
-    """A parsed value and its position."""
-
-    value: Any
-    mark: Mark
-    raw: str | None
-    """The source text of an unquoted scalar. None for quoted strings, mappings and lists."""
-    entries: Mapping[str | int, Entry]
-    """The children of a mapping or list, by key or index."""
-
-    def find(self, path: KeyPath) -> Entry | None:
-        """Return the entry at `path` below this node, or None if there is none or the path is empty."""
-        entry: Entry | None = None
-        node = self
-        for step in path:
-            entry = node.entries.get(step)
-            if entry is None:
-                return None
-            node = entry.node
-        return entry
-
-    def mark_of(self, path: KeyPath) -> Mark:
-        """Return the position of the value at `path` or, if it is absent, of its closest ancestor's key."""
-        entry = self.find(path)
-        if entry is not None:
-            return entry.node.mark
-        ancestors = (self.find(path[:depth]) for depth in range(len(path) - 1, 0, -1))
-        return next((ancestor.mark for ancestor in ancestors if ancestor is not None), self.mark)
-
-
-class Entry(NamedTuple):
-    """A child of a mapping or list. `mark` is the position of its key, or of the item itself in a list."""
-
-    mark: Mark
-    node: Node
+__all__ = ["Entry", "KeyPath", "Mark", "Node", "locate_setting"]
 
 
 def locate_setting(root: Node, region: int, setting: KeyPath) -> tuple[KeyPath, Mark]:

@@ -11,12 +11,12 @@ from typing import Any
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.positions import KeyPath, Mark
+from charts_py.inputs.text import UNICODE_SPACES
 
 MAX_SHOWN_PROBLEMS = 200
 """Maximum number of problems to show. If there are more, most of them have the same cause."""
 
 _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]{1,64}")
-UNICODE_SPACES = r"\xa0\u1680\u2000-\u200a\u202f\u205f\u3000"
 _UNICODE_SPACE = re.compile(rf"""(?:[^"'#\s]|[ \t]|"[^"]*"|'[^']*')*([{UNICODE_SPACES}])""")
 """Matches up to a Unicode space outside quotes and comments. YAML treats such a space as an ordinary
 character.

@@ -7,7 +7,6 @@ that no input can hang the process or exhaust its memory.
 
 from __future__ import annotations
 
-import codecs
 import re
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -16,7 +15,9 @@ import yaml
 
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.fleet.positions import Entry, KeyPath, Mark, Node
-from charts_py.fleet.problem import UNICODE_SPACES, Problem, SourceFile, quoted
+from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.inputs.text import decode_text
+from charts_py.inputs.yaml_errors import explain_syntax_error
 
 MAX_FILE_BYTES: Final = 1024 * 1024
 """Maximum file size. It fits about 700 regions of 30 lines each."""
@@ -38,29 +39,6 @@ lacks.
 _FORBIDDEN_CHARACTER = re.compile(
     "[^\t\n\x20-\x7e\xa0-\u2027\u202a-\ud7ff\ue000-\ufefe\uff00-\ufffd\U00010000-\U0010ffff]"
 )
-_MISPLACED_UNICODE_SPACE = re.compile(rf"^\s*(- +)?[{UNICODE_SPACES}]|^[^#'\"]*[:-] *[{UNICODE_SPACES}]")
-"""Matches a Unicode space in the indentation or after `:` or `-`, where only an ASCII space is valid."""
-_NO_COLON = "could not find expected ':'"
-_HINTS = {
-    # Newer versions of libyaml have their own limit, which the scanner can reach before it yields any event.
-    "exceeded maximum nesting depth": f"nested deeper than {MAX_DEPTH} levels",
-    "mapping values are not allowed in this context": (
-        "unexpected `key: value`; check the indentation, and quote any text that contains `: `"
-    ),
-    "did not find expected key": "expected a key; check the indentation and the quotes",
-    "did not find expected '-' indicator": "expected `-` for the next list item; check the indentation",
-    _NO_COLON: "expected `:` on this line; check the indentation, and that the key ends with a colon",
-    "did not find expected ',' or ']'": "a list in brackets is missing a comma or the closing bracket",
-    "did not find expected ',' or '}'": "a mapping in braces is missing a comma or the closing brace",
-    "found unexpected end of stream": "the file ends inside a quoted string; add the closing quote",
-    "found unknown escape character": "unknown escape in double quotes; write \\\\ for a backslash",
-    "found character that cannot start any token": (
-        "an unquoted value cannot begin with this character; put the value in quotes"
-    ),
-}
-
-
-_CONFLICT = "unresolved merge conflict; resolve it and remove the conflict markers"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -95,30 +73,6 @@ def read_yaml(data: bytes, file: str) -> YamlDocument:
         message = f"character U+{ord(forbidden.group()):04X} is not allowed in a fleet file; remove it"
         return YamlDocument(source=source, root=None, problems=(source.problem(mark, (), message),))
     return _Reader(source=source).read(text)
-
-
-def detect_encoding(data: bytes) -> str:
-    """Return the encoding that the byte-order mark indicates, or UTF-8. Decoding with it keeps the mark."""
-    marks = {codecs.BOM_UTF16_LE: "UTF-16-LE", codecs.BOM_UTF16_BE: "UTF-16-BE"}
-    return marks.get(data[:2], "UTF-8")
-
-
-def decode_text(data: bytes) -> str:
-    """Decode a file, and normalize its line endings to line feeds.
-
-    Raises:
-        ValueError: The bytes are not valid in the detected encoding. The message tells the user what to do.
-    """
-    encoding = detect_encoding(data)
-    try:
-        text = data.decode(encoding).removeprefix("\ufeff")
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        message = (
-            f"not valid {encoding}: byte 0x{data[error.start]:02x} on line {line}; save the file as UTF-8"
-        )
-        raise ValueError(message) from error
-    return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def _rejected_document(source: SourceFile, message: str) -> YamlDocument:
@@ -340,39 +294,9 @@ class _Reader:
         self.problems.append(self.source.problem(mark, path, message, found=found))
 
     def _report_syntax_error(self, error: yaml.MarkedYAMLError) -> None:
-        self.problems.append(syntax_problem(self.source, error))
+        explained = explain_syntax_error(error, self.source.lines, MAX_DEPTH)
+        self.problems.append(self.source.problem(explained.mark or Mark(1, 1), (), explained.message))
         self.root = None
-
-
-def syntax_problem(source: SourceFile, error: yaml.MarkedYAMLError) -> Problem:
-    """Convert a PyYAML syntax error to a problem with the likely position and a remedy."""
-    for number, line in enumerate(source.lines, 1):
-        if line.startswith(("<<<<<<< ", ">>>>>>> ")):
-            return source.problem(Mark(number, 1), (), _CONFLICT)
-    error_mark = error.problem_mark or error.context_mark
-    # The parser notices a missing colon only on the next line.
-    detected_late = (
-        error_mark is not None and error_mark.line >= len(source.lines)
-    ) or error.problem == _NO_COLON
-    if detected_late and error.context_mark is not None:
-        error_mark = error.context_mark
-    mark = Mark(error_mark.line + 1, error_mark.column + 1) if error_mark is not None else Mark(1, 1)
-    parser_message = error.problem or "unreadable"
-    message = _HINTS.get(parser_message)
-    # A line with a Unicode space in its indentation or after its colon is read as text, so the parser fails
-    # on a later line.
-    suspect_lines = [
-        n for n, line in enumerate(source.lines[: mark.line], 1) if _MISPLACED_UNICODE_SPACE.search(line)
-    ]
-    mark = Mark(suspect_lines[-1], 1) if suspect_lines else mark
-    line = source.lines[mark.line - 1] if mark.line <= len(source.lines) else ""
-    indent = line[: len(line) - len(line.lstrip())]
-    if "\t" in indent:
-        mark = Mark(mark.line, indent.index("\t") + 1)
-        message = "the indentation contains a tab; use spaces"
-    elif message is None:
-        message = f"not valid YAML: {parser_message}"
-    return source.problem(mark, (), message)
 
 
 def _without_extension_keys(root: Node) -> Node:

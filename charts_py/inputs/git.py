@@ -7,11 +7,12 @@ import os
 import stat
 import subprocess
 from collections.abc import Sequence
-from io import BytesIO, FileIO
+from io import BytesIO
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.inputs.text import MAX_FILE_BYTES, oversized_content, read_limited
 
 _MAX_LOOKUPS_BY_PATH: Final = 200
 _REGULAR_FILE_MODE: Final = "100"
@@ -87,16 +88,34 @@ def _blob_ids(root: Path, commit: str, paths: Sequence[str]) -> dict[str, str]:
 
 def _read_blobs(root: Path, names: Sequence[str], *, follow_symlinks: bool) -> list[bytes | None]:
     options = ["--follow-symlinks"] if follow_symlinks else []
-    request = os.fsencode("".join(f"{name}\n" for name in names))
+    sizes = _oversized_blobs(root, names, options)
+    request = os.fsencode("".join(f"{name}\n" for name in names if name not in sizes))
     output = BytesIO(run_git(root, "cat-file", "--batch", "--buffer", *options, stdin=request).stdout)
     contents: list[bytes | None] = []
-    for _ in names:
+    for name in names:
+        if name in sizes:
+            contents.append(oversized_content(sizes[name]))
+            continue
         header = output.readline().rstrip()
         exists = header.split()[1:2] == [b"blob"] and not header.endswith(b" missing")
         size = header.rpartition(b" ")[2]
         content = output.read(int(size) + 1)[:-1] if size.isdigit() else None  # Git appends a line break
         contents.append(content if exists else None)
     return contents
+
+
+def _oversized_blobs(root: Path, names: Sequence[str], options: Sequence[str]) -> dict[str, int]:
+    """Return the size of each blob that is over the limit, without reading any content."""
+    request = os.fsencode("".join(f"{name}\n" for name in names))
+    output = BytesIO(run_git(root, "cat-file", "--batch-check", "--buffer", *options, stdin=request).stdout)
+    sizes = {}
+    for name in names:
+        match output.readline().split():
+            case [_, b"blob", size] if size.isdigit() and int(size) > MAX_FILE_BYTES:
+                sizes[name] = int(size)
+            case [b"symlink" | b"dangling" | b"loop" | b"notdir", size] if size.isdigit():
+                output.read(int(size) + 1)  # Git prints the path of a link that it cannot follow.
+    return sizes
 
 
 def read_file(path: Path | str) -> bytes | None:
@@ -111,8 +130,7 @@ def read_file(path: Path | str) -> bytes | None:
         return os.fsencode(Path(path).readlink())
     if not stat.S_ISREG(mode):
         return None
-    with FileIO(path) as file:
-        return file.readall()
+    return read_limited(path)
 
 
 def git_output(root: Path, *args: str) -> str:

@@ -9,10 +9,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-import yaml
-
 from charts_py.contract.accessors import mappings, text, walk
-from charts_py.inputs.documents import as_json
+from charts_py.inputs.text import read_limited
+from charts_py.inputs.yaml_loader import load_documents
 
 FILE_NAMES: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 
@@ -89,18 +88,15 @@ def find_references(
 def read_regular_file(path: str) -> bytes | None:
     """A `Reader` for the file system, which follows symbolic links."""
     try:
-        return Path(path).read_bytes() if Path(path).is_file() else None
+        return read_limited(Path(path)) if Path(path).is_file() else None
     except OSError:
         return None
 
 
 def read_settings(content: bytes | str) -> list[Mapping[str, Any]]:
     """Return the documents of a file with field names in lower case. The build reports an invalid file."""
-    try:
-        documents = [as_json(each, len(content) + 1) for each in yaml.load_all(content, yaml.CSafeLoader)]
-        return [_with_lower_case_keys(document) for document in documents if isinstance(document, dict)]
-    except (yaml.YAMLError, ValueError, RecursionError):
-        return []
+    documents = [document.value for document in load_documents(content)]
+    return [_with_lower_case_keys(document) for document in documents if isinstance(document, dict)]
 
 
 def is_remote(reference: str) -> bool:

@@ -14,11 +14,11 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-import yaml
-
 from charts_py.contract import labels, names
 from charts_py.contract.program.user_error import UserError
-from charts_py.output.canonical import to_yaml
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
+from charts_py.output.canonical import format_string, to_yaml
 
 CRD_FILE_PREFIX: Final = "CustomResourceDefinition."
 
@@ -146,10 +146,10 @@ def _with_keep_policy(name: str, content: bytes) -> bytes:
     if name.partition("_")[0] not in _KEEP_ON_UNINSTALL_KINDS:
         return content
     try:
-        manifest = yaml.safe_load(content)
+        manifest = load_value(content)
         annotations = manifest["metadata"].setdefault("annotations", {})
         annotations.setdefault("helm.sh/resource-policy", "keep")
-    except (yaml.YAMLError, AttributeError, KeyError, TypeError):
+    except (YamlError, AttributeError, KeyError, TypeError):
         raise _invalid_file(name) from None
     return to_yaml(manifest, "Helm keeps this object on uninstall, because deleting it would delete data.")
 
@@ -179,11 +179,11 @@ def _without_argocd_ownership(name: str, content: bytes) -> bytes:
     if not any(key.encode() in content for key in keys):
         return content
     try:
-        manifest = yaml.load(content, yaml.CSafeLoader)
+        manifest = load_value(content)
         annotations = manifest["metadata"].get("annotations", {})
         for key in keys:
             annotations.pop(key, None)
-    except (yaml.YAMLError, AttributeError, KeyError, TypeError):
+    except (YamlError, AttributeError, KeyError, TypeError):
         raise _invalid_file(name) from None
     if not annotations:
         manifest["metadata"].pop("annotations", None)
@@ -197,4 +197,4 @@ def _without_header(content: bytes) -> bytes:
 
 
 def _values(environment: str, region: str) -> bytes:
-    return yaml.safe_dump({"environment": environment, "region": region}).encode()
+    return f"environment: {format_string(environment)}\nregion: {format_string(region)}\n".encode()

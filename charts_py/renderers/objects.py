@@ -8,11 +8,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
-import yaml
-
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.inputs.documents import as_json
+from charts_py.inputs.yaml_loader import load_documents
 from charts_py.renderers.errors import BrokenSourceError
 
 _SEPARATOR: Final = re.compile(rb"\n---[ \t\r]*(?=\n)")
@@ -66,8 +64,8 @@ def read_mapping(content: bytes, name: str) -> dict[str, Any]:
 
 @lru_cache(maxsize=4096)
 def _parse(content: bytes, name: str) -> list[Any]:
-    try:
-        documents = yaml.load_all(content, yaml.CSafeLoader)
-        return [as_json(document, len(content)) for document in documents if document is not None]
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise BrokenSourceError(f"{name} is not valid YAML.", "Fix the file.") from error
+    documents = load_documents(content)
+    for document in documents:
+        if document.error is not None:
+            raise BrokenSourceError(f"{name} is not valid YAML: {document.error.message}.", "Fix the file.")
+    return [document.value for document in documents]

@@ -6,13 +6,11 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-import yaml
-
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import MAX_DEPTH
-from charts_py.inputs.documents import as_json
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
 
-_Loader: Final[Any] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TEMPLATE_ACTION: Final = re.compile(r"\{\{[^{}]*\}\}")
 _TEMPLATE_LINE: Final = re.compile(rf"^[ \t]*{_TEMPLATE_ACTION.pattern}[ \t]*$", re.MULTILINE)
 _NAME_STEP: Final = re.compile(r"\[(\d{1,3})\]|((?:\\.|[^.\[\\])+)")
@@ -50,8 +48,8 @@ def _parse(content: str) -> Any:
     """Parse values as YAML. The template actions of an ApplicationSet become plain text."""
     plain = _TEMPLATE_ACTION.sub("TEMPLATE", _TEMPLATE_LINE.sub("", content))
     try:
-        values = as_json(yaml.load(plain, _Loader), len(plain) + 1)
-    except (yaml.YAMLError, ValueError, RecursionError):
+        values = load_value(plain)
+    except YamlError:
         return {}  # Helm rejects these values too, so nothing is deployed
     return values if isinstance(values, dict) else {}
 

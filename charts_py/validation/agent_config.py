@@ -6,7 +6,8 @@ import re
 from functools import lru_cache
 from typing import Final
 
-import yaml
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
 
 _PEERS: Final = re.compile(r"^peers:\n(?:[- ] [\w .:/\[\]-]*\n)*(?=\w|\Z)", re.MULTILINE)
 """The peers as NovaCron writes them. Each region lists all others, so parsing them takes quadratic time."""
@@ -16,6 +17,6 @@ _PEERS: Final = re.compile(r"^peers:\n(?:[- ] [\w .:/\[\]-]*\n)*(?=\w|\Z)", re.M
 def agent_settings(content: str) -> object:
     """Return the parsed configuration, which may lack `peers`, or None if it is not valid YAML."""
     try:
-        return yaml.load(_PEERS.sub("", content), yaml.CSafeLoader)
-    except (yaml.YAMLError, ValueError):
+        return load_value(_PEERS.sub("", content))
+    except YamlError:
         return None

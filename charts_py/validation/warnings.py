@@ -6,12 +6,11 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
-import yaml
-
 from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
 from charts_py.contract.names import DWCP, DWCP_CONFIG, DWCP_STORE, NAMESPACE, PRODUCT
 from charts_py.fleet.warnings import StoreFacts
+from charts_py.inputs.yaml_loader import load_value
 from charts_py.validation.agent_config import agent_settings
 
 
@@ -26,12 +25,12 @@ def store_facts(files: Mapping[str, bytes]) -> StoreFacts:
     if b"hosts" not in config_file:
         return StoreFacts()
     config: object = None
-    config_map = yaml.load(config_file, yaml.CSafeLoader)
+    config_map = load_value(config_file)
     for content in string_map(config_map, "data").values():
         config = config or agent_settings(content)
     if not value_at(config, "hosts"):
         return StoreFacts()
-    stateful_set = yaml.load(_file_of(files, "StatefulSet.apps", DWCP_STORE), yaml.CSafeLoader)
+    stateful_set = load_value(_file_of(files, "StatefulSet.apps", DWCP_STORE))
     claims = mappings(stateful_set, "spec", "volumeClaimTemplates")
     return StoreFacts(
         receives_vms=True,

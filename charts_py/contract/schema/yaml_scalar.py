@@ -45,6 +45,9 @@ _STRING_ONLY_IN_FLEET_FILES = re.compile(
 strings.
 """
 
+_GO_NUMBER = re.compile(rf"[-+]?0(x[0-9a-f]+|o[0-7]+|b[-+]?[01]+)|{_FLOAT.pattern}")
+"""What kubectl can read as a number after it has removed all underscores, as in `0_x1`."""
+
 
 def resolve_scalar(scalar: str) -> tuple[Any, str | None]:
     """Return `(value, None)` for an unquoted scalar, or `(scalar, reason)` if the scalar is rejected."""
@@ -66,6 +69,8 @@ def is_unambiguous_string(scalar: str) -> bool:
     This includes case-insensitive parsers such as Ruby's.
     """
     lower = scalar.lower()
+    if _GO_NUMBER.fullmatch(lower.replace("_", "")) and lower[0] != "_":
+        return False
     return resolve_scalar(lower) == (lower, None) and not _STRING_ONLY_IN_FLEET_FILES.fullmatch(lower)
 
 

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import msgspec
-import yaml
 from msgspec import Meta
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.inputs.yaml_loader import MAX_FILE_BYTES, load_documents, load_value
 
 LOCK_FILE = "lock.yaml"
 
@@ -60,8 +60,8 @@ def read_lock(directory: Path) -> tuple[Upstream, ...]:
     """
     path = directory / LOCK_FILE
     try:
-        upstreams = msgspec.convert(yaml.load(path.read_bytes(), Loader=yaml.CSafeLoader), _Lock).upstreams
-    except (OSError, yaml.YAMLError, ValueError) as error:
+        upstreams = msgspec.convert(load_value(path.read_bytes()), _Lock).upstreams
+    except (OSError, ValueError) as error:
         raise UserError(f"{path}: cannot read the lock file: {error}") from error
     for noun, names in (
         ("project", [upstream.project for upstream in upstreams]),
@@ -73,22 +73,7 @@ def read_lock(directory: Path) -> tuple[Upstream, ...]:
 
 
 DOWNLOAD_TIMEOUT_SECONDS = 30
-MAX_DOWNLOAD_BYTES = 64 * 1024 * 1024
-"""The size limit of a downloaded file: ten times the largest release."""
-
-
-class _CrdLoader(yaml.CSafeLoader):
-    """A loader that reads `=` (a Prometheus operator enum value) and dates as strings, as Kubernetes does."""
-
-
-_CrdLoader.yaml_implicit_resolvers = {
-    first: [
-        (tag, rule)
-        for tag, rule in rules
-        if tag not in ("tag:yaml.org,2002:value", "tag:yaml.org,2002:timestamp")
-    ]
-    for first, rules in yaml.CSafeLoader.yaml_implicit_resolvers.items()
-}
+MAX_DOWNLOAD_BYTES = MAX_FILE_BYTES
 
 
 def fetch(upstream: Upstream, mirror: Path | None) -> bytes:
@@ -144,9 +129,11 @@ def _download(url: str) -> bytes:
 
 def parse_crds(content: bytes, *, project: str) -> list[dict[str, Any]]:
     """Return the CRDs among the YAML documents in `content`. Raise UserError if it is not valid YAML."""
-    try:
-        # This loader is as safe as CSafeLoader. It only leaves more scalars as strings.
-        documents = list(yaml.load_all(content, Loader=_CrdLoader))
-    except (yaml.YAMLError, ValueError) as error:
-        raise UserError(f"{project}: not valid YAML: {error}") from error
-    return [d for d in documents if isinstance(d, dict) and d.get("kind") == "CustomResourceDefinition"]
+    documents = load_documents(content)
+    for document in documents:
+        if document.error is not None:
+            raise UserError(f"{project}: not valid YAML: {document.error}")
+    values = (document.value for document in documents)
+    return [
+        each for each in values if isinstance(each, dict) and each.get("kind") == "CustomResourceDefinition"
+    ]
