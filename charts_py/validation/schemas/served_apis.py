@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import Final
 
@@ -20,17 +20,25 @@ _API_PATH: Final = re.compile(r"/apis/([^/]+/[^/]+)")
 
 def served_apis(region: Region) -> list[str]:
     """Return each API as `GROUP/VERSION` and as `GROUP/VERSION/KIND`, as Helm's `Capabilities` lists them."""
-    kinds = list(_built_in_kinds(region.kubernetes))
-    apis = set()
+    projects, apis = [], set()
     for add_on in ADD_ONS:
         # An add-on without paths runs outside the region's cluster.
         paths = add_on.paths(region) if add_on.is_required(region) else ()
         if paths and add_on.project is not None:
-            kinds += _kinds_by_project()[add_on.project]
+            projects.append(add_on.project)
         for path in paths:
             match = _API_PATH.fullmatch(path)
             if match is not None:
                 apis.add(match[1])
+    return sorted({*apis, *kind_apis(region.kubernetes, projects)})
+
+
+def kind_apis(kubernetes: str, projects: Iterable[str] = ()) -> list[str]:
+    """Return the APIs of a Kubernetes version and of projects in `schemas/lock.yaml`, in the same format."""
+    kinds = list(_built_in_kinds(kubernetes))
+    for project in projects:
+        kinds += _kinds_by_project()[project]
+    apis = set()
     for entry in kinds:
         api_version, kind = entry.split()
         apis |= {api_version, f"{api_version}/{kind}"}
