@@ -31,6 +31,7 @@ nav:
       - getting-started/installation.md
       - guides/rendered-manifests.md
       - reference/rendered-manifests.md
+      - reference/rendering.md
       - reference/diff-report.md
       - reference/validation-rules.md
       - concepts/comparison.md

@@ -6,6 +6,7 @@ import posixpath
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
 
@@ -93,10 +94,16 @@ def read_regular_file(path: str) -> bytes | None:
         return None
 
 
+@lru_cache(maxsize=4096)
 def read_settings(content: bytes | str) -> list[Mapping[str, Any]]:
-    """Return the documents of a file with field names in lower case. The build reports an invalid file."""
-    documents = [document.value for document in load_documents(content)]
-    return [_with_lower_case_keys(document) for document in documents if isinstance(document, dict)]
+    """Return the documents of a file with field names in lower case. An invalid file has none."""
+    documents = load_documents(content)
+    if any(document.error for document in documents):
+        return []
+    try:
+        return [_with_lower_case_keys(each.value) for each in documents if isinstance(each.value, dict)]
+    except ValueError:
+        return []
 
 
 def is_remote(reference: str) -> bool:

@@ -167,15 +167,19 @@ def _pull_chart(repository: str, name: str, version: str, directory: Path) -> Pa
         reference = [f"{repository}/{name}@{version}"]
         if not version.startswith("sha256:"):
             reference = [f"{repository}/{name}", f"--version={version}"]
-        if _LOOPBACK_REGISTRY.match(repository):
-            reference.append("--plain-http")
     elif alias := _configured_alias(repository, helm):
         helm("repo", "update", alias)
         reference = [f"{alias}/{name}", f"--version={version}"]
     else:
         no_repositories = f"--repository-config={directory}/none.yaml"
         reference = [name, f"--version={version}", f"--repo={repository}", no_repositories]
-    helm("pull", *reference, f"--destination={destination}")
+    try:
+        helm("pull", *reference, f"--destination={destination}")
+    except OSError as error:
+        # Like Docker, accept a registry without TLS only on loopback.
+        if not _LOOPBACK_REGISTRY.match(repository) or "HTTP response to HTTPS client" not in str(error):
+            raise
+        helm("pull", *reference, f"--destination={destination}", "--plain-http")
     archive = next(destination.iterdir(), destination)
     if "Chart.yaml" not in unpack_chart(archive.read_bytes(), f"The download of the chart {name}"):
         raise OSError("the archive has no Chart.yaml")

@@ -27,6 +27,7 @@ _RANDOM_FUNCTION: Final = re.compile(
     rb"\b(rand[A-Z]\w+|uuidv4|now|ago|shuffle|gen[A-Z]\w+|htpasswd|bcrypt|encryptAES)\b"
     rb"|\b(keys|values)\s+[.$(]|\|\s*(keys|values)\b"
 )
+_ACTION: Final = re.compile(rb"\{\{(?!-? ?/\*)(.*?)(?:\}\}|\Z)", re.DOTALL)
 _MAX_NESTING: Final = 8
 
 
@@ -142,6 +143,6 @@ def _refers_elsewhere(schema: bytes) -> bool:
 def may_be_random(files: Mapping[str, bytes]) -> bool:
     """Return False if no file calls a template function whose result varies."""
     return any(
-        path.endswith(".tgz") or (b"{{" in content and _RANDOM_FUNCTION.search(content))
+        path.endswith(".tgz") or _RANDOM_FUNCTION.search(b" ".join(_ACTION.findall(content)))
         for path, content in files.items()
     )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 
 class NotRenderedError(Exception):
     """A source was not rendered. `reason` and `remedy` are complete sentences for the user."""
@@ -16,6 +18,11 @@ class NotRenderedError(Exception):
 
     def __str__(self) -> str:
         return f"{self.reason} {self.remedy}"
+
+    def clauses(self) -> tuple[str, str]:
+        """Return the reason and the remedy without the capital letter and the period of a sentence."""
+        reason = re.sub(r"^(The|A|There)\b", lambda word: word[0].lower(), self.reason)
+        return reason.removesuffix("."), self.remedy[0].lower() + self.remedy[1:].removesuffix(".")
 
 
 class BrokenSourceError(NotRenderedError):

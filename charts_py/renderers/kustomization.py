@@ -60,25 +60,28 @@ def references_of(source: Source) -> tuple[References, dict[str, bytes]]:
 
 @dataclass(kw_only=True)
 class Staging:
-    """The copies for one build. Each repository gets a numbered subdirectory of `directory`."""
+    """The copies that builds read. Each remote base gets a numbered subdirectory of `directory`."""
 
     directory: Path
     cache: Cache
     uses_helm: bool = False
+    _written: set[str] = field(default_factory=set)
     _remote_bases: dict[str, Path] = field(default_factory=dict)
 
     def add(self, tree: Tree, references: References, root: Path, edited: Mapping[str, bytes]) -> None:
         """Copy the referenced files of a tree to `root`."""
         if references.opaque:
+            # This reports invalid YAML, which is the usual cause.
+            read_mapping(tree.read(min(references.opaque)) or b"", min(references.opaque))
             raise NotRenderedError(
                 f"NovaCron cannot determine which files {min(references.opaque)} makes kustomize read.",
-                "Fix invalid YAML or duplicate fields, and configure transformers in plain local files.",
+                "Set each field once, use helmCharts, and configure transformers in plain local files.",
             )
         files, links, size = {}, set(), 0
         for path in (*references.files, *references.kustomizations):
             real = tree.require_inside(path)
             links.update(tree.follow(path)[1])
-            content = edited.get(path) or tree.read(real)
+            content = None if f"{root}/{real}" in self._written else edited.get(path) or tree.read(real)
             if content is not None:
                 files[real] = content
                 size = check_size(size + len(content), "The kustomization")
@@ -102,6 +105,7 @@ class Staging:
             settings = read_mapping(files[real], path)
             files[real] = _serialize(_replace_remotes(settings, references.remotes, localize, ""))
         write_files(root, files)
+        self._written.update(f"{root}/{path}" for path in files)
         for link in sorted(links):
             if not os.path.lexists(root / link):
                 (root / link).parent.mkdir(parents=True, exist_ok=True)

@@ -27,6 +27,11 @@ def build_flags(source: Source) -> list[str]:
     return flags + source.cluster_flags("--helm-") if "--enable-helm" in flags else flags
 
 
+def unsupported_options(build_options: str) -> str:
+    """Return the build options that `build_flags` drops."""
+    return " ".join(_SAFE_BUILD_OPTION.sub("", build_options).split())
+
+
 def edits(source: Source) -> list[list[str]]:
     """Return the arguments of each `kustomize edit` command, in Argo CD's order."""
     options, expand = source.options, source.request.expand

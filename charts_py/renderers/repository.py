@@ -7,6 +7,7 @@ import posixpath
 import re
 import shutil
 import tempfile
+import threading
 import zipfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
@@ -57,6 +58,8 @@ class Repository:
         self._numbers = itertools.count()
         self._remote_charts: Once[Tree] = Once()
         self._chart_copies: Once[tuple[Path, bool]] = Once()
+        self._shared_staging = Staging(directory=self._new_directory(), cache=cache)
+        self._shared_lock = threading.Lock()
 
     def __enter__(self) -> Self:
         return self
@@ -216,17 +219,22 @@ class Repository:
         edits = kustomize.edits(source)
         tool = find_tool("kustomize") if edits else find_tool("kustomize", "kubectl")
         references, edited = references_of(source)
-        staging = Staging(directory=directory, cache=self._cache)
-        staging.add(source.tree, references, directory / "files", edited)
+        if source.tree is not self.tree or edits or edited or references.remotes or references.charts:
+            staging, lock = Staging(directory=directory, cache=self._cache), threading.Lock()
+        else:  # Nothing modifies these copies, so overlays share their bases.
+            staging, lock = self._shared_staging, self._shared_lock
+        root = staging.directory / "files"
+        with lock:
+            staging.add(source.tree, references, root, edited)
         flags = kustomize.build_flags(source)
         if staging.uses_helm and "--enable-helm" not in flags:
             raise NotRenderedError(
                 "The kustomization uses helmCharts, but the build options lack --enable-helm.",
-                "Add it to kustomize.buildOptions in the argocd-cm ConfigMap of this repository.",
+                "Add it to kustomize.buildOptions in argocd-cm, or to kustomizeBuildOptions in a fleet.",
             )
         if staging.uses_helm:
             flags.append(f"--helm-command={find_tool('helm')}")
-        target = directory / "files" / source.tree.resolve(source.path)
+        target = root / source.tree.resolve(source.path)
         for arguments in edits:
             run_offline([tool, "edit", *arguments], target, self._workspace)
         subcommand = "kustomize" if Path(tool).name == "kubectl" else "build"

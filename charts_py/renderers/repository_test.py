@@ -4,7 +4,7 @@ from pathlib import PurePath
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.renderers import process
+from charts_py.renderers import process, tree
 from charts_py.renderers.source import NotRenderedError, Request, SourceType
 from tests.fakes.source_repositories import chart, commit, config_map, git, write
 
@@ -98,6 +98,16 @@ def test_the_inputs_of_a_kustomization_include_what_the_application_adds(open_re
 @pytest.mark.parametrize("name", [".argocd-source.yaml", "kustomization.yaml", "Chart.yaml"])
 def test_an_invalid_file_is_an_input(open_repository, name):
     assert open_repository({f"app/{name}": "a: ["}).inputs(request()) == {f"app/{name}"}
+
+
+@pytest.mark.parametrize("is_committed", [True, False])
+def test_a_file_past_the_size_limit_is_refused(open_repository, monkeypatch, tmp_path, is_committed):
+    monkeypatch.setattr(tree, "MAX_FILE_BYTES", 10)
+    base = commit(tmp_path / "deploy", {"large": "x" * 100, "small": "y"})
+    files = open_repository({}, commit=base if is_committed else "").tree
+    with pytest.raises(NotRenderedError, match="large is larger than"):
+        files.read("large")
+    assert files.read("small") == b"y"
 
 
 def test_a_missing_tool_is_reported_with_its_remedy(open_repository, monkeypatch, tmp_path):

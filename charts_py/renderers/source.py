@@ -96,7 +96,9 @@ class Source:
         number = re.match(r"\s*v?(\d+(\.\d+)+)", version)
         flags = [f"{prefix}kube-version={number[1] if number else version}"] if version else []
         api_versions = texts(self.options, "apiVersions") or self.request.api_versions
-        return flags + [f"{prefix}api-versions={api_version}" for api_version in api_versions]
+        if api_versions:
+            flags.append(f"{prefix}api-versions={','.join(api_versions)}")
+        return flags
 
 
 def detect(request: Request, tree: Tree, path: str) -> Source:

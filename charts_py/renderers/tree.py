@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.inputs.git import git_output, read_file, start_git
+from charts_py.inputs.text import MAX_FILE_BYTES
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 
 MAX_BYTES: Final = 200 * 2**20
@@ -82,7 +83,9 @@ class Tree:
     def read(self, path: str) -> bytes | None:
         """Return the content of a file, or None if the path is not a file in the tree."""
         real = self.resolve(path)
-        return self._read(real) if real in self.paths else None
+        content = self._read(real) if real in self.paths else None
+        check_size(len(content or b""), path, MAX_FILE_BYTES)
+        return content
 
     def paths_below(self, directory: str) -> list[str]:
         """Return the paths below a real directory, without following symbolic links."""
@@ -135,9 +138,9 @@ def _is_normalized(path: str) -> bool:
     return not is_outside(path) and posixpath.normpath(path) == path
 
 
-def check_size(size: int, name: str) -> int:
-    if size > MAX_BYTES:
-        raise NotRenderedError(f"{name} is larger than {MAX_BYTES // 2**20} MiB.", "Review it manually.")
+def check_size(size: int, name: str, limit: int = MAX_BYTES) -> int:
+    if size > limit:
+        raise NotRenderedError(f"{name} is larger than {limit // 2**20} MiB.", "Review it manually.")
     return size
 
 
@@ -161,7 +164,10 @@ def commit_tree(root: Path, commit: str, cleanup: ExitStack) -> Tree:
             size = git.stdout.readline().strip().rpartition(b" ")[2]
             if not size.isdigit():
                 raise NotRenderedError(f"Git cannot read {path} at {commit}.", "Fetch the complete commit.")
-            content = git.stdout.read(int(size) + 1)[:-1]  # Git appends a line break.
+            content = git.stdout.read(min(int(size), MAX_FILE_BYTES + 1))
+            unread = int(size) - len(content) + 1  # Git appends a line break.
+            while unread and (skipped := git.stdout.read(min(unread, 2**20))):
+                unread -= len(skipped)
             if len(content) < 2**14:
                 small_files[path] = content
             return content
@@ -209,7 +215,7 @@ def zip_tree(archive: zipfile.ZipFile) -> Tree:
     links = [member.filename for member in members if stat.S_ISLNK(member.external_attr >> 16)]
 
     def read(path: str) -> bytes:
-        check_size(archive.getinfo(path).file_size, path)
+        check_size(archive.getinfo(path).file_size, path, MAX_FILE_BYTES)
         return archive.read(path)
 
     return Tree([member.filename for member in members], read, links)
