@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes
+from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes, fetch_option
 from charts_py.contract.program import terminal
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth.streams import print_output
@@ -44,9 +44,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--directory",
         type=Path,
         metavar="DIR",
-        help="compare this directory of rendered manifests from any tool, instead of generated/ and argocd/",
+        help="compare this directory of manifests, kustomizations and charts instead of a fleet",
     )
     cluster_option.add_argument(parser)
+    fetch_option.add_argument(parser)
     parser.add_argument(
         "--fail-on",
         choices=(*_SEVERITIES, "never"),
@@ -148,9 +149,8 @@ def _build_directory_report(arguments: argparse.Namespace) -> Report:
     clusters = cluster_option.clusters_by_path(
         arguments.cluster, arguments.root, replace(snapshot, commit=base), snapshot
     )
-    report = compare_directory(
-        snapshot, base, clusters, full=arguments.full or arguments.json or arguments.html
-    )
+    full = arguments.full or arguments.json or arguments.html
+    report = compare_directory(snapshot, base, clusters, cache=fetch_option.cache(arguments), full=full)
     return replace(report, directories=(os.path.relpath(directory),))
 
 

@@ -6,13 +6,13 @@ import argparse
 import json
 from pathlib import Path
 
-from charts_py.commands import cluster_option, exit_codes
+from charts_py.commands import cluster_option, exit_codes, fetch_option
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.synth.streams import print_output
 
-HELP = "validate a directory of rendered manifests against their schemas and against each other"
+HELP = "validate a directory's manifests, kustomizations and charts against their schemas and each other"
 EXAMPLE = "novacron validate rendered"
 EXIT_CODES = (exit_codes.failed_if("a finding has at least the severity of --fail-on"),)
 
@@ -26,6 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help=f"the Kubernetes version of the clusters (default: {Region.kubernetes})",
     )
     cluster_option.add_argument(parser)
+    fetch_option.add_argument(parser)
     parser.add_argument(
         "--schemas",
         type=Path,
@@ -69,6 +70,7 @@ def run(arguments: argparse.Namespace) -> int:
         cluster_option.clusters_by_path(arguments.cluster, Path(), snapshot),
         kubernetes=arguments.kubernetes,
         schemas=arguments.schemas or bundled.SCHEMAS,
+        cache=fetch_option.cache(arguments),
         ignored_rules={*arguments.ignore, *(() if arguments.style else STYLE_RULES)},
         full=arguments.json or arguments.sarif,
     )

@@ -140,6 +140,11 @@ class RiskRule(Enum):
     )
     MTLS_OPTIONAL = "mtls-optional", DANGER, "The service mesh accepts connections without mutual TLS."
     NODES_REMOVED = "nodes-removed", DANGER, "A node pool is deleted, together with its nodes."
+    NOT_EVALUATED = (
+        "not-evaluated",
+        DANGER,
+        "A change can affect what Argo CD deploys, and NovaCron could not determine how.",
+    )
     OLD_CONFIG_IN_USE = (
         "old-config-in-use",
         WARNING,
@@ -173,6 +178,11 @@ class RiskRule(Enum):
         "region-begins-empty",
         WARNING,
         "A region starts in another cluster without its data.",
+    )
+    REVIEW_SETTINGS_CHANGED = (
+        "review-settings-changed",
+        WARNING,
+        "The file with the waivers, excluded paths and clusters of a repository changes.",
     )
     ROUTE_REMOVED = (
         "route-removed",

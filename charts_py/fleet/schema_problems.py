@@ -29,11 +29,14 @@ misspelled, but something else entirely.
 """
 
 
-def find_schema_problems(root: Node, source: SourceFile) -> tuple[Problem, ...]:
-    """Return one problem for each key or value that violates the schema."""
-    schema = fleet_file_schema()
+def find_schema_problems(
+    root: Node, source: SourceFile, other_schema: dict[str, Any] | None = None
+) -> tuple[Problem, ...]:
+    """Return one problem for each key or value that violates the schema, by default that of a fleet file."""
+    schema = other_schema or fleet_file_schema()
+    value = root.value if other_schema else _without_unset(root.value, schema)
     problems: dict[tuple[KeyPath, Mark], Problem] = {}
-    for violation in iter_violations(schema, _without_unset(root.value, schema)):
+    for violation in iter_violations(schema, value):
         for problem in _violation_problems(violation, root, source):
             problems.setdefault((problem.path, Mark(problem.line or 0, problem.column or 0)), problem)
     return tuple(problems.values())

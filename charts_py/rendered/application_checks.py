@@ -9,7 +9,7 @@ from charts_py.contract.accessors import mapping, mappings, texts, walk
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.rendered.applications import Application
+from charts_py.rendered.applications import Application, Definition
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.snapshot import is_below
 from charts_py.validation.checks import argocd_view
@@ -97,25 +97,21 @@ def _definitions(
     placement: Placement, by_instance: Mapping[str, Sequence[Application]]
 ) -> dict[str, dict[ObjectId, PlacedObject]]:
     """Return the AppProjects of each Argo CD instance, and the objects that define its Applications."""
-    instances_by_owner: dict[tuple[str, ObjectId], set[str]] = {}
+    instances: dict[Definition, set[str]] = {}
     for instance, applications in by_instance.items():
         for application in applications:
-            instances_by_owner.setdefault((application.file, application.owner), set()).add(instance)
+            instances.setdefault(application.definition, set()).add(instance)
     definitions: dict[str, dict[ObjectId, PlacedObject]] = {}
-    for path, file in placement.revisions[-1].contents.files.items():
-        for document in file.documents:
-            identity = ObjectId.of(document.manifest)
-            instances = instances_by_owner.get((path, identity), set())
-            if (identity.group, identity.kind) == (argocd_view.ARGO_GROUP, "AppProject"):
-                instances = instances | {placement.argocd_cluster(path)}
-            for instance in instances:
-                definitions.setdefault(instance, {})[identity] = PlacedObject(
-                    cluster=instance,
-                    manifest=document.manifest,
-                    path=path,
-                    document=document,
-                    application=None,
-                )
+    for definition in placement.revisions[-1].definitions:
+        if definition.identity.kind == "AppProject":
+            instances[definition] = {placement.instance_of_definition(definition)}
+        for instance in instances.get(definition, ()):
+            definitions.setdefault(instance, {})[definition.identity] = PlacedObject(
+                cluster=instance,
+                manifest=definition.manifest,
+                path=definition.path,
+                document=definition.document,
+            )
     return definitions
 
 

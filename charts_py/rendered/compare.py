@@ -5,27 +5,24 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
-from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.program.wording import join_truncated, pluralize
-from charts_py.fleet.problem import FleetError
-from charts_py.rendered import notes
-from charts_py.rendered.lines import locate
+from charts_py.fleet.problem import FleetError, Problem
+from charts_py.rendered import notes, settings, waivers
+from charts_py.rendered.causes import Causes
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.removal import ORPHANED, Removals
 from charts_py.rendered.revision import Revision, read_revisions
-from charts_py.rendered.snapshot import Snapshot, is_below
-from charts_py.review.change import Change, changes
-from charts_py.review.model import Effect, ObjectReview, OtherFile, Report, Verdict
+from charts_py.rendered.selection import Selection
+from charts_py.rendered.snapshot import Snapshot
+from charts_py.rendered.unevaluated import unevaluated_files
+from charts_py.renderers.cache import Cache
+from charts_py.review.change import changes
+from charts_py.review.model import Effect, ObjectReview, OtherFile, Report, Risk, Verdict
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
-from charts_py.validation.schemas.check import field_name
-
-_MAX_CAUSES: Final = 5
-_MAIN_BRANCHES: Final = ("", "HEAD", "main", "master")
 
 _Index = dict[tuple[str, ObjectId], list[PlacedObject]]
 """The definitions of each object, by its cluster and identity. There is usually one."""
@@ -45,100 +42,74 @@ class _Pair(NamedTuple):
 
 
 def compare_directory(
-    working_tree: Snapshot, base: str, named_clusters: Mapping[str, str], *, full: bool
+    working_tree: Snapshot, base: str, named_clusters: Mapping[str, str], *, cache: Cache, full: bool
 ) -> Report:
     """Return the report for the changes since the commit `base`. With `full`, no note is shortened.
 
     Raises:
-        UserError: The directory has no manifests, or the change makes a manifest file invalid.
+        UserError: The directory has no manifests, or the change makes a file invalid.
     """
     snapshots = replace(working_tree, commit=base), working_tree
-    revisions, guessed_repository = read_revisions(*snapshots)
-    placement = Placement(revisions, named_clusters)
-    changed_paths = working_tree.changed_paths(base)
-    _check_input(placement)
-    comparison = _Comparison(placement)
-    pairs = list(comparison.changed_pairs())
-    verdicts = comparison.verdicts(pairs)
-    covered = {placed.path for pair in pairs for placed in pair if placed is not None}
-    limit = None if full else notes.MAX_NAMES
-    unknown = {*placement.skipped, *notes.unbuilt_kustomizations(placement)}.intersection(changed_paths)
-    omission = f"the report omits {pluralize(len(unknown), 'changed file')} that it cannot read as manifests"
-    return Report(
+    changed_paths = frozenset(working_tree.changed_paths(base))
+    old_settings, new_settings = (snapshot.read([settings.FILE]).get(settings.FILE) for snapshot in snapshots)
+    effective_settings = settings.settings_for_change(old_settings, new_settings)
+    with read_revisions(snapshots, effective_settings, cache=cache, changed_paths=changed_paths) as revisions:
+        selection = Selection(revisions, changed_paths)
+        placement = Placement(selection.targets, named_clusters)
+        _check_input(placement, selection)
+        not_evaluated = {*selection.not_evaluated, *unevaluated_files(placement, changed_paths)}
+        comparison = _Comparison(placement, selection)
+        pairs = list(comparison.changed_pairs())
+        verdicts = comparison.verdicts(pairs)
+        changed_objects = [pair.latest for pair in pairs]
+        report_notes = list(notes.change_notes(placement, selection, changed_objects, full=full))
+    covered = {entry.file for entry in not_evaluated}
+    for placed in (placed for pair in pairs for placed in pair if placed is not None):
+        if placed.target is not None and placed.document.written is None:
+            covered |= placed.target.inputs & changed_paths
+        else:
+            covered.add(placed.path)
+    other_paths = sorted(filter(revisions[-1].contents.in_scope, changed_paths - covered))
+    report = Report(
         verdicts=verdicts,
-        other_files=[OtherFile(path=path) for path in changed_paths if path not in covered],
-        warning=omission if unknown else "",
+        other_files=[OtherFile(path=path) for path in other_paths],
+        not_evaluated=sorted(not_evaluated),
         base=base,
-        notes=(
-            *_assumptions(pairs, limit),
-            *notes.input_notes(placement, guessed_repository, limit=limit, first=changed_paths),
-            *_invalid_file_notes(placement, limit),
-        ),
+        notes=report_notes,
     )
+    return waivers.with_settings_change(waivers.apply(report, effective_settings), old_settings, new_settings)
 
 
-def _check_input(placement: Placement) -> None:
-    before, after = (revision.contents.files for revision in placement.revisions)
-    problems = []
-    for path, file in after.items():
-        previous = before.get(path)
-        # Ignoring the file would report its objects as pruned, or as unchanged if it defines an Application.
-        is_relevant = is_below(path, placement.directory) or (previous is not None and previous.documents)
-        if is_relevant and (previous is None or previous.content != file.content):
-            problems += [replace(error, file=path) for error in file.errors]
+def _check_input(placement: Placement, selection: Selection) -> None:
+    """Refuse a file that the change makes invalid. Ignoring it would report its objects as pruned."""
+    before, after = placement.revisions
+    known_problems: set[Problem] = set()
+    for target in selection.targets[before]:
+        known_problems.update(before.reader.output(target).problems)
+    problems = set()
+    for target in selection.targets[after]:
+        for problem in after.reader.output(target).problems:
+            is_new = problem not in known_problems or problem.file in selection.changed_paths
+            if is_new and (after.in_scope(target) or after.contents.in_scope(problem.file)):
+                problems.add(problem)
+    for path in selection.changed_paths.intersection(after.loose_paths()):
+        if before.contents.file(path).documents and not before.contents.file(path).errors:
+            problems.update(replace(error, file=path) for error in after.contents.file(path).errors)
     if problems:
         raise FleetError(problems)
-    for files in (before, after):
-        for path, file in files.items():
-            if is_below(path, placement.directory) and (file.documents or file.skip_reason):
-                return
-    raise UserError(
-        f"{placement.directory} contains no Kubernetes manifests, either now or at the base commit; pass the "
-        "directory of your rendered .yaml, .yml or .json files to --directory"
-    )
-
-
-def _invalid_file_notes(placement: Placement, limit: int | None) -> Iterator[str]:
-    before, after = (_invalid_paths(revision, placement.directory) for revision in placement.revisions)
-    if after:
-        listed = join_truncated(sorted(after), limit)
-        yield f"Skipped invalid files, which novacron validate explains: {listed}."
-    if before - after:
-        listed = join_truncated(sorted(before - after), limit)
-        yield f"These files are invalid at the base commit, so their objects count as new: {listed}."
-
-
-def _invalid_paths(revision: Revision, directory: str) -> set[str]:
-    return {
-        path for path, file in revision.contents.files.items() if file.errors and is_below(path, directory)
-    }
-
-
-def _assumptions(pairs: Sequence[_Pair], limit: int | None) -> Iterator[str]:
-    changed = [pair.latest for pair in pairs]
-    clusters = notes.assumed_clusters(changed, limit)
-    if clusters:
-        yield (
-            "Where no Application in this repository syncs a changed file, the report assumes that it "
-            f"belongs to {clusters} and that removed objects are pruned. To choose the clusters, pass "
-            "--cluster."
+    if not any(revision.has_manifests() for revision in placement.revisions):
+        raise UserError(
+            f"{placement.directory} contains no Kubernetes manifests, either now or at the base commit; pass "
+            "the directory of your manifests, kustomizations or charts to --directory"
         )
-    pinned = set()
-    for application in {placed.application for placed in changed if placed.application is not None}:
-        for source in application.sources:
-            revision = text(source.settings, "targetRevision")
-            if source.path and revision not in _MAIN_BRANCHES:
-                pinned.add(f"{application.name} ({revision})")
-    if pinned:
-        listed = join_truncated(sorted(pinned), limit)
-        yield f"The change is assumed to reach the targetRevision of these Applications: {listed}."
 
 
 class _Comparison:
-    def __init__(self, placement: Placement) -> None:
-        self._before, self._after = placement.revisions
+    def __init__(self, placement: Placement, selection: Selection) -> None:
+        self._placement, self._selection = placement, selection
         self._removals = Removals(placement)
-        self._old, self._new = (_index(placement, revision) for revision in placement.revisions)
+        self._causes = Causes(placement.revisions, selection.changed_paths)
+        self._old, self._new = (self._index(revision) for revision in placement.revisions)
         self._by_kind: dict[str, dict[str, list[Manifest]]] = {}
         self._region_objects = cache(self._objects_of)
         for (cluster, identity), definitions in self._new.items():
@@ -149,8 +120,12 @@ class _Comparison:
     def changed_pairs(self) -> Iterator[_Pair]:
         for key in dict.fromkeys((*self._new, *self._old)):
             definitions = self._new.get(key, [])
-            is_synced = any(placed.application for placed in definitions)
+            is_synced = any(placed.application or placed.generated for placed in definitions)
             for old, new in _pair_definitions(self._old.get(key, []), definitions):
+                if not any(placed.in_scope for placed in (old, new) if placed is not None):
+                    continue
+                if (old is None or new is None) and self._selection.may_be_unread(_Pair(old, new).latest):
+                    continue
                 if old is not None and old.application is not None and not is_synced:
                     yield _Pair(old, None)  # It is removed, or moves to a file that no Application syncs.
                 elif old is None or new is None or self._handover(old, new) or _differs(old, new):
@@ -170,7 +145,7 @@ class _Comparison:
                 versions.fingerprint,
             )
             causes.setdefault((placed.cluster, placed.identity), []).extend(
-                self._causes(pair, review.changes)
+                self._causes.of_change(pair.old, pair.new, review.changes)
             )
         verdicts = []
         for verdict in judge_objects(reviews.values()):
@@ -182,8 +157,12 @@ class _Comparison:
         """Build the review of an object from its old and new location, without its content."""
         placed = pair.latest
         removal = None
-        if pair.new is None and placed.application is not None:
+        risks: tuple[Risk, ...] = ()
+        if pair.new is None and placed.generated is not None:
+            removal = self._removals.application_outcome(placed.generated)
+        elif pair.new is None and placed.application is not None:
             removal = self._removals.outcome(placed.application, placed.manifest)
+            risks = self._removals.risks(placed.application, placed.manifest)
         return ObjectReview(
             cluster=placed.cluster,
             argocd_cluster=placed.cluster,
@@ -193,6 +172,7 @@ class _Comparison:
             application=placed.application.name if placed.application else "",
             region_objects=self._region_objects(placed.cluster),
             removal=None if removal is ORPHANED else removal,
+            known_risks=risks,
             no_longer_synced=removal is ORPHANED,
             layers=self._handover(pair.old, pair.new) if pair.old and pair.new else None,
         )
@@ -205,36 +185,38 @@ class _Comparison:
         """Return both Applications if the object moves to another one, and the old one may delete it."""
         if old.application is None or new.application is None:
             return None
-        if self._removals.key(old.application) == self._removals.key(new.application):
+        if self._placement.key(old.application) == self._placement.key(new.application):
             return None
         if self._removals.outcome(old.application, old.manifest).effect is not Effect.PRUNED:
             return None
         return old.application.name, new.application.name
 
-    def _causes(self, pair: _Pair, differences: Sequence[Change]) -> Iterator[str]:
-        placed = pair.latest
-        content = (self._after if pair.new else self._before).contents.files[placed.path].content
-        if not differences:
-            cause = locate(placed.path, content, placed.document, "")
-            yield str(cause if pair.new else replace(cause, path="removed"))
-        for change in differences[:_MAX_CAUSES]:
-            steps = change.steps[:-1] if change.op == "remove" else change.steps
-            yield str(
-                replace(locate(placed.path, content, placed.document, field_name(steps)), path=change.path)
-            )
+    def _index(self, revision: Revision) -> _Index:
+        index: _Index = {}
+        generated = self._placement.generated_applications(revision)
+        for placed in (*self._placement.objects[revision], *generated):
+            if placed.generated is None or not self._selection.is_uncertain(placed.generated):
+                index.setdefault((placed.cluster, placed.identity), []).append(placed)
+        for key, definitions in index.items():
+            if len(definitions) > 1:
+                index[key] = _without_overridden(definitions)
+        return index
 
 
 def _differs(old: PlacedObject, new: PlacedObject) -> bool:
-    if old.document is new.document and old.identity == new.identity:
+    if old.document is new.document and old.identity == new.identity and new.generated is None:
         return False  # Equal files share their documents.
     return bool(changes(old.manifest, new.manifest))
 
 
-def _index(placement: Placement, revision: Revision) -> _Index:
-    index: _Index = {}
-    for placed in placement.objects(revision):
-        index.setdefault((placed.cluster, placed.identity), []).append(placed)
-    return index
+def _without_overridden(definitions: Sequence[PlacedObject]) -> list[PlacedObject]:
+    """Keep the definitions of the last source that has the object in each Application, as Argo CD does."""
+    last_targets = {placed.application: placed.target for placed in definitions}
+    return [
+        placed
+        for placed in definitions
+        if placed.application is None or placed.target is last_targets[placed.application]
+    ]
 
 
 def _pair_definitions(old: Sequence[PlacedObject], new: Sequence[PlacedObject]) -> Iterator[_Pair]:
@@ -245,7 +227,7 @@ def _pair_definitions(old: Sequence[PlacedObject], new: Sequence[PlacedObject]) 
     """
     unpaired_old, unpaired_new = list(old), []
     for placed in new:
-        same_file = [candidate for candidate in unpaired_old if candidate.path == placed.path]
+        same_file = [candidate for candidate in unpaired_old if _origin(candidate) == _origin(placed)]
         if same_file:
             unpaired_old.remove(same_file[0])
             yield _Pair(same_file[0], placed)
@@ -256,3 +238,7 @@ def _pair_definitions(old: Sequence[PlacedObject], new: Sequence[PlacedObject]) 
         yield _Pair(previous or (old[-1] if old else None), placed)
     for placed in unpaired_old:
         yield _Pair(placed, new[-1] if new else None)
+
+
+def _origin(placed: PlacedObject) -> tuple[str, object]:
+    return placed.path, placed.target.owner if placed.target is not None else None

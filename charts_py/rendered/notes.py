@@ -5,75 +5,107 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from charts_py.contract.accessors import text
 from charts_py.contract.program.wording import join_truncated
-from charts_py.rendered.kustomizations import included_resources
-from charts_py.rendered.manifest_files import SkipReason
+from charts_py.fleet.manifest_file import SUFFIXES
+from charts_py.rendered import settings
 from charts_py.rendered.placement import PlacedObject, Placement
-from charts_py.rendered.snapshot import is_below
+from charts_py.rendered.selection import Selection
+from charts_py.rendered.unevaluated import MAIN_BRANCHES, lists_clusters
 
 MAX_NAMES: Final = 10
 
 
-def input_notes(
-    placement: Placement, guessed_repository: str, *, limit: int | None, first: Collection[str] = ()
+def change_notes(
+    placement: Placement, selection: Selection, changed: Sequence[PlacedObject], *, full: bool
 ) -> Iterator[str]:
-    """Yield sentences about the input that was not read as written.
+    """Yield the notes of a diff."""
+    limit = None if full else MAX_NAMES
+    clusters = assumed_clusters(changed, limit)
+    if clusters:
+        yield (
+            "Where no Application in this repository syncs a changed file, the report assumes that it "
+            f"belongs to {clusters} and that removed objects are pruned. To choose the clusters, pass "
+            "--cluster."
+        )
+    after = placement.revisions[-1]
+    pinned = set()
+    for application in {placed.application for placed in changed if placed.application is not None}:
+        for source in filter(after.is_local, application.sources):
+            revision = text(source.settings, "targetRevision")
+            if revision not in MAIN_BRANCHES:
+                pinned.add(f"{application.name} ({revision})")
+    random_fields = {
+        field for target in selection.targets[after] for field in after.reader.output(target).random_fields
+    }
+    excluded = list(filter(after.contents.settings.excludes, selection.changed_paths))
+    for introduction, names in (
+        ("The change is assumed to reach the targetRevision of these Applications", pinned),
+        ("These values are random, so they are not compared", random_fields),
+        (
+            "These sources are invalid at the base commit, so their objects count as new",
+            selection.broken_at_base,
+        ),
+        (f"{settings.FILE} excludes these changed files", excluded),
+    ):
+        yield from _listing(introduction, names, limit)
+    yield from input_notes(placement, limit=limit)
 
-    Args:
-        placement: The revisions. The notes describe the last one.
-        guessed_repository: The repository's name, if that is a guess.
-        limit: The number of names after which a list is shortened.
-        first: The paths to name before the others.
-    """
 
-    def listed(names: Collection[str]) -> str:
-        return join_truncated(sorted(names, key=lambda name: (name not in first, name)), limit)
-
+def input_notes(placement: Placement, *, limit: int | None) -> Iterator[str]:
+    """Yield sentences about what was skipped or assumed in the last revision."""
     revision = placement.revisions[-1]
-    if guessed_repository:
-        yield f"No Git remote matches the Applications, so this repository counts as {guessed_repository}."
-    for reason in SkipReason:
-        paths = [path for path, skip_reason in placement.skipped.items() if skip_reason is reason]
-        if paths:
-            yield f"Skipped {reason}: {listed({revision.contents.chart_of(path) or path for path in paths})}."
-    unbuilt = unbuilt_kustomizations(placement)
-    if unbuilt:
-        yield f"Kustomizations are not built, so their resources are read as written: {listed(unbuilt)}."
-    transforming: set[str] = set()
-    for path, synced_files in revision.synced.items():
-        if is_below(path, placement.directory):
-            transforming.update(
-                synced.application.name for synced in synced_files if synced.application.transforms
-            )
-    if transforming:
-        yield f"Ignored the plugins and kustomize options of these Applications: {listed(transforming)}."
-    unsynced = placement.unsynced_paths(revision)
-    if unsynced:
-        yield f"Skipped files that no Application syncs: {listed(unsynced)}."
-    unreadable = {f"{identity.name} ({reason})" for (_, identity), reason in revision.unreadable_sets.items()}
-    if unreadable:
-        yield f"Could not expand these ApplicationSets: {listed(unreadable)}."
-
-
-def unbuilt_kustomizations(placement: Placement) -> dict[str, set[str]]:
-    """Return the kustomizations that transform objects, each with the directory's files that it includes."""
-    kustomizations = placement.revisions[-1].contents.kustomizations
-    unbuilt = {}
-    for directory, kustomization in kustomizations.items():
-        if kustomization.is_plain:
-            continue
-        included = {resource.path for resource in included_resources(directory, kustomizations)}
-        included = {path for path in included if is_below(path, placement.directory)}
-        if included or is_below(kustomization.path, placement.directory):
-            unbuilt[kustomization.path] = included
-    return unbuilt
+    contents = revision.contents
+    if revision.guessed_repository:
+        name = revision.guessed_repository
+        yield f"No Git remote matches the Applications, so this repository counts as {name}."
+    unreadable = {f"{each.identity.name} ({error})" for each, error in revision.unreadable_sets.items()}
+    sets_of_clusters = {
+        each.identity.name
+        for each in revision.definitions
+        if lists_clusters(each) and each not in revision.unreadable_sets
+    }
+    unrendered, root_charts, invalid = set(), set(), set()
+    for target in filter(revision.may_configure_argocd, revision.targets):
+        if revision.reader.output(target).error is not None:
+            unrendered.add(target.directory or revision.file_of(target))
+        elif target.application is None and target.directory not in contents.kustomizations:
+            root_charts.add(target.directory)
+    for path in filter(contents.in_scope, contents.manifest_paths):
+        if path not in revision.claimed and contents.file(path).errors:
+            invalid.add(path)
+    wrong_suffixes = [
+        path
+        for path in contents.below(placement.directory)
+        if path.lower().endswith(SUFFIXES) and not path.endswith(SUFFIXES)
+    ]
+    for introduction, names in (
+        ("Skipped files that no Application syncs", placement.unsynced_paths(revision)),
+        (
+            "Skipped invalid files, which novacron validate explains",
+            invalid if len(placement.revisions) > 1 else (),
+        ),
+        ("No Application renders these charts, so they have their default values", root_charts),
+        ("These sources may define more Applications, but could not be rendered", unrendered),
+        ("Could not expand these ApplicationSets", unreadable),
+        (
+            f"Unless you list your clusters in {settings.FILE}, these ApplicationSets see only the local "
+            "cluster and the cluster Secrets in this repository",
+            () if contents.settings.clusters else sets_of_clusters,
+        ),
+        ("Skipped files whose suffix is not lowercase, which Argo CD and kubectl ignore", wrong_suffixes),
+    ):
+        yield from _listing(introduction, names, limit)
 
 
 def assumed_clusters(objects: Sequence[PlacedObject], limit: int | None) -> str:
     """Name the clusters of the objects that no Application in the repository syncs, as a noun phrase."""
-    clusters = sorted({placed.cluster for placed in objects if placed.application is None})
-    return (
-        f"{'cluster' if len(clusters) == 1 else 'the clusters'} {join_truncated(clusters, limit)}"
-        if clusters
-        else ""
-    )
+    clusters = sorted({placed.cluster for placed in objects if not (placed.application or placed.generated)})
+    if not clusters:
+        return ""
+    return f"{'cluster' if len(clusters) == 1 else 'the clusters'} {join_truncated(clusters, limit)}"
+
+
+def _listing(introduction: str, names: Collection[str], limit: int | None) -> Iterator[str]:
+    if names:
+        yield f"{introduction}: {join_truncated(sorted(names), limit)}."

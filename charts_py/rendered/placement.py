@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
+from itertools import chain
 from typing import Final
 
+from charts_py.contract.accessors import mapping
+from charts_py.contract.argocd.application import IN_CLUSTER, ArgoApplication
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
-from charts_py.rendered.applications import IN_CLUSTER, Application
+from charts_py.rendered.applications import Application, Definition, Source
 from charts_py.rendered.cluster_roots import innermost, roots_by_name, roots_by_repetition
-from charts_py.rendered.kustomizations import included_resources
-from charts_py.rendered.manifest_files import Document, SkipReason
-from charts_py.rendered.revision import Revision
+from charts_py.rendered.manifest_files import Document
+from charts_py.rendered.revision import ARGOCD_KINDS, Revision
 from charts_py.rendered.snapshot import is_below
+from charts_py.rendered.targets import Target
 from charts_py.validation.checks.argocd_view import ARGO_GROUP
 
-_ARGOCD_KINDS: Final = ("Application", "ApplicationSet", "AppProject")
 _OFTEN_REPEATED: Final = ("CustomResourceDefinition", "Namespace")
 """Several apps of one cluster often define the same object of these kinds."""
 _CLUSTER_SCOPED_NAME: Final = re.compile(r"^Cluster[A-Z]|Clusterwide|Class$|^PodSecurityPolicy$")
@@ -33,9 +36,18 @@ class PlacedObject:
     manifest: Manifest
     """With the namespace that it has in the cluster."""
     path: str
+    """Its file, or the template, kustomization or Application that it is rendered from."""
     document: Document
-    application: Application | None
-    """None if no Application in the repository syncs the object."""
+    target: Target | None = None
+    """None for an object in a file that no source reads."""
+    generated: Application | None = None
+    """Set if the object is an Application that an ApplicationSet generates."""
+    in_scope: bool = True
+
+    @property
+    def application(self) -> Application | None:
+        """None if no Application in the repository syncs the object."""
+        return self.target.application if self.target is not None else None
 
     @cached_property
     def identity(self) -> ObjectId:
@@ -46,54 +58,86 @@ class Placement:
     """The objects of each revision, in their clusters.
 
     Args:
-        revisions: The versions of the repository.
+        targets: For each version of the repository, the targets whose objects are needed.
         named_clusters: The cluster that the user chose for a directory or file, by its path.
     """
 
-    def __init__(self, revisions: Sequence[Revision], named_clusters: Mapping[str, str]) -> None:
-        self.revisions: Final = revisions
+    def __init__(
+        self, targets: Mapping[Revision, Sequence[Target]], named_clusters: Mapping[str, str]
+    ) -> None:
+        self.revisions: Final = list(targets)
         self._named_clusters: Final = named_clusters
-        snapshot = revisions[-1].contents.snapshot
+        snapshot = self.revisions[-1].contents.snapshot
         self.directory: Final = snapshot.directory
         self._default_cluster: Final = (snapshot.root / snapshot.directory).name
-        self.skipped: Final[dict[str, SkipReason]] = {}
-        """The files of the directory whose objects are unknown in a revision. All revisions skip them."""
-        manifests: list[Manifest] = []
-        for revision in revisions:
-            for path, file in revision.contents.files.items():
-                manifests += [document.manifest for document in file.documents]
-                if file.skip_reason and file.needs_rendering and is_below(path, self.directory):
-                    self.skipped[path] = file.skip_reason
-        self._cluster_scoped: Final = cluster_scoped_kinds(manifests)
+        self._names_by_address: Final[dict[str, str]] = {}
+        for revision in self.revisions:
+            for cluster in revision.clusters:
+                if cluster.name:
+                    address = {"spec": {"destination": {"server": cluster.server}}}
+                    self._names_by_address[ArgoApplication(manifest=address).destination] = cluster.name
         self._instances: Final = self._find_argocd_instances()
-        self._roots: Final = self._find_cluster_roots()
+        self.cluster_of: Final = cache(self._cluster_of)
+        """Returns the cluster to which an Application syncs."""
+        unplaced = {revision: list(self._unplaced(revision, targets[revision])) for revision in targets}
+        self._cluster_scoped: Final = cluster_scoped_kinds(
+            each.manifest for each in chain(*unplaced.values())
+        )
+        for objects in unplaced.values():
+            objects[:] = [replace(each, manifest=self._in_namespace(each)) for each in objects]
+        self._roots: Final = self._find_cluster_roots(unplaced.values())
         self._clusters_by_root: Final[dict[str, set[str]]] = {}
-        for revision in revisions:
-            for path in self._paths(revision):
-                clusters = self._clusters_by_root.setdefault(innermost(path, self._roots), set())
-                clusters.update(
-                    self.cluster_of(synced.application) for synced in revision.synced.get(path, ())
+        for each in chain(*unplaced.values()):
+            if each.cluster and each.in_scope:
+                self._clusters_by_root.setdefault(innermost(each.path, self._roots), set()).add(each.cluster)
+        self.objects: Final[dict[Revision, list[PlacedObject]]] = {}
+        for revision, objects in unplaced.items():
+            self.objects[revision] = [
+                each if each.cluster else replace(each, cluster=self._assumed_cluster(each))
+                for each in objects
+            ]
+
+    def key(self, application: Application) -> tuple[str, tuple[str, str]]:
+        """Return what identifies an Application across revisions."""
+        return self.instance_of(application), application.identity
+
+    def generated_applications(self, revision: Revision) -> Iterator[PlacedObject]:
+        """Yield the Applications of the directory's ApplicationSets as objects."""
+        for application in revision.applications:
+            if application.owner.kind == "ApplicationSet" and application.definition.in_scope:
+                yield PlacedObject(
+                    cluster=self.instance_of(application),
+                    manifest=application.manifest,
+                    path=application.file,
+                    document=application.definition.document,
+                    generated=application,
                 )
 
-    def objects(self, revision: Revision) -> Iterator[PlacedObject]:
-        """Yield the objects of the directory that a revision deploys."""
-        for path in self._paths(revision):
-            for document in revision.contents.files[path].documents:
-                for application, manifest in self._deployments(revision, path, document):
-                    cluster = (
-                        self.cluster_of(application) if application else self._assumed_cluster(path, manifest)
-                    )
-                    yield PlacedObject(
-                        cluster=cluster,
-                        manifest=manifest,
-                        path=path,
-                        document=document,
-                        application=application,
-                    )
-
     def unsynced_paths(self, revision: Revision) -> list[str]:
-        """Return the files with objects that a revision does not deploy."""
-        return [path for path in self._paths(revision) if self._is_unsynced(revision, path)]
+        """Return the files with objects that are in the directory of an Application, which skips them."""
+        directories = set()
+        for target in revision.targets:
+            if target.application is not None and revision.is_local(Source(target.request.settings)):
+                # Without recursion, a source above the manifests says nothing about its subdirectories.
+                is_inside = target.directory != "." and revision.contents.in_scope(target.directory)
+                if is_inside or mapping(target.request.settings, "directory").get("recurse") is True:
+                    directories.add(target.directory)
+        paths = [path for path in revision.loose_paths() if innermost(path, directories)]
+        paths += revision.retired.intersection(revision.contents.manifest_paths) - revision.claimed
+        return [
+            path
+            for path in paths
+            if revision.contents.in_scope(path) and revision.contents.file(path).documents
+        ]
+
+    def loose_paths(self, revision: Revision) -> list[str]:
+        """Return the files of the directory that no source reads, and that are assumed to be deployed."""
+        unsynced = set(self.unsynced_paths(revision))
+        return [
+            path
+            for path in revision.loose_paths()
+            if revision.contents.in_scope(path) and path not in unsynced
+        ]
 
     def argocd_cluster(self, *paths: str) -> str:
         """Return the cluster of the Argo CD instance to which the first matching path belongs."""
@@ -105,76 +149,67 @@ class Placement:
         return self._display_name(next(filter(None, instances), IN_CLUSTER))
 
     def instance_of(self, application: Application) -> str:
-        return self.argocd_cluster(
-            application.file, *filter(None, (source.path for source in application.sources))
+        """Return the cluster of the Argo CD instance that manages an Application."""
+        return self.instance_of_definition(
+            application.definition, *(each.path for each in application.sources)
         )
 
-    def cluster_of(self, application: Application) -> str:
-        return (
-            self.instance_of(application)
-            if application.destination == IN_CLUSTER
-            else application.destination
-        )
+    def instance_of_definition(self, definition: Definition, *source_paths: str) -> str:
+        parent = definition.parent
+        lineage = (parent, *parent.ancestors) if parent is not None else ()
+        remote = next(filter(None, map(self._remote_destination, lineage)), "")
+        files = [definition.path, *(each.file for each in lineage)]
+        return remote or self.argocd_cluster(*files, *filter(None, source_paths))
 
-    def _paths(self, revision: Revision) -> Iterator[str]:
-        for path, file in revision.contents.files.items():
-            if file.documents and path not in self.skipped and is_below(path, self.directory):
-                yield path
+    def _cluster_of(self, application: Application) -> str:
+        return self._remote_destination(application) or self.instance_of(application)
 
-    def _is_unsynced(self, revision: Revision, path: str) -> bool:
-        if path in revision.synced:
-            return False
-        if any(path in other.synced for other in self.revisions):
-            return True
-        # An ApplicationSet that cannot be expanded might sync the file.
-        return path in revision.excluded and not revision.unreadable_sets
+    def _remote_destination(self, application: Application) -> str:
+        destination = application.destination
+        if destination in (IN_CLUSTER, self._names_by_address.get(IN_CLUSTER)):
+            return ""
+        return self._names_by_address.get(destination, destination)
 
-    def _deployments(
-        self, revision: Revision, path: str, document: Document
-    ) -> Iterator[tuple[Application | None, Manifest]]:
-        """Yield each Application that syncs an object, with the object in its namespace."""
-        for synced in revision.synced.get(path, ()):
-            application = synced.application
-            yield (
-                application,
-                self._in_namespace(document.manifest, synced.resource.namespace, application.namespace),
-            )
-        if path not in revision.synced and not self._is_unsynced(revision, path):
-            yield (
-                None,
-                self._in_namespace(document.manifest, self._kustomize_namespaces[revision].get(path, ""), ""),
-            )
+    def _unplaced(self, revision: Revision, targets: Sequence[Target]) -> Iterator[PlacedObject]:
+        """Yield the objects as they are written. Those without an Application have no cluster yet."""
+        seen = set()
+        # A copy of an Application, such as one for bootstrapping, yields to the one that Argo CD syncs.
+        for target in sorted(targets, key=lambda each: not (each.application and each.application.ancestors)):
+            application = target.application
+            cluster = self.cluster_of(application) if application is not None else ""
+            if (cluster, target.owner, target.request_key) in seen:
+                continue
+            seen.add((cluster, target.owner, target.request_key))
+            is_in_scope = revision.in_scope(target)
+            for path, document in revision.reader.output(target).objects:
+                yield PlacedObject(
+                    cluster=cluster,
+                    manifest=document.manifest,
+                    path=path or revision.file_of(target),
+                    document=document,
+                    target=target,
+                    in_scope=is_in_scope or revision.contents.in_scope(path),
+                )
+        for path in self.loose_paths(revision):
+            for document in revision.contents.file(path).documents:
+                if not document.is_template:
+                    yield PlacedObject(cluster="", manifest=document.manifest, path=path, document=document)
 
-    @cached_property
-    def _kustomize_namespaces(self) -> dict[Revision, dict[str, str]]:
-        """The namespace of each file for which all kustomizations that include it set the same one."""
-        result = {}
-        for revision in self.revisions:
-            namespaces: dict[str, set[str]] = {}
-            kustomizations = revision.contents.kustomizations
-            for directory in kustomizations:
-                for resource in included_resources(directory, kustomizations):
-                    if resource.namespace:
-                        namespaces.setdefault(resource.path, set()).add(resource.namespace)
-            result[revision] = {path: min(names) for path, names in namespaces.items() if len(names) == 1}
-        return result
-
-    def _in_namespace(self, manifest: Manifest, override: str, default: str) -> Manifest:
+    def _in_namespace(self, placed: PlacedObject) -> Manifest:
+        manifest = placed.manifest
         if not manifest["metadata"].get("namespace") and _CLUSTER_SCOPED_NAME.search(manifest["kind"]):
             return manifest
-        if override:
-            manifest = {**manifest, "metadata": {**manifest["metadata"], "namespace": override}}
-        return apply_default_namespace(manifest, default, self._cluster_scoped)
+        namespace = placed.application.namespace if placed.application is not None else ""
+        return apply_default_namespace(manifest, namespace, self._cluster_scoped)
 
-    def _assumed_cluster(self, path: str, manifest: Manifest) -> str:
-        named = innermost(path, self._named_clusters)
+    def _assumed_cluster(self, placed: PlacedObject) -> str:
+        named = innermost(placed.path, self._named_clusters)
         if named:
             return self._named_clusters[named]
-        identity = ObjectId.of(manifest)
-        root = innermost(path, self._roots)
-        if identity.group == ARGO_GROUP and identity.kind in _ARGOCD_KINDS:
-            return self.argocd_cluster(path)
-        neighbors = self._clusters_by_root[root]
+        if placed.identity.group == ARGO_GROUP and placed.identity.kind in ARGOCD_KINDS:
+            return self.argocd_cluster(placed.path)
+        root = innermost(placed.path, self._roots)
+        neighbors = self._clusters_by_root.get(root, ())
         if len(neighbors) == 1:
             return min(neighbors)
         return self._display_name(root) or self._default_cluster
@@ -186,26 +221,34 @@ class Placement:
         """Return the directories of different Argo CD instances. Each instance has an Application once."""
         repeated: list[Collection[str]] = []
         for revision in self.revisions:
-            by_name: dict[tuple[str, str], dict[str, str]] = {}
+            by_name: dict[Hashable, dict[str, str]] = {}
             for application in revision.applications:
+                if any(map(self._remote_destination, application.ancestors)):
+                    continue
                 # Copies with the same sources, such as one for bootstrapping, are the same Application.
-                files = by_name.setdefault((application.owner.namespace, application.name), {})
-                files.setdefault(repr([source.settings for source in application.sources]), application.file)
+                sources = json.dumps([source.settings for source in application.sources], sort_keys=True)
+                file = application.file
+                if application.definition.document.written is None and application.ancestors:
+                    file = application.ancestors[-1].file  # Several instances can render one template.
+                by_name.setdefault(application.identity, {}).setdefault(sources, file)
+                if application.owner.kind == "ApplicationSet":
+                    generators = repr(mapping(application.definition.manifest, "spec").get("generators"))
+                    by_name.setdefault(application.owner, {}).setdefault(generators, file)
             repeated += [set(files.values()) for files in by_name.values()]
         return roots_by_repetition(repeated, min_shared=1)
 
-    def _find_cluster_roots(self) -> set[str]:
+    def _find_cluster_roots(self, revisions: Iterable[Sequence[PlacedObject]]) -> set[str]:
         roots: set[str] = set()
-        for revision in self.revisions:
+        for objects in revisions:
             files: dict[ObjectId, set[str]] = {}
-            for path in self._paths(revision):
-                for document in revision.contents.files[path].documents:
-                    for _, manifest in self._deployments(revision, path, document):
-                        if (
-                            manifest["kind"] not in _OFTEN_REPEATED
-                            and "generateName" not in manifest["metadata"]
-                        ):
-                            files.setdefault(ObjectId.of(manifest), set()).add(path)
+            paths = {each.path for each in objects if is_below(each.path, self.directory)}
+            for each in objects:
+                is_unique = (
+                    each.manifest["kind"] not in _OFTEN_REPEATED
+                    and "generateName" not in each.manifest["metadata"]
+                )
+                if is_unique and each.path in paths:
+                    files.setdefault(each.identity, set()).add(each.path)
             roots |= roots_by_repetition(files.values(), min_shared=2)
-            roots |= roots_by_name(self._paths(revision), self.directory)
+            roots |= roots_by_name(paths, self.directory)
         return roots

@@ -1,154 +1,97 @@
-"""Read one version of a repository: its manifests, its Applications, and the files that each one syncs."""
+"""Find everything that one version of a repository deploys, including the Applications of Applications."""
 
 from __future__ import annotations
 
-import itertools
-import posixpath
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
-from typing import Final
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from itertools import filterfalse
+from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.accessors import text
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.user_error import UserError
+from charts_py.contract.region import Region
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.inputs.kustomizations import FILE_NAMES
-from charts_py.rendered.applications import Application, Source, own_repositories, repository_name
-from charts_py.rendered.kustomizations import Kustomization, Resource, included_resources, parse_kustomization
-from charts_py.rendered.manifest_files import TEMPLATE_SUFFIXES, ManifestFile, SkipReason, parse_file
-from charts_py.rendered.snapshot import Snapshot, ancestors, is_below
+from charts_py.rendered.applications import (
+    Application,
+    Definition,
+    Source,
+    own_repositories,
+    repository_name,
+    repository_references,
+)
+from charts_py.rendered.contents import Contents
+from charts_py.rendered.settings import Settings
+from charts_py.rendered.snapshot import Snapshot
+from charts_py.rendered.targets import Output, SourceObject, Target, TargetReader
+from charts_py.renderers.cache import Cache
+from charts_py.renderers.repository import Repository
+from charts_py.renderers.source import Request
+from charts_py.validation.application_sets.clusters import Cluster, cluster_of_secret, is_cluster_secret
 from charts_py.validation.application_sets.generators import expand_application_set
-from charts_py.validation.application_sets.globs import matches_file
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError
 from charts_py.validation.checks.argocd_view import ARGO_GROUP
 
-_SKIP_MARKER: Final = b"+argocd:skip-file-rendering"
-"""Argo CD ignores a file of a directory source that contains this text."""
-
-
-class Contents:
-    """The parsed files of a snapshot: all in the directory, and those elsewhere that define Applications."""
-
-    def __init__(self, snapshot: Snapshot) -> None:
-        self.snapshot: Final = snapshot
-        kustomization_paths = [path for path in snapshot.paths if posixpath.basename(path) in FILE_NAMES]
-        self.kustomizations: Final[dict[str, Kustomization]] = {}
-        """By directory."""
-        for path, content in snapshot.read(sorted(kustomization_paths)).items():
-            self.kustomizations[_parent(path)] = parse_kustomization(path, content)
-        self.charts: Final = {
-            _parent(path) for path in snapshot.paths if posixpath.basename(path) == "Chart.yaml"
-        }
-        """The directories of Helm charts."""
-        self.files: Final = self._read_files()
-
-    def _read_files(self) -> dict[str, ManifestFile]:
-        inputs: set[str] = set()
-        for kustomization in self.kustomizations.values():
-            inputs.update(kustomization.inputs)
-        paths = {path for path in self.snapshot.paths if is_below(path, self.snapshot.directory)}
-        files = {}
-        to_parse = []
-        for path in paths.union(self.snapshot.argocd_files()):
-            if self.chart_of(path):
-                files[path] = ManifestFile(skip_reason=SkipReason.CHART)
-            elif path in inputs:
-                files[path] = ManifestFile(skip_reason=SkipReason.PATCH)
-            elif path.endswith(TEMPLATE_SUFFIXES):
-                files[path] = ManifestFile(skip_reason=SkipReason.TEMPLATE)
-            elif path.endswith(SUFFIXES):
-                to_parse.append(path)
-            elif path.lower().endswith(SUFFIXES):
-                files[path] = ManifestFile(skip_reason=SkipReason.SUFFIX)
-        for path, content in self.snapshot.read(to_parse).items():
-            files[path] = parse_file(content)
-        return dict(sorted(files.items()))
-
-    def chart_of(self, path: str) -> str:
-        """Return the directory of the Helm chart that a file is an input of, or an empty string.
-
-        Other files in a chart's directory are read, because rendered manifests are often stored there.
-        """
-        for chart in ancestors(path):
-            if chart in self.charts:
-                name = posixpath.relpath(path, chart)
-                if re.fullmatch(r"(charts|crds|templates)/.*|Chart\.\w+|values[^/]*", name):
-                    return chart
-        return ""
-
-    @cached_property
-    def definitions(self) -> list[tuple[str, Manifest]]:
-        """Every Application and ApplicationSet, with its file."""
-        definitions = []
-        for path, file in self.files.items():
-            for document in file.documents:
-                identity = ObjectId.of(document.manifest)
-                if identity.group == ARGO_GROUP and identity.kind in ("Application", "ApplicationSet"):
-                    definitions.append((path, document.manifest))
-        return definitions
-
-    def repository_references(self) -> Iterator[tuple[str, str]]:
-        """Yield the repository name and the fixed part of the path of each source and Git generator."""
-        for _, manifest in self.definitions:
-            for _, fields in walk_mappings(manifest.get("spec")):
-                name = repository_name(text(fields, "repoURL"))
-                if "repoURL" not in fields or "chart" in fields or "{{" in name:
-                    continue
-                for entry in (fields, *mappings(fields, "directories"), *mappings(fields, "files")):
-                    fixed = re.sub(r"[^/]*[*?\[{].*", "", text(entry, "path"))
-                    is_file = entry is not fields and fixed.endswith(SUFFIXES)
-                    yield name, _parent(fixed) if is_file else posixpath.normpath(fixed.lstrip("/"))
-
-
-@dataclass(frozen=True)
-class SyncedFile:
-    """A file that an Application syncs."""
-
-    application: Application
-    resource: Resource
+ARGOCD_KINDS: Final = ("Application", "ApplicationSet", "AppProject")
+_MAX_ROUNDS: Final = 20
+"""Each round finds one more level of Applications. A chart can define new ones without end."""
+_COMPONENT: Final = re.compile(rb"""^kind: *["']?Component""", re.MULTILINE)
 
 
 class Revision:
-    """The contents of a repository as Argo CD sees them.
+    """The contents of a repository as Argo CD sees them. Create it with `read_revisions`."""
 
-    Args:
-        contents: The parsed files.
-        own_names: The names by which Argo CD refers to this repository.
-    """
-
-    def __init__(self, contents: Contents, own_names: Collection[str]) -> None:
+    def __init__(
+        self,
+        contents: Contents,
+        cleanup: ExitStack,
+        *,
+        cache: Cache,
+        kubernetes: str,
+        known_directories: Collection[str],
+        changed_paths: Collection[str],
+        outputs: dict[tuple[str, str], Output],
+    ) -> None:
+        snapshot = contents.snapshot
         self.contents: Final = contents
-        self._own_names: Final = own_names
-        self.paths: Final = contents.snapshot.paths
-        self.directories: Final = contents.snapshot.directories
-        self.unreadable_sets: Final[dict[tuple[str, ObjectId], str]] = {}
-        """Why an ApplicationSet cannot be expanded, by its file and identity."""
+        self.paths: Final = snapshot.paths
+        self.directories: Final = snapshot.directories
+        self._kubernetes, self._known_directories = kubernetes, known_directories
+        self._remote_urls = snapshot.remote_urls()
+        self._own_names: frozenset[str] = frozenset()
+        repository = Repository(
+            snapshot.root, snapshot.commit, cache=cache, is_local=self._names_this_repository
+        )
+        self.reader: Final = TargetReader(
+            contents, cleanup.enter_context(repository), self._names_this_repository, changed_paths, outputs
+        )
+        self._generator_files: set[str] = set()
+        self.guessed_repository = ""
+        """The name by which Argo CD refers to this repository, if that is a doubtful guess."""
+        self.definitions: list[Definition] = []
+        self.clusters: list[Cluster] = []
         self.applications: list[Application] = []
-        self.synced: dict[str, list[SyncedFile]] = {}
-        """By path."""
-        self.excluded: set[str] = set()
-        """The files in an Application's directory that no Application syncs."""
-        self._files_below: Final[dict[str, list[str]]] = {}
-        for path in contents.files:
-            for parent in ancestors(path):
-                self._files_below.setdefault(parent, []).append(path)
-        self._assign_files(list(self._read_applications()))
+        self.unreadable_sets: dict[Definition, UnsupportedApplicationSetError] = {}
+        self.targets: list[Target] = []
+        self.claimed: set[str] = set()
+        """The files that a target reads."""
+        self.roots: set[str] = set()
+        """The files, kustomizations and charts that nothing reads, which are assumed to be deployed."""
+        self.retired: set[str] = set()
+        """The files that only the other revision deploys. They are not assumed to be deployed here."""
 
     def has_url(self, url: str) -> bool:
         return repository_name(url) in self._own_names
 
     def read(self, paths: Sequence[str]) -> Mapping[str, bytes]:
-        return self.contents.snapshot.read(paths)
+        self._generator_files.update(paths)
+        self.contents.load(paths)
+        return {path: self.contents.content(path) for path in paths}
 
     def is_local(self, source: Source) -> bool:
         """Return whether a source is a directory of this repository."""
         return bool(source.path) and source.repository in self._own_names
-
-    def is_rendered(self, source: Source) -> bool:
-        """Return whether a source is a directory of this repository, and not a Helm chart."""
-        is_chart = source.path in self.contents.charts and "directory" not in source.settings
-        return self.is_local(source) and "helm" not in source.settings and not is_chart
 
     def missing_directories(self, application: Application) -> list[str]:
         """Return the paths of an Application's sources that this repository lacks."""
@@ -157,109 +100,256 @@ class Revision:
             path for path in paths if path != "." and path not in self.directories and path not in self.paths
         ]
 
-    def drop_applications(self, is_dropped: Callable[[Application], bool]) -> None:
-        remaining = [application for application in self.applications if not is_dropped(application)]
-        if len(remaining) < len(self.applications):
-            self._assign_files(remaining)
+    def loose_paths(self) -> list[str]:
+        """Return the YAML and JSON files that no target reads."""
+        return [
+            path
+            for path in self.contents.manifest_paths
+            if path not in self.claimed and path not in self.retired
+        ]
 
-    def _assign_files(self, applications: Sequence[Application]) -> None:
-        self.applications, self.synced, self.excluded = list(applications), {}, set()
-        for application in applications:
-            for source in filter(self.is_rendered, application.sources):
-                for resource in self._source_files(source):
-                    self.synced.setdefault(resource.path, []).append(SyncedFile(application, resource))
-                # Without recursion, a source above the manifests says nothing about its subdirectories.
-                is_inside = source.path != "." and is_below(source.path, self.contents.snapshot.directory)
-                if is_inside or mapping(source.settings, "directory").get("recurse") is True:
-                    self.excluded.update(self._files_below.get(source.path, ()))
-        self.excluded -= self.synced.keys()
+    def has_manifests(self) -> bool:
+        """Return whether the directory has a source, or a file that is meant to hold objects."""
+        files = map(self.contents.file, filter(self.contents.in_scope, self.contents.manifest_paths))
+        return any(map(self.in_scope, self.targets)) or any(file.documents or file.errors for file in files)
 
-    def _read_applications(self) -> Iterator[Application]:
-        for path, definition in self.contents.definitions:
-            manifests = [definition]
-            if definition["kind"] == "ApplicationSet":
-                try:
-                    manifests = expand_application_set(definition, self)
-                except UnsupportedApplicationSetError as error:
-                    self.unreadable_sets[path, ObjectId.of(definition)] = str(error)
-                    continue
-            for manifest in manifests:
-                yield Application(manifest=manifest, definition=definition, file=path)
+    def in_scope(self, target: Target) -> bool:
+        """Return whether all objects of a target count. Otherwise, only its files in the directory do."""
+        if target.application is None:
+            return self.contents.in_scope(target.directory)
+        if target.application.definition.in_scope:
+            return True
+        return target.plain_files is None and any(map(self.contents.in_scope, target.inputs))
 
-    def _source_files(self, source: Source) -> Iterator[Resource]:
-        # `directory` turns off the detection of kustomizations.
-        if source.path in self.contents.kustomizations and "directory" not in source.settings:
-            overrides = mapping(source.settings, "kustomize")
-            for resource in included_resources(source.path, self.contents.kustomizations):
-                yield Resource(resource.path, text(overrides, "namespace") or resource.namespace)
-            return
-        options = mapping(source.settings, "directory")
-        # A plugin, such as one that fills in secrets, can read any file below its directory.
-        recurses = options.get("recurse") is True or "plugin" in source.settings
-        include, exclude = text(options, "include"), text(options, "exclude")
-        for path in self._files_below.get(source.path, ()):
-            name = path if source.path == "." else path.removeprefix(f"{source.path}/")
-            if "/" in name and not recurses:
-                continue
-            if (exclude and matches_file(exclude, name)) or (include and not matches_file(include, name)):
-                continue
-            if _SKIP_MARKER not in self.contents.files[path].content:
-                yield Resource(path)
+    def touches_directory(self, target: Target) -> bool:
+        """Return whether at least some objects of a target count."""
+        if self.in_scope(target):
+            return True
+        return target.application is not None and any(map(self.contents.in_scope, target.inputs))
 
+    def may_configure_argocd(self, target: Target) -> bool:
+        """Return whether a target can hold Applications, so that it must be read even if it is unchanged."""
+        if not target.inputs.isdisjoint(self.contents.argocd_files):
+            return target.error is None
+        return "repoURL" in str(target.request.settings.get("helm"))
 
-def read_revisions(*snapshots: Snapshot) -> tuple[list[Revision], str]:
-    """Read versions of one repository, so that they can be compared.
-
-    Returns:
-        A revision for each snapshot, and the repository's name if that is a guess.
-    """
-    all_contents = [Contents(snapshot) for snapshot in snapshots]
-    directories = frozenset[str]().union(*(snapshot.directories for snapshot in snapshots))
-    remote_urls = snapshots[-1].remote_urls()
-    own_names: set[str] = set()
-    is_doubtful = False
-    # A change can move the Applications to another URL of the same repository, so each version is matched.
-    for contents in all_contents:
-        references = set(contents.repository_references())
-        names, is_guess = own_repositories(references, remote_urls, directories)
-        own_names |= names
-        is_doubtful = is_guess and (bool(remote_urls) or len({name for name, _ in references}) > 1)
-    revisions = [Revision(contents, own_names) for contents in all_contents]
-    _drop_partly_readable(revisions)
-    for before, after in itertools.pairwise(revisions):
-        _drop_no_longer_synced(before, after)
-    return revisions, ", ".join(sorted(own_names)) if is_doubtful else ""
-
-
-def _drop_partly_readable(revisions: Sequence[Revision]) -> None:
-    """Ignore the Applications that are unknown in any revision, so that they do not appear to be removed."""
-    unreadable_sets: set[ObjectId] = set()
-    templates: set[str] = set()
-    for revision in revisions:
-        unreadable_sets.update(identity for _, identity in revision.unreadable_sets)
-        templates.update(path for path, file in revision.contents.files.items() if file.needs_rendering)
-    for revision in revisions:
-        revision.drop_applications(
-            lambda application: application.owner in unreadable_sets or application.file in templates
+    def default_request(self, application: Application | None) -> Request:
+        """Return what a source's rendering depends on besides its Application."""
+        names = set()
+        if application is not None:
+            names = {application.destination, text(application.manifest, "spec", "destination", "server")}
+        cluster = next(
+            (each for each in self.contents.settings.clusters if names & {each.name, each.server}), None
+        )
+        return Request(
+            settings={},
+            kube_version=(cluster.kubernetes if cluster else "") or self._kubernetes,
+            api_versions=cluster.api_versions if cluster else (),
+            build_options=self.contents.build_options,
         )
 
+    def discover(self) -> None:
+        """Follow the Applications until the objects that they deploy define no others.
 
-def _drop_no_longer_synced(before: Revision, after: Revision) -> None:
-    """Treat an Application as removed if its parent stops syncing its definition, or deletes it."""
-    remaining_owners = {application.owner for application in after.applications}
-    dependent, independent = set(), set()
-    for application in before.applications:
-        parents = [synced.application for synced in before.synced.get(application.file, ())]
-        if any(parent.cascades or parent.owner in remaining_owners for parent in parents):
-            dependent.add(application.owner)
+        Raises:
+            UserError: The Applications are nested too deeply.
+        """
+        written = [path for path in self.contents.manifest_paths if path not in self.retired]
+        definitions = self._definitions(self._written_objects(written), None)
+        former_roots: set[str] = set()
+        pinned_roots: set[str] = set()
+        self.roots = set()
+        for _ in range(_MAX_ROUNDS):
+            self._set_definitions(definitions)
+            self._find_targets(pinned_roots)
+            # A root can define an Application that reads the root's files without deploying itself.
+            # It would come and go in turns, so a root that returns once stays.
+            root_files = {*self.loose_paths(), *pinned_roots.intersection(written)}
+            roots = root_files | {self.file_of(each) for each in self.targets if each.application is None}
+            pinned_roots |= roots & former_roots
+            former_roots |= self.roots - roots
+            self.roots = roots
+            definitions = self._definitions(self._written_objects(root_files), None)
+            sources = list(filter(self.may_configure_argocd, self.targets))
+            self.reader.load(sources)
+            for target in sources:
+                output = self.reader.output(target)
+                # If a kustomization cannot be built, its resources are the best evidence of its Applications.
+                objects = output.objects if output.error is None else self._written_objects(target.inputs)
+                definitions |= self._definitions(objects, target)
+            if definitions.keys() == set(map(_signature, self.definitions)):
+                return
+        raise UserError(
+            f"the Applications are nested more than {_MAX_ROUNDS // 2} levels deep; check for a chart whose "
+            "Applications render that chart again"
+        )
+
+    def _names_this_repository(self, source_settings: Mapping[str, Any]) -> bool:
+        return "repoURL" not in source_settings or self.has_url(text(source_settings, "repoURL"))
+
+    def _written_objects(self, paths: Iterable[str]) -> Iterator[SourceObject]:
+        for path in sorted(self.contents.argocd_files.intersection(paths)):
+            if path.endswith(SUFFIXES) and not self.contents.chart_of(path):
+                documents = self.contents.file(path).documents
+                yield from (
+                    SourceObject(path, document) for document in documents if not document.is_template
+                )
+
+    def _definitions(
+        self, objects: Iterable[SourceObject], target: Target | None
+    ) -> dict[Hashable, Definition]:
+        definitions = {}
+        is_target_in_scope = target is not None and self.in_scope(target)
+        for path, document in objects:
+            if not _configures_argocd(document.manifest):
+                continue
+            is_written = document.written is not None
+            definition = Definition(
+                path=path or self.file_of(target),
+                document=document,
+                parent=target.application if target is not None else None,
+                source=target.owner if target is not None else None,
+                in_scope=is_target_in_scope or (is_written and self.contents.in_scope(path)),
+                inputs=frozenset() if target is None or is_written else target.inputs,
+            )
+            definitions[_signature(definition)] = definition
+        return definitions
+
+    def file_of(self, target: Target | None) -> str:
+        """Return the file that stands for a target."""
+        if target is None:
+            return ""
+        return target.application.file if target.application else self.contents.buildable[target.directory]
+
+    def _set_definitions(self, definitions: Mapping[Hashable, Definition]) -> None:
+        self.definitions = list(definitions.values())
+        references = {reference for each in self.definitions for reference in repository_references(each)}
+        self._own_names, is_guess = own_repositories(references, self._remote_urls, self._known_directories)
+        is_doubtful = is_guess and (bool(self._remote_urls) or len({name for name, _ in references}) > 1)
+        self.guessed_repository = ", ".join(self._own_names) if is_doubtful else ""
+        secrets = [each.manifest for each in self.definitions if each.identity.kind == "Secret"]
+        clusters = {
+            cluster.name: cluster for cluster in map(cluster_of_secret, secrets) if cluster is not None
+        }
+        for listed in self.contents.settings.clusters:
+            cluster = Cluster(
+                name=listed.name, server=listed.server, labels=listed.labels, annotations=listed.annotations
+            )
+            clusters.setdefault(listed.name, cluster)
+        self.clusters = list(clusters.values())
+        self.applications, self.unreadable_sets = [], {}
+        for definition in self.definitions:
+            self._generator_files = set()
+            manifests = [definition.manifest] if definition.identity.kind == "Application" else []
+            if definition.identity.kind == "ApplicationSet":
+                try:
+                    manifests = expand_application_set(definition.manifest, self, self.clusters)
+                except UnsupportedApplicationSetError as error:
+                    self.unreadable_sets[definition] = error
+            files = frozenset(self._generator_files)
+            for manifest in manifests:
+                self.applications.append(
+                    Application(manifest=manifest, definition=definition, generator_files=files)
+                )
+
+    def _find_targets(self, pinned_roots: Collection[str]) -> None:
+        self.targets = []
+        for application in self.applications:
+            self.targets += self.reader.of_application(application, self.default_request(application))
+        self.claimed = set().union(*(target.inputs for target in self.targets))
+        candidates = []
+        for directory, file in self.contents.buildable.items():
+            if file in pinned_roots or (file not in self.claimed and file not in self.retired):
+                targets = self.reader.of_directory(directory, self.default_request(None))
+                candidates += [(file, target) for target in targets]
+        # A kustomization outside the directory says nothing about how the files in it are deployed.
+        included: set[str] = set()
+        for file, target in candidates:
+            inputs = set(target.inputs)
+            if not self.in_scope(target):
+                inputs = set(filterfalse(self.contents.in_scope, inputs))
+            if target.directory not in self.contents.kustomizations:
+                inputs = set(filter(self.contents.chart_of, inputs))
+            included |= inputs - {file}
+        for file, target in candidates:
+            if file not in included and not _COMPONENT.search(self.contents.content(file)):
+                self.targets.append(target)
+        self.claimed |= included
+
+
+def _configures_argocd(manifest: Manifest) -> bool:
+    is_argocd_kind = manifest["kind"] in ARGOCD_KINDS and manifest["apiVersion"].startswith(f"{ARGO_GROUP}/")
+    return is_argocd_kind or is_cluster_secret(manifest)
+
+
+def _signature(definition: Definition) -> Hashable:
+    """Return what identifies a definition between the rounds of the discovery."""
+    parent = definition.parent
+    lineage = (parent, *parent.ancestors) if parent is not None else ()
+    documents = frozenset((each.definition.document, each.name) for each in lineage)
+    return definition.path, definition.document, parent.identity if parent else None, documents
+
+
+@contextmanager
+def read_revisions(
+    snapshots: Sequence[Snapshot],
+    settings: Settings,
+    *,
+    cache: Cache,
+    kubernetes: str = Region.kubernetes,
+    changed_paths: Collection[str] = (),
+) -> Iterator[list[Revision]]:
+    """Read one version of a repository, or two that differ in `changed_paths`."""
+    directories = frozenset[str]().union(*(snapshot.directories for snapshot in snapshots))
+    outputs: dict[tuple[str, str], Output] = {}
+    with ExitStack() as cleanup:
+        revisions = []
+        for snapshot in snapshots:
+            revision = Revision(
+                Contents(snapshot, settings),
+                cleanup,
+                cache=cache,
+                kubernetes=kubernetes,
+                known_directories=directories,
+                changed_paths=changed_paths,
+                outputs=outputs,
+            )
+            revision.discover()
+            revisions.append(revision)
+        while len(revisions) == 2 and any([_retire(*revisions), _retire(*reversed(revisions))]):
+            pass
+        yield revisions
+
+
+def _retire(revision: Revision, other: Revision) -> bool:
+    """Stop assuming that a file is deployed if only the other revision has a source for it.
+
+    Returns:
+        Whether this changed the revision.
+    """
+    identities = {application.identity for application in revision.applications}
+    retired: set[str] = set()
+    for target in other.targets:
+        application = target.application
+        if application is None:
+            # If only one revision has the kustomization, the other one deploys its files as written.
+            if other.file_of(target) in revision.roots and other.in_scope(target):
+                retired |= target.inputs
+        elif application.cascades or application.identity in identities:
+            retired |= target.inputs
         else:
-            independent.add(application.owner)
-    dependent -= independent  # Another Argo CD instance can have an Application of the same name.
-    synced_paths = set(after.synced)
-    after.drop_applications(
-        lambda application: application.owner in dependent and application.file not in synced_paths
+            # The Applications that it deployed outlive it.
+            retired |= target.inputs - {definition.path for definition in revision.definitions}
+    # The file of an Application can also move out of its parent's directory.
+    synced = {
+        each.identity for each in other.definitions if each.parent and each.parent.identity in identities
+    }
+    synced -= {each.identity for each in revision.definitions if each.parent is not None}
+    retired.update(
+        each.path for each in revision.definitions if each.identity in synced and each.source is None
     )
-
-
-def _parent(path: str) -> str:
-    return posixpath.dirname(path) or "."
+    retired = (retired & revision.roots) - other.roots - revision.retired
+    if retired:
+        revision.retired |= retired
+        revision.discover()
+    return bool(retired)

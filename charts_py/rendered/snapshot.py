@@ -4,18 +4,16 @@ from __future__ import annotations
 
 import os
 import posixpath
+import re
 import shutil
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import Final
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.inputs.git import git_output, read_at_commit, run_git
-
-_ARGOCD_KIND: Final = r"""kind["']?: *["']?(Application|ApplicationSet|AppProject)([^A-Za-z]|$)"""
+from charts_py.inputs.git import git_output, read_at_commit, read_file, run_git
 
 
 def is_below(path: str, directory: str) -> bool:
@@ -60,14 +58,24 @@ class Snapshot:
     @cached_property
     def paths(self) -> frozenset[str]:
         """Every file that Git does not ignore. A directory that Git ignores as a whole is listed too."""
+        return self._git_files | self._ignored_paths
+
+    @cached_property
+    def _git_files(self) -> frozenset[str]:
         if self.commit:
             return frozenset(self._git_paths("ls-tree", "-r", "--name-only", "-z", self.commit))
-        listed = []
-        if self.has_git:
-            listed = self._git_paths("ls-files", "--cached", "--others", "--exclude-standard", "-z")
-        if not any(is_below(path, self.directory) and path.endswith(SUFFIXES) for path in listed):
-            listed += self._walk()
-        return frozenset(path for path in listed if os.path.lexists(self.root / path))
+        if not self.has_git:
+            return frozenset()
+        listed = self._git_paths("ls-files", "--cached", "--others", "--exclude-standard", "-z")
+        return frozenset(path for path in listed if os.path.lexists(f"{self.root}/{path}"))
+
+    @cached_property
+    def _ignored_paths(self) -> frozenset[str]:
+        if self.commit or any(
+            is_below(path, self.directory) and path.endswith(SUFFIXES) for path in self._git_files
+        ):
+            return frozenset()
+        return frozenset(self._walk())
 
     @cached_property
     def directories(self) -> frozenset[str]:
@@ -84,15 +92,20 @@ class Snapshot:
             contents = [self._read_file(path) for path in paths]
         return {path: content for path, content in zip(paths, contents, strict=True) if content is not None}
 
-    def argocd_files(self) -> list[str]:
-        """Return the files of the whole repository that appear to contain Argo CD's own objects."""
-        if not self.has_git:
-            return []
-        patterns = [f"*{suffix}" for suffix in SUFFIXES]
-        search = ("grep", "--no-color", "-l", "-z", "-E", "-e", _ARGOCD_KIND)
-        # Git exits with status 1 if nothing matches.
-        output = run_git(self.root, *search, self.commit or "--untracked", "--", *patterns).stdout
-        return [name.removeprefix(f"{self.commit}:") for name in os.fsdecode(output).split("\0") if name]
+    def search(self, pattern: str) -> set[str]:
+        """Return the files, other than documentation, that match an extended regular expression."""
+        matches = set()
+        if self.has_git:
+            options = ("--no-color", "-I", "-l", "-z", "-E", "-e", pattern)
+            # Git exits with status 1 if nothing matches.
+            output = run_git(self.root, "grep", *options, self.commit or "--untracked", "--", ":!*.md").stdout
+            matches = {
+                name.removeprefix(f"{self.commit}:") for name in os.fsdecode(output).split("\0") if name
+            }
+        expression = re.compile(pattern.encode())
+        return matches | {
+            path for path in self._ignored_paths if expression.search(self._read_file(path) or b"")
+        }
 
     def remote_urls(self) -> list[str]:
         if not self.has_git:
@@ -101,10 +114,9 @@ class Snapshot:
         return [line.partition(" ")[2] for line in os.fsdecode(output).splitlines()]
 
     def changed_paths(self, commit: str) -> list[str]:
-        """Return the files of the directory in which the working tree differs from a commit."""
-        pathspec = ("--", f":(literal){self.directory}")
-        changed = self._git_paths("diff", "--name-only", "--no-renames", "-z", commit, *pathspec)
-        untracked = self._git_paths("ls-files", "--others", "--exclude-standard", "-z", *pathspec)
+        """Return the files in which the working tree differs from a commit."""
+        changed = self._git_paths("diff", "--name-only", "--no-renames", "-z", commit, "--")
+        untracked = self._git_paths("ls-files", "--others", "--exclude-standard", "-z")
         return sorted({*changed, *untracked})
 
     def _git_paths(self, *args: str) -> list[str]:
@@ -123,4 +135,4 @@ class Snapshot:
 
     def _read_file(self, path: str) -> bytes | None:
         file = Path(os.path.realpath(self.root / path))
-        return file.read_bytes() if file.is_relative_to(self.root) and file.is_file() else None
+        return read_file(file) if file.is_relative_to(self.root) else None

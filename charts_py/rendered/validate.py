@@ -16,11 +16,13 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.settings.checks import Level
 from charts_py.fleet.problem import Problem
-from charts_py.rendered import application_checks, notes
-from charts_py.rendered.lines import locate
+from charts_py.rendered import application_checks, notes, settings
+from charts_py.rendered.causes import locate
 from charts_py.rendered.placement import PlacedObject, Placement
-from charts_py.rendered.revision import read_revisions
-from charts_py.rendered.snapshot import Snapshot, is_below
+from charts_py.rendered.revision import Revision, read_revisions
+from charts_py.rendered.snapshot import Snapshot
+from charts_py.rendered.targets import EXCLUDE_ADVICE, Target
+from charts_py.renderers.cache import Cache
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
 from charts_py.validation.checks import registry, severity
 from charts_py.validation.finding import Cause, Finding
@@ -82,6 +84,7 @@ def validate_directory(
     *,
     kubernetes: str,
     schemas: Path,
+    cache: Cache,
     ignored_rules: Collection[str] = (),
     full: bool = False,
 ) -> Validation:
@@ -92,33 +95,39 @@ def validate_directory(
         named_clusters: The cluster that the user chose for a directory or file, by its path.
         kubernetes: The minor version of the clusters.
         schemas: A directory with the CRDs of kinds that the manifests use but do not define.
+        cache: Provides the remote charts and bases.
         ignored_rules: The rules whose findings are dropped.
         full: Do not shorten the notes.
 
     Raises:
         UserError: The directory has no manifests.
     """
-    (revision,), guessed_repository = read_revisions(snapshot)
-    placement = Placement([revision], named_clusters)
-    files = {
-        path: file for path, file in revision.contents.files.items() if is_below(path, snapshot.directory)
-    }
-    if not any(file.documents or file.skip_reason for file in files.values()):
-        raise UserError(
-            f"{snapshot.directory} contains no Kubernetes manifests; name the directory of your rendered "
-            ".yaml, .yml or .json files"
-        )
-    diagnostics = []
-    for path, file in files.items():
-        diagnostics += [_file_diagnostic(path, problem, "error") for problem in file.errors]
-        diagnostics += [_file_diagnostic(path, problem, "warning") for problem in file.duplicate_keys]
-    objects = list(placement.objects(revision))
+    repository_settings = settings.parse_settings(snapshot.read([settings.FILE]).get(settings.FILE))
+    with read_revisions([snapshot], repository_settings, cache=cache, kubernetes=kubernetes) as (revision,):
+        if not revision.has_manifests():
+            raise UserError(
+                f"{snapshot.directory} contains no Kubernetes manifests; name the directory of your "
+                "manifests, kustomizations or charts"
+            )
+        targets = _deployed_targets(revision)
+        revision.reader.load(targets)
+        placement = Placement({revision: targets}, named_clusters)
+    objects = [placed for placed in placement.objects[revision] if placed.in_scope]
+    diagnostics = [*_source_diagnostics(revision, targets), *_file_diagnostics(placement, objects)]
     by_cluster = group_by(objects, lambda placed: placed.cluster)
     checker = _Checker(placement, objects, SchemaCheck(schemas), kubernetes)
     for cluster, members in by_cluster.items():
         diagnostics += checker.check_cluster(cluster, members)
     for finding, placed in application_checks.check_applications(placement, objects):
         diagnostics.append(checker.diagnostic(finding, placed))
+    reported = []
+    for diagnostic in diagnostics:
+        is_waived = repository_settings.waiver(diagnostic.rule, diagnostic.object, diagnostic.cause.file)
+        if diagnostic.rule not in ignored_rules and not is_waived:
+            reported.append(diagnostic)
+    if not objects and not any(diagnostic.severity == "error" for diagnostic in reported):
+        reasons = "".join(f"\n{each.cause.file}: {each.message}" for each in reported[: notes.MAX_NAMES])
+        raise UserError(f"{snapshot.directory} has no objects that can be validated{reasons}")
     limit = None if full else notes.MAX_NAMES
     assumed = notes.assumed_clusters(objects, limit)
     assumption = (
@@ -126,16 +135,59 @@ def validate_directory(
         "To choose the clusters, pass --cluster."
     )
     return Validation(
-        diagnostics=_merged(
-            [diagnostic for diagnostic in diagnostics if diagnostic.rule not in ignored_rules]
-        ),
+        diagnostics=_merged(reported),
         objects=len(objects),
         clusters=sorted(by_cluster),
         notes=[
             *([assumption] if assumed else []),
-            *notes.input_notes(placement, guessed_repository, limit=limit),
+            *notes.input_notes(placement, limit=limit),
         ],
     )
+
+
+def _deployed_targets(revision: Revision) -> list[Target]:
+    """Return the targets in the directory. Top-level kustomizations count only if no Application has any."""
+    targets = list(filter(revision.touches_directory, revision.targets))
+    if any(target.application and target.inputs for target in targets):
+        return [target for target in targets if target.application or revision.may_configure_argocd(target)]
+    return targets
+
+
+def _source_diagnostics(revision: Revision, targets: Sequence[Target]) -> Iterator[Diagnostic]:
+    for target in targets:
+        output = revision.reader.output(target)
+        for problem in output.problems:
+            if revision.in_scope(target) or revision.contents.in_scope(problem.file):
+                yield _file_diagnostic(problem.file, problem, "error")
+        application = target.application
+        if output.error is not None and not (application and revision.missing_directories(application)):
+            line = application.definition.document.line if application else 1
+            yield Diagnostic(
+                cause=Cause(file=revision.file_of(target), line=line, column=1, path=""),
+                rule=registry.SOURCE_NOT_RENDERED,
+                severity="error" if output.error.is_broken else "warning",
+                message=str(output.error),
+                object=str(ObjectId.of(application.manifest)) if application else "",
+            )
+
+
+def _file_diagnostics(placement: Placement, objects: Sequence[PlacedObject]) -> Iterator[Diagnostic]:
+    revision = placement.revisions[-1]
+    for path in placement.loose_paths(revision):
+        file = revision.contents.file(path)
+        yield from (_file_diagnostic(path, problem, "error") for problem in file.errors)
+        for document in file.documents:
+            if document.is_template:
+                yield Diagnostic(
+                    cause=Cause(file=path, line=document.line, column=1, path=""),
+                    rule=registry.SOURCE_NOT_RENDERED,
+                    severity="warning",
+                    message=f"The document is a template or a patch. Render it, or {EXCLUDE_ADVICE}.",
+                )
+    for path in {placed.path for placed in objects if placed.document.written is not None}:
+        yield from (
+            _file_diagnostic(path, each, "warning") for each in revision.contents.file(path).duplicate_keys
+        )
 
 
 def _file_diagnostic(path: str, problem: Problem, level: Level) -> Diagnostic:
@@ -174,8 +226,6 @@ class _Checker:
         self._crds = {
             placed.identity: placed.manifest for placed in objects if placed.identity.kind == CRD_KIND
         }
-        self._incomplete: set[str] = set().union(*notes.unbuilt_kustomizations(placement).values())
-        """The files whose objects a kustomization may complete or change."""
 
     def check_cluster(self, cluster: str, objects: Sequence[PlacedObject]) -> Iterator[Diagnostic]:
         definitions = group_by(objects, lambda placed: placed.identity)
@@ -248,12 +298,10 @@ class _Checker:
             and field.startswith(("data", "stringData"))
         ):
             message = _INVALID_SECRET_VALUE
-        is_incomplete = placed.path in self._incomplete and finding.rule != RULE_MISSING
-        if finding.rule in _UNCERTAIN_RULES or is_incomplete:
+        if finding.rule in _UNCERTAIN_RULES:
             level = "warning"
-        content = self._revision.contents.files[placed.path].content
         return Diagnostic(
-            cause=locate(placed.path, content, placed.document, field),
+            cause=locate(self._revision, placed, field),
             rule=finding.rule,
             severity=level,
             message=message,

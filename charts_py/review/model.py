@@ -334,8 +334,6 @@ class Report:
     not_evaluated: Sequence[NotEvaluated] = ()
     risks: Sequence[Risk] = ()
     """The risks of the whole change, which belong to no single object."""
-    warning: str = ""
-    """A warning about the whole change, for example that the generated manifests are out of date."""
     base: str = "BASE"
     """The commit that the working tree was compared with."""
     directories: Sequence[str] = ("generated", "argocd")

@@ -1,6 +1,9 @@
 import pytest
 
+from charts_py.renderers.conftest import cache_directory, tools
 from tests.rendered.manifests import ManifestRepository
+
+__all__ = ["cache_directory", "tools"]
 
 
 @pytest.fixture

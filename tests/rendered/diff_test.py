@@ -3,24 +3,26 @@ import json
 import pytest
 
 from charts_py.contract.program.user_error import UserError
-from tests.rendered.manifests import URL, application, application_set, crd, deployment, volume
+from tests.rendered.manifests import (
+    CREATED,
+    FINALIZER,
+    LEFT,
+    PATCHED,
+    PRUNED,
+    SHOP,
+    URL,
+    VOLUME,
+    application,
+    application_set,
+    crd,
+    dangers,
+    deployment,
+    effects,
+    volume,
+)
 from tests.repository import git
 
-PRUNED, LEFT, PATCHED, CREATED = "pruned", "left in the cluster", "patched in place", "created"
-VOLUME = "PersistentVolumeClaim shop/data"
-SHOP = {"out/shop/web.yaml": deployment(), "out/shop/data.yaml": volume()}
 AUTOMATED = {"automated": {"prune": True}}
-
-
-def effects(report):
-    return {(verdict["object"], verdict["effect"], *verdict["clusters"]) for verdict in report["verdicts"]}
-
-
-def dangers(report):
-    rules = set()
-    for verdict in report["verdicts"]:
-        rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
-    return rules
 
 
 def volume_verdict(report):
@@ -49,7 +51,7 @@ def test_every_format_states_the_assumption_once_and_fails_on_a_danger(repositor
 
 def test_objects_that_move_between_files_and_formats_have_not_changed(repository):
     as_list = json.dumps({"apiVersion": "v1", "kind": "List", "items": [volume(), deployment()]}, indent="\t")
-    unrelated = {"out/values.yml": "replicas: {", "out/package.json": "[1]", "out/logo.png": "\0"}
+    unrelated = {"out/settings.yml": "replicas: {", "out/package.json": "[1]", "out/logo.png": "\0"}
     report = repository.diff(SHOP, {**dict.fromkeys(SHOP), "out/other/all.json": as_list, **unrelated})
     assert report["verdicts"] == []
     assert len(report["other_files"]) == 6
@@ -160,12 +162,66 @@ def test_removed_parent_deletes_its_applications_only_through_its_finalizer(repo
     assert effects(repository.diff(before, {"root.yaml": None})) == expected
 
 
-def test_application_that_becomes_a_template_deletes_nothing(repository):
-    template = application(name="{{ .Values.name }}", finalizer=True)
-    report = repository.diff(
-        {**SHOP, "apps/shop.yaml": application(finalizer=True)}, {"apps/shop.yaml": template}
+@pytest.mark.parametrize(
+    ("suffix", "effect"), [("/background", PRUNED), ("/foreground", PRUNED), ("-x", LEFT)]
+)
+def test_finalizer_cascades_with_either_propagation_policy(repository, suffix, effect):
+    shop = application()
+    shop["metadata"]["finalizers"] = [FINALIZER + suffix]
+    assert (
+        volume_verdict(repository.diff({**SHOP, "apps/shop.yaml": shop}, {"apps/shop.yaml": None}))["effect"]
+        == effect
     )
-    assert report["verdicts"] == []
+
+
+def test_application_is_not_empty_while_another_source_may_have_objects(repository):
+    shop = application()
+    chart = {"repoURL": "https://charts.example.com", "chart": "web", "targetRevision": "1.0.0"}
+    shop["spec"]["sources"] = [shop["spec"].pop("source"), chart]
+    report = repository.diff({**SHOP, "out/shop/.keep": "", "apps/shop.yaml": shop}, dict.fromkeys(SHOP))
+    assert volume_verdict(report)["effect"] == PRUNED
+    assert (dangers(report), report["not_evaluated"]) == ({"data-deleted"}, [])
+
+
+@pytest.mark.parametrize(
+    ("name", "content"), [("app.jsonnet", "{}"), ("broken.yaml", "apiVersion: v1\nkind: [\n")]
+)
+def test_application_is_not_empty_while_it_has_an_unread_file(repository, name, content):
+    before = {**SHOP, f"out/shop/{name}": content, "apps/shop.yaml": application()}
+    assert volume_verdict(repository.diff(before, dict.fromkeys(SHOP)))["effect"] == PRUNED
+
+
+def test_application_with_only_a_hook_left_is_empty(repository):
+    hook = deployment(name="migrate")
+    hook["metadata"]["annotations"] = {"argocd.argoproj.io/hook": "PreSync"}
+    before = {**SHOP, "out/shop/hook.yaml": hook, "apps/shop.yaml": application()}
+    assert "allowEmpty" in volume_verdict(repository.diff(before, dict.fromkeys(SHOP)))["words"]
+
+
+def test_emptied_application_and_delete_hook_are_risks(repository):
+    hook = deployment(name="wipe")
+    hook["metadata"]["annotations"] = {"argocd.argoproj.io/hook": "PreDelete"}
+    shop = application(policy={"automated": {"prune": True, "allowEmpty": True}})
+    report = repository.diff(
+        {**SHOP, "out/shop/hook.yaml": hook, "apps/shop.yaml": shop}, dict.fromkeys(SHOP)
+    )
+    assert "application-emptied" in {risk["rule"] for risk in volume_verdict(report)["risks"]}
+    (verdict,) = repository.diff({}, {"apps/shop.yaml": None})["verdicts"]
+    assert "delete-hook-runs" in {risk["rule"] for risk in verdict["risks"]}
+
+
+def test_applications_of_one_name_in_two_namespaces_keep_their_own_policies(repository):
+    other = application("out/other", policy={})
+    other["metadata"]["namespace"] = "team"
+    before = {**SHOP, "out/other/web.yaml": deployment(name="other"), "apps/all.yaml": [application(), other]}
+    assert effects(repository.diff(before, {"out/shop/data.yaml": None})) == {(VOLUME, PRUNED, "eu")}
+
+
+def test_change_to_an_object_that_a_later_source_overrides_has_no_effect(repository):
+    shop = application()
+    shop["spec"]["sources"] = [shop["spec"].pop("source"), {"repoURL": URL, "path": "out/more"}]
+    before = {**SHOP, "out/more/web.yaml": deployment(5), "apps/shop.yaml": shop}
+    assert repository.diff(before, {"out/shop/web.yaml": deployment(0)})["verdicts"] == []
 
 
 def test_application_never_prunes_a_crd(repository):
@@ -187,13 +243,6 @@ def test_application_never_prunes_a_crd(repository):
 def test_object_that_leaves_the_source_of_its_application_is_pruned(repository, changes):
     report = repository.diff({**SHOP, "apps/shop.yaml": application()}, changes)
     assert effects(report) == {(VOLUME, PRUNED, "eu")}
-
-
-def test_files_of_a_plugin_are_read_as_written_inside_the_directory_of_another_application(repository):
-    applications = [application("out", name="parent", cluster="hub"), application(plugin={"name": "vault"})]
-    report = repository.diff({**SHOP, "apps/all.yaml": applications}, {"out/shop/data.yaml": None})
-    assert effects(report) == {(VOLUME, PRUNED, "eu")}
-    assert report["notes"] == ["Ignored the plugins and kustomize options of these Applications: shop."]
 
 
 def test_object_can_move_within_recursive_and_multiple_sources(repository):
@@ -245,37 +294,38 @@ def test_removed_directory_of_a_git_generator_deletes_its_application(repository
     assert effects(repository.diff(before, {"out/db/data.yaml": None})) == {(VOLUME, effect, "eu", "us")}
 
 
-def test_application_set_that_becomes_unreadable_is_named_and_removes_nothing(repository):
-    before = {**SHOP, "apps/all.yaml": application_set({"list": {"elements": [{}]}}, application())}
-    report = repository.diff(before, {"apps/all.yaml": application_set({"clusters": {}}, application())})
-    assert report["verdicts"] == []
-    assert report["notes"] == [
-        "Could not expand these ApplicationSets: all (generator clusters cannot be evaluated)."
-    ]
+@pytest.mark.parametrize(("policy", "effect"), [({}, PRUNED), ({"applicationsSync": "create-only"}, LEFT)])
+def test_generated_application_is_compared_as_an_object(repository, policy, effect):
+    def generated(*names):
+        template = application(name="{{name}}", repoURL="https://charts.example.com", chart="db")
+        return application_set(
+            {"list": {"elements": [{"name": name} for name in names]}}, template, syncPolicy=policy
+        )
+
+    report = repository.diff({"out/all.yaml": generated("shop", "blog")}, {"out/all.yaml": generated("shop")})
+    assert ("Application.argoproj.io argocd/blog", effect, "in-cluster") in effects(report)
+    assert dangers(report) == ({"data-deleted"} if effect == PRUNED else set())
+
+
+def test_cluster_generator_reads_the_secrets_of_the_repository(repository):
+    def secret(tier):
+        labels = {"argocd.argoproj.io/secret-type": "cluster", "tier": tier}
+        data = {"name": "eu", "server": "https://eu.example.com"}
+        return {
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": {"name": "eu", "labels": labels},
+            "stringData": data,
+        }
+
+    template = application(name="shop-{{name}}")
+    template["spec"]["destination"] = {"server": "{{server}}", "namespace": "shop"}
+    generated = application_set({"clusters": {"selector": {"matchLabels": {"tier": "prod"}}}}, template)
+    before = {"out/shop/data.yaml": volume(), "apps/all.yaml": generated, "apps/eu.yaml": secret("prod")}
+    assert effects(repository.diff(before, {"apps/eu.yaml": secret("test")})) == {(VOLUME, PRUNED, "eu")}
 
 
 HEADER = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n"
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        HEADER + "  name: {{ .Values.name }}\n",
-        HEADER + '  name: "{{ name }}"\n',
-        HEADER + "  name: web\n{{- if .scaled }}\nspec: {}\n{{- end }}\n",
-        HEADER + "  name: web\n{% if scaled %}\nspec: {}\n{% endif %}\n",
-        HEADER + "  name: web\nspec:\n  replicas: ${REPLICAS}\n",
-        HEADER + "  name: web\nspec:\n  replicas: #@ data.values.replicas\n",
-        HEADER + "  name: web\n$patch: delete\n",
-    ],
-)
-def test_file_that_becomes_a_template_or_patch_is_named_and_not_pruned(repository, text):
-    report = repository.diff(SHOP, {"out/shop/web.yaml": text})
-    assert report["verdicts"] == []
-    (note,) = report["notes"]
-    assert note.startswith("Skipped ")
-    assert note.endswith(": out/shop/web.yaml.")
-    assert "omits 1 changed file" in report["summary"]
 
 
 def test_braces_in_the_data_of_a_rendered_object_are_not_a_template(repository):
@@ -288,24 +338,13 @@ def test_braces_in_the_data_of_a_rendered_object_are_not_a_template(repository):
     assert effects(repository.diff(SHOP, {"out/c.yaml": config})) == {("ConfigMap c", CREATED, "out")}
 
 
-def test_charts_and_kustomize_patches_are_named_and_skipped(repository):
-    kustomization = {"resources": ["web.yaml"], "namespace": "shop", "patches": [{"path": "scale.yaml"}]}
-    before = {**SHOP, "out/shop/kustomization.yaml": kustomization, "out/chart/Chart.yaml": "name: chart"}
-    changes = {"out/shop/scale.yaml": deployment(0), "out/chart/templates/web.yaml": deployment(0)}
-    report = repository.diff(before, {**changes, "out/shop/web.yaml": deployment(3)})
-    assert (effects(report), dangers(report)) == ({("Deployment.apps shop/web", PATCHED, "out")}, set())
-    assert report["notes"][1:3] == [
-        "Skipped unrendered Helm charts: out/chart.",
-        "Skipped kustomize patches and inputs: out/shop/scale.yaml.",
-    ]
-
-
 @pytest.mark.parametrize(
     "text",
     [
         HEADER + "<<<<<<< ours\n  name: '{{ a }}'\n=======\n  name: b\n>>>>>>> theirs\n",
         HEADER + "  name: web\n labels: {}\n",
         HEADER + "  namespace: shop\n",
+        HEADER + "  name: web\n  annotations:\n    summary: {{ $labels.instance }} is down\n",
     ],
 )
 def test_file_that_becomes_invalid_is_refused_with_its_line(repository, text):

@@ -80,6 +80,26 @@ def application_set(generator, template, **spec):
     }
 
 
+PRUNED, LEFT, PATCHED, CREATED = "pruned", "left in the cluster", "patched in place", "created"
+VOLUME = "PersistentVolumeClaim shop/data"
+SHOP = {"out/shop/web.yaml": deployment(), "out/shop/data.yaml": volume()}
+
+
+def effects(report):
+    return {(verdict["object"], verdict["effect"], *verdict["clusters"]) for verdict in report["verdicts"]}
+
+
+def dangers(report):
+    rules = set()
+    for verdict in report["verdicts"]:
+        rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
+    return rules
+
+
+def not_evaluated(report):
+    return {(entry["file"], entry["application"]) for entry in report["not_evaluated"]}
+
+
 @dataclass
 class ManifestRepository:
     """A repository whose manifests are in `out/`."""
@@ -116,6 +136,10 @@ class ManifestRepository:
         self.commit(before)
         self.write(changes)
         return json.loads(self.run("diff", "HEAD", "--directory", "out", "--json", *options)[1])
+
+    def gate(self):
+        """Return the exit code of the documented check for the working tree."""
+        return self.run("diff", "HEAD", "--directory", "out", "--fail-on", "danger")[0]
 
     def validate(self, files, *options):
         self.write(files)

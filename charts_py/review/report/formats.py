@@ -13,13 +13,13 @@ from typing import Any, Final, NamedTuple
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
-from charts_py.contract.risks import Severity
+from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import CONTROLLER_RESTART, Effect, Report, Risk, Verdict
 
 _TEMPLATE: Final = Path(__file__).with_name("page.html")
 
 
-def totals(report: Report) -> str:
+def summary(report: Report) -> str:
     """Return one line with the number of objects for each effect, and of unevaluated files."""
     if not report.not_evaluated:
         return _object_totals(report)
@@ -31,8 +31,10 @@ def totals(report: Report) -> str:
 
 def _object_totals(report: Report) -> str:
     if not report.verdicts:
+        if any(risk.rule is RiskRule.NOT_EVALUATED for risk in report.risks):
+            return "a waived change was not evaluated, so its effects are unknown"
         files = len(report.other_files)
-        if (report.warning or report.risks) and not files:
+        if report.risks and not files:
             return "the generated manifests are unchanged"
         if not files:
             return "nothing changes in the clusters"
@@ -49,10 +51,6 @@ def _object_totals(report: Report) -> str:
     listed = ", ".join(counts.values())
     dangers = sum(len(verdict.clusters) for verdict in report.verdicts if verdict.severity == Severity.DANGER)
     return f"{pluralize(effects.total(), 'object')}: {listed}" + (f"; {dangers} dangerous" if dangers else "")
-
-
-def summary(report: Report) -> str:
-    return f"{totals(report)}. Warning: {report.warning}" if report.warning else totals(report)
 
 
 class UnevaluatedGroup(NamedTuple):

@@ -17,7 +17,7 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import Severity
 from charts_py.review.model import Effect, Report, Risk, Verdict
 from charts_py.review.report import grouping
-from charts_py.review.report.formats import git_command, totals, unevaluated_groups
+from charts_py.review.report.formats import git_command, summary, unevaluated_groups
 from charts_py.review.report.markup import cell, code, diff_block, html_code, prose
 
 HEADING: Final = "### What this changes in the clusters"
@@ -71,7 +71,7 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
     space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED_BYTES - _size(url)
     names = _NameFormatter(full=full, all_regions=grouping.regions(report.verdicts))
     head = [HEADING]
-    head.append(f"**{totals(report)[:1].upper()}{totals(report)[1:]}.**")
+    head.append(f"**{summary(report)[:1].upper()}{summary(report)[1:]}.**")
     head += [f"{_risk_label(risk)}: {_with_commands(_risk_text(risk))}" for risk in report.risks]
     if report.not_evaluated:
         head.append(_not_evaluated_section(report, names, space // 4))
@@ -220,7 +220,7 @@ def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple
     """Return the section with the diffs, and a count of the objects and files whose diffs did not fit."""
     blocks = list(_blocks(report, names))
     groups = group_by(blocks, lambda block: block.group)
-    space -= _size(*(_details(summary, "") for summary in groups))
+    space -= _size(*(_details(title, "") for title in groups))
     if space >= _size(*(block.long for block in blocks)):
         for block in blocks:
             block.text = block.long
@@ -229,9 +229,9 @@ def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple
         spare = _fill(blocks, lambda block: block.short, space // 2)
         _fill(blocks, lambda block: block.long, space // 2 + spare)
     parts = []
-    for summary, group in groups.items():
+    for title, group in groups.items():
         if body := "\n\n".join(block.text for block in group if block.text):
-            parts.append(_details(summary, body) if summary else body)
+            parts.append(_details(title, body) if title else body)
     missing = group_by((block for block in blocks if block.text != block.long), lambda block: block.noun)
     omitted = " and ".join(
         pluralize(sum(each.count for each in group), noun) for noun, group in missing.items()

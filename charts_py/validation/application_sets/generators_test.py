@@ -1,6 +1,8 @@
 import pytest
 
-from charts_py.validation.application_sets.generators import RESOURCES_FINALIZER, expand_application_set
+from charts_py.contract.argocd.application import RESOURCES_FINALIZER
+from charts_py.validation.application_sets.clusters import Cluster
+from charts_py.validation.application_sets.generators import expand_application_set
 from charts_py.validation.application_sets.globs import matches_file
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError
 
@@ -37,12 +39,14 @@ def matrix(*generators):
     return {"matrix": {"generators": list(generators)}}
 
 
+CLUSTERS = [Cluster(name="EU", server="https://eu.example.com", labels={"tier": "prod"})]
+PRODUCTION = {"clusters": {"selector": {"matchLabels": {"tier": "prod"}}, "values": {"size": "big"}}}
 FILES = {"git": {"repoURL": URL, "files": [{"path": "clusters/*/config.json"}]}}
 
 
 def expand(generator, name, **spec):
     spec = {"generators": [generator], "template": {"metadata": {"name": name}}, **spec}
-    return expand_application_set({"spec": spec}, Repository())
+    return expand_application_set({"spec": spec}, Repository(), CLUSTERS)
 
 
 def names(generator, name, **spec):
@@ -63,6 +67,19 @@ def names(generator, name, **spec):
         ),
         (directories("apps/*/*"), "{{path[1]}}", "{{index .path.segments 1}}", ["shop"]),
         (directories("*/shop", pathParamPrefix="p"), "{{p.path.basename}}", "{{.p.path.basename}}", ["shop"]),
+        ({"clusters": {}}, "{{nameNormalized}}", "{{.nameNormalized}}", ["eu", "in-cluster"]),
+        (PRODUCTION, "{{metadata.labels.tier}}", '{{index .metadata.labels "tier"}}', ["prod"]),
+        (
+            {
+                "merge": {
+                    "mergeKeys": ["server"],
+                    "generators": [{"clusters": {"values": {"size": "small"}}}, PRODUCTION],
+                }
+            },
+            "{{values.size}}",
+            "{{.values.size}}",
+            ["big", "small"],
+        ),
         (FILES, "{{cluster.name}}", "{{.cluster.name}}", ["eu", "us-1", "us-2"]),
         (
             {**FILES, "selector": {"matchLabels": {"tier": "prod"}}},
@@ -100,6 +117,34 @@ def test_applications_get_the_resources_finalizer_unless_resources_are_preserved
     assert "finalizers" not in application["metadata"]
 
 
+@pytest.mark.parametrize(
+    ("template", "expected"),
+    [
+        ('{{if eq .a "x"}}1{{else if .b}}2{{else}}3{{end}}', "2"),
+        ("{{range $key, $value := .b}} {{- $key}}={{.}}{{$.a}} {{end -}} .", "k=1z l=2z ."),
+        ("{{with .missing}}1{{else}}{{/* none */}}2{{end}}", "2"),
+        ('{{$name := .a | upper}}{{dig "b" "k" 0 .}}{{$name}}{{"}}"}}', "1Z}}"),
+        ("{{.b | toYaml | nindent 2}}", "\n  k: 1\n  l: 2"),
+    ],
+)
+def test_go_template_has_conditions_loops_and_variables(template, expected):
+    assert names(listed({"a": "z", "b": {"l": 2, "k": 1}}), template, goTemplate=True) == [expected]
+
+
+def test_nested_loops_are_refused_before_they_exhaust_the_time():
+    with pytest.raises(UnsupportedApplicationSetError):
+        names(listed({"a": [1] * 100}), "{{range $.a}}" * 9 + "{{end}}" * 9, goTemplate=True)
+
+
+def test_template_patch_changes_the_application_but_not_its_project():
+    patch = "spec:\n  project: other\n  {{- if .auto}}\n  syncPolicy: {automated: {}}\n  {{- end}}"
+    first, second = expand(listed({"auto": True}, {"auto": False}), "a", goTemplate=True, templatePatch=patch)
+    assert (first["spec"], second["spec"]) == (
+        {"project": "", "syncPolicy": {"automated": {}}},
+        {"project": ""},
+    )
+
+
 @pytest.mark.parametrize("expression", [".missing", ".a | upper", "", "if .a", ".a", "index .a", "(" * 5000])
 def test_template_expression_without_value_is_unsupported(expression):
     with pytest.raises(UnsupportedApplicationSetError, match="no value"):
@@ -109,7 +154,8 @@ def test_template_expression_without_value_is_unsupported(expression):
 @pytest.mark.parametrize(
     ("generator", "reason"),
     [
-        (matrix({"clusters": {}}, listed({})), "generator clusters"),
+        (matrix({"plugin": {}}, listed({})), "generator plugin"),
+        ({"merge": {"mergeKeys": ["a"], "generators": [listed({}, {}), listed({})]}}, "not unique"),
         (directories("*", repoURL="https://example.com/other.git"), "another repository"),
         (matrix(listed(*[{}] * 150), listed(*[{}] * 150)), "more than 20000"),
     ],

@@ -90,6 +90,7 @@ ARGOCD_RULES: Final = tuple(_rules_in(argocd))
 _UNIDENTIFIED: Final = "object-unidentified"
 _COUNT_MISMATCH: Final = "object-count-mismatch"
 MANIFEST_INVALID: Final = "manifest-invalid"
+SOURCE_NOT_RENDERED: Final = "source-not-rendered"
 NOT_DETERMINISTIC: Final = "app-not-deterministic"
 
 RULE_DOCS: Final = {
@@ -98,6 +99,7 @@ RULE_DOCS: Final = {
     _COUNT_MISMATCH: "Every object is written to exactly one file.",
     NOT_DETERMINISTIC: "The app in fleet/app/ produces the same objects every time it runs.",
     MANIFEST_INVALID: "Every manifest file that novacron validate reads can be parsed and repeats no key.",
+    SOURCE_NOT_RENDERED: "novacron validate can render every source, so that it sees all objects.",
     RULE: "Every object conforms to the schema of its kind.",
     RULE_MISSING: "Every kind has a schema: from Kubernetes, from a CRD among the manifests, or in schemas/.",
     severity.INVALID_SETTING: "Every key under checks.rules is a rule whose severity can be changed.",

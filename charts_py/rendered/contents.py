@@ -1,0 +1,114 @@
+"""Parse the files of one version of a repository, and find those that concern Argo CD itself."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+from typing import Any, Final
+
+from charts_py.contract.accessors import text
+from charts_py.fleet.manifest_file import SUFFIXES
+from charts_py.inputs.kustomizations import FILE_NAMES
+from charts_py.inputs.yaml_loader import load_documents
+from charts_py.rendered.manifest_files import ManifestFile, parse_file
+from charts_py.rendered.settings import Settings
+from charts_py.rendered.snapshot import Snapshot, ancestors, is_below
+
+_BUILD_OPTIONS: Final = "kustomize.buildOptions"
+_BUILD_OPTIONS_IN_TEXT: Final = re.compile(r"""kustomize\.buildOptions["']?[:=] *["']?([^"'\n]*)""")
+_ARGOCD_CONTENT: Final = (
+    r"""kind["']?: *["']?(Application|ApplicationSet|AppProject)([^A-Za-z]|$)"""
+    r"""|secret-type["']?: *["']?cluster|repoURL"""
+)
+_CHART_FILE: Final = re.compile(r"(charts|crds|templates)/.*|Chart\.\w+|values[^/]*")
+
+
+class Contents:
+    """The files of a snapshot."""
+
+    def __init__(self, snapshot: Snapshot, settings: Settings) -> None:
+        self.snapshot: Final = snapshot
+        self.settings: Final = settings
+        self.excluded_paths: Final = set(filter(settings.excludes, snapshot.paths))
+        self.paths: Final = sorted(snapshot.paths - self.excluded_paths)
+        self.charts: Final = {
+            parent_of(path) for path in self.paths if path.rpartition("/")[2] == "Chart.yaml"
+        }
+        """The directories of Helm charts."""
+        self.kustomizations: Final = {
+            parent_of(path): path for path in self.paths if path.rpartition("/")[2] in FILE_NAMES
+        }
+        """The kustomization files, by directory."""
+        chart_files = {chart: posixpath.normpath(f"{chart}/Chart.yaml") for chart in self.charts}
+        self.buildable: Final = dict(sorted((chart_files | self.kustomizations).items()))
+        """The directories of kustomizations and charts, each with its main file."""
+        self.argocd_files: Final = frozenset(snapshot.search(_ARGOCD_CONTENT)).intersection(self.paths)
+        """The files from which Argo CD's own objects can come, as written or after rendering."""
+        self.manifest_paths: Final = [
+            path
+            for path in self.paths
+            if (self.in_scope(path) or path in self.argocd_files)
+            and path.endswith(SUFFIXES)
+            and not self.chart_of(path)
+        ]
+        """The files that are read as written unless a source reads them."""
+        self._contents: Final = snapshot.read(sorted({*self.manifest_paths, *self.argocd_files}))
+
+    def in_scope(self, path: str) -> bool:
+        return is_below(path, self.snapshot.directory)
+
+    def below(self, directory: str) -> list[str]:
+        if directory == ".":
+            return self.paths
+        # "0" is the character after "/".
+        return self.paths[bisect_left(self.paths, f"{directory}/") : bisect_left(self.paths, f"{directory}0")]
+
+    def load(self, paths: Iterable[str]) -> None:
+        """Read several files at once, which is faster than reading them one by one."""
+        missing = [path for path in paths if path not in self._contents]
+        if missing:
+            self._contents.update(dict.fromkeys(missing, b"") | self.snapshot.read(missing))
+
+    def content(self, path: str) -> bytes:
+        """Return the content of a file, which is empty if the file does not exist."""
+        self.load([path])
+        return self._contents[path]
+
+    def file(self, path: str) -> ManifestFile:
+        return parse_file(self.content(path))
+
+    def chart_of(self, path: str) -> str:
+        """Return the directory of the Helm chart that a file is a part of, or an empty string.
+
+        Other files in a chart's directory are not, because rendered manifests are often stored there.
+        """
+        for chart in ancestors(path) if self.charts else ():
+            if chart in self.charts and _CHART_FILE.fullmatch(path.removeprefix(f"{chart}/")):
+                return chart
+        return ""
+
+    @cached_property
+    def build_options(self) -> str:
+        """The kustomize options of `argocd-cm`, from a ConfigMap, a patch, a generator or Helm values."""
+        options: set[str] = set()
+        for path in self.snapshot.search(re.escape(_BUILD_OPTIONS)) - self.excluded_paths:
+            if path.endswith(SUFFIXES):
+                options.update(_build_options([each.value for each in load_documents(self.content(path))]))
+        return " ".join(" ".join(sorted(options)).split())
+
+
+def _build_options(value: Any) -> Iterator[str]:
+    if isinstance(value, str):
+        yield from _BUILD_OPTIONS_IN_TEXT.findall(value)
+    elif isinstance(value, dict) and _BUILD_OPTIONS in value:
+        yield text(value, _BUILD_OPTIONS)
+    elif isinstance(value, dict | list):
+        for child in value.values() if isinstance(value, dict) else value:
+            yield from _build_options(child)
+
+
+def parent_of(path: str) -> str:
+    return posixpath.dirname(path) or "."

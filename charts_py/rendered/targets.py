@@ -1,0 +1,299 @@
+"""Turn sources into objects. A source is read as a plain directory, or rendered, or has an error."""
+
+from __future__ import annotations
+
+import json
+import posixpath
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, Final, NamedTuple
+
+from charts_py.contract.accessors import text
+from charts_py.contract.program import cpus
+from charts_py.fleet.manifest_file import SUFFIXES
+from charts_py.fleet.problem import Problem
+from charts_py.rendered import settings
+from charts_py.rendered.applications import Application, Source
+from charts_py.rendered.contents import Contents
+from charts_py.rendered.manifest_files import Document, normalized, parse_file, stray_document
+from charts_py.rendered.random_values import mask_random
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.repository import Repository
+from charts_py.renderers.source import Request, SourceType, override_files
+from charts_py.validation.application_sets.globs import matches_file
+
+_SKIP_MARKER: Final = b"+argocd:skip-file-rendering"
+"""Argo CD ignores a file of a directory source that contains this text."""
+EXCLUDE_ADVICE: Final = f"exclude it in {settings.FILE} if Argo CD does not deploy it"
+_JSONNET: Final = NotRenderedError(
+    "The source has Jsonnet files or a Git submodule, which NovaCron does not read.",
+    "Review it manually, or commit its rendered manifests.",
+)
+_UNUSED_CHART: Final = NotRenderedError(
+    "No Application in this repository renders the chart with these files.",
+    f"Add its Application, or {EXCLUDE_ADVICE}.",
+)
+
+
+class SourceObject(NamedTuple):
+    """An object, with the file that it comes from. The path is empty if that file is remote."""
+
+    path: str
+    document: Document
+
+
+@dataclass(frozen=True, kw_only=True)
+class Output:
+    """The objects of a source."""
+
+    objects: tuple[SourceObject, ...] = ()
+    error: NotRenderedError | None = None
+    """Why the objects are unknown."""
+    problems: tuple[Problem, ...] = ()
+    """The invalid documents in a plain directory. Argo CD then syncs nothing."""
+    may_be_random: bool = False
+    random_fields: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Target:
+    """A source of an Application, or a top-level kustomization or chart that is assumed to be deployed."""
+
+    request: Request
+    request_key: str
+    application: Application | None = None
+    inputs: frozenset[str]
+    """The files that can affect its objects."""
+    plain_files: tuple[str, ...] | None = None
+    """The files that it deploys as they are written, if it is a plain directory of this repository."""
+    error: NotRenderedError | None = None
+    """Set if it is known in advance that it cannot be rendered."""
+    version: str = ""
+    """Identifies the revision, unless all its inputs are the same in both revisions."""
+
+    @property
+    def directory(self) -> str:
+        return Source(self.request.settings).path
+
+    @property
+    def lineage(self) -> tuple[Application, ...]:
+        return (self.application, *self.application.ancestors) if self.application is not None else ()
+
+    @property
+    def owner(self) -> tuple[str, str]:
+        """The identity of its Application, or else its directory."""
+        return self.application.identity if self.application is not None else ("", self.directory)
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """Equal for the targets, of either revision, that have the same objects."""
+        return self.request_key, self.version
+
+
+class TargetReader:
+    """Finds the inputs and the objects of the targets of one revision.
+
+    Args:
+        contents: The files of the revision.
+        repository: Renders the sources of the revision.
+        is_local: Returns whether the settings of a source name this repository.
+        changed_paths: The files that differ between the revisions.
+        outputs: The results so far, which the revisions share.
+    """
+
+    def __init__(
+        self,
+        contents: Contents,
+        repository: Repository,
+        is_local: Callable[[Mapping[str, Any]], bool],
+        changed_paths: Collection[str],
+        outputs: dict[tuple[str, str], Output],
+    ) -> None:
+        self._contents, self._repository, self._is_local = contents, repository, is_local
+        self._changed_paths = frozenset(changed_paths)
+        self._outputs = outputs
+        self._version = contents.snapshot.commit or "working tree"
+        self._targets: dict[str, list[Target]] = {}
+
+    def of_application(self, application: Application, defaults: Request) -> Iterator[Target]:
+        """Yield the targets of an Application. `defaults` describes its cluster and its Argo CD instance."""
+        all_settings = [source.settings for source in application.sources]
+        for source in application.sources:
+            is_excluded = self._is_local(source.settings) and self._contents.settings.excludes(source.path)
+            if not (source.path or source.settings.get("chart")) or (source.path and is_excluded):
+                continue
+            qualified_name = "_".join(application.identity)
+            has_qualified_name = (
+                f"{source.path}/.argocd-source-{qualified_name}.yaml" in self._contents.snapshot.paths
+            )
+            request = replace(
+                defaults,
+                settings=source.settings,
+                application=qualified_name if has_qualified_name else application.name,
+                namespace=application.namespace,
+                project=text(application.manifest, "spec", "project"),
+                sources=[other for other in all_settings if other.get("ref")],
+            )
+            yield from (replace(target, application=application) for target in self._of_request(request))
+
+    def of_directory(self, directory: str, defaults: Request) -> list[Target]:
+        """Return the targets of a kustomization or chart that no Application names."""
+        (target,) = self._of_request(replace(defaults, settings={"path": directory}))
+        if directory in self._contents.kustomizations:
+            return [target]
+        inputs = frozenset(filter(self._contents.chart_of, target.inputs))
+        # A chart's values are unknown, but one that creates Applications is usually installed without any.
+        if inputs.isdisjoint(self._contents.argocd_files):
+            return [self._unreadable(target, inputs, _UNUSED_CHART)]
+        prefix = posixpath.normpath(f"{directory}/values")
+        other_values = {
+            path for path in inputs if path.startswith(prefix) and not path.startswith(f"{prefix}.y")
+        }
+        return [target, self._unreadable(target, other_values, _UNUSED_CHART)] if other_values else [target]
+
+    def output(self, target: Target) -> Output:
+        if target.key not in self._outputs:
+            self._outputs[target.key] = self._read(target)
+        return self._outputs[target.key]
+
+    def load(self, targets: Iterable[Target], *, masks_random_values: bool = False) -> None:
+        """Compute the outputs of several targets in parallel."""
+        distinct = {target.key: target for target in targets}.values()
+        self._contents.load(path for target in distinct for path in target.plain_files or ())
+        pool = ThreadPoolExecutor(cpus.available())
+        try:
+            function = self._mask_random_values if masks_random_values else self.output
+            list(pool.map(function, [target for target in distinct if target.plain_files is None]))
+        finally:
+            pool.shutdown(cancel_futures=True)
+
+    def _mask_random_values(self, target: Target) -> Output:
+        first = self.output(target)
+        if first.may_be_random:
+            second = self._read(target)
+            objects, fields = [], []
+            for index, (path, document) in enumerate(first.objects):
+                other = second.objects[index].document if index < len(second.objects) else document
+                manifest, random_fields = mask_random(document.manifest, other.manifest)
+                objects.append(SourceObject(path, Document(manifest=manifest)))
+                fields += random_fields
+            self._outputs[target.key] = Output(objects=tuple(objects), random_fields=tuple(fields))
+        return self._outputs[target.key]
+
+    def _of_request(self, request: Request) -> list[Target]:
+        is_local = [self._is_local(each) for each in (request.settings, *request.sources)]
+        key = json.dumps([vars(request), is_local], sort_keys=True)
+        if key not in self._targets:
+            self._targets[key] = list(self._inspect(request, key))
+        return self._targets[key]
+
+    def _inspect(self, request: Request, key: str) -> Iterator[Target]:
+        directory = Source(request.settings).path
+        source = None
+        if directory and self._is_local(request.settings):
+            with suppress(NotRenderedError):  # Rendering reports the error.
+                source = self._repository.detect(request)
+        if source is None or source.type is not SourceType.DIRECTORY:
+            inputs = self._repository.inputs(request)
+            if source is not None and source.type is SourceType.HELM:
+                inputs -= {
+                    path for path in inputs & self._contents.argocd_files if self._is_beside_chart(path)
+                }
+            version = self._version_of(inputs)
+            yield Target(request=request, request_key=key, inputs=inputs, version=version)
+            return
+        names = self._contents.below(directory)
+        selected = list(_directory_files(names, directory, source.options))
+        files = tuple(path for path in selected if path.endswith(SUFFIXES))
+        inputs = frozenset({*files, *override_files(request, directory)})
+        target = Target(
+            request=request, request_key=key, inputs=inputs, plain_files=files, version=self._version
+        )
+        yield target
+        unreadable = set(source.tree.submodules.intersection(selected))
+        if any(path.endswith(".jsonnet") for path in selected):
+            unreadable.update(
+                path for path in self._contents.paths if path.endswith((".jsonnet", ".libsonnet"))
+            )
+        if unreadable:
+            yield self._unreadable(target, unreadable | set(override_files(request, directory)), _JSONNET)
+
+    def _is_beside_chart(self, path: str) -> bool:
+        """Return whether a file is a manifest that Helm ignores, such as the chart's own Application."""
+        is_written = path.endswith(SUFFIXES) and not self._contents.chart_of(path)
+        return is_written and bool(self._contents.file(path).documents)
+
+    def _unreadable(self, target: Target, inputs: Collection[str], error: NotRenderedError) -> Target:
+        return Target(
+            request=target.request,
+            request_key=f"unreadable {target.request_key}",
+            inputs=frozenset(inputs),
+            error=error,
+            version=self._version_of(inputs),
+        )
+
+    def _version_of(self, inputs: Collection[str]) -> str:
+        return "" if self._changed_paths.isdisjoint(inputs) else self._version
+
+    def _read(self, target: Target) -> Output:
+        if target.error is not None:
+            return Output(error=target.error)
+        if target.plain_files is not None:
+            return _read_plain({path: self._contents.content(path) for path in target.plain_files})
+        try:
+            source = self._repository.detect(target.request)
+            if source.type is SourceType.DIRECTORY:  # It is in another repository.
+                paths = list(
+                    _directory_files(source.tree.paths_below(source.path), source.path, source.options)
+                )
+                output = _read_plain(
+                    {path: source.tree.read(path) or b"" for path in paths if path.endswith(SUFFIXES)}
+                )
+                if any(path.endswith(".jsonnet") for path in paths):
+                    return Output(error=_JSONNET)
+                if output.problems:
+                    return Output(
+                        error=BrokenSourceError(f"{output.problems[0].headline()}.", "Fix the source.")
+                    )
+                return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
+            rendering = self._repository.render(target.request)
+        except NotRenderedError as error:
+            return Output(error=error)
+        objects = []
+        for rendered in rendering.objects:
+            try:
+                objects.append(
+                    SourceObject(rendered.origin, Document(manifest=normalized(rendered.manifest)))
+                )
+            except ValueError as error:
+                reason = f"A rendered {rendered.manifest['kind']} is invalid: {error}."
+                return Output(error=BrokenSourceError(reason, "Fix the source."))
+        return Output(objects=tuple(objects), may_be_random=rendering.may_be_random)
+
+
+def _directory_files(paths: Iterable[str], directory: str, options: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the paths below a directory that its `recurse`, `include` and `exclude` options select."""
+    include, exclude = text(options, "include"), text(options, "exclude")
+    for path in paths:
+        name = path.removeprefix(f"{directory}/")
+        if "/" in name and options.get("recurse") is not True:
+            continue
+        if not (exclude and matches_file(exclude, name)) and (not include or matches_file(include, name)):
+            yield path
+
+
+def _read_plain(contents: Mapping[str, bytes]) -> Output:
+    objects: list[SourceObject] = []
+    problems: list[Problem] = []
+    for path, content in contents.items():
+        if _SKIP_MARKER in content:
+            continue
+        file = parse_file(content)
+        objects += [SourceObject(path, document) for document in file.documents]
+        invalid = [*file.errors, *file.stray_documents]
+        if path.endswith(".json") and content and not (file.documents or invalid or b'"items"' in content):
+            invalid.append(stray_document(1))
+        problems += [replace(problem, file=path) for problem in invalid]
+    return Output(objects=tuple(objects), problems=tuple(problems))
