@@ -25,7 +25,7 @@ from charts_py.review.model import (
 )
 from charts_py.review.restart import describe_restart
 from charts_py.review.server_defaults import alters_stored_object
-from charts_py.review.updates import refusal
+from charts_py.review.updates import ignored_update, refusal
 
 _PRUNE_CONSEQUENCES: Final = {
     CRD: "every object of its kind is deleted with it",
@@ -97,7 +97,7 @@ def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
         if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete":
             return Effect.PATCHED, "pods keep the old template until you delete them"
         return Effect.RESTARTED, describe_restart(review)
-    return Effect.PATCHED, _patch_detail(review)
+    return Effect.PATCHED, ignored_update(review) or _patch_detail(review)
 
 
 def _reason_to_skip(review: ObjectReview) -> str:

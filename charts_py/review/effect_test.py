@@ -21,7 +21,7 @@ def service(cluster_ip):
     [
         (None, "None", Effect.REFUSED),
         ("10.0.0.1", "10.0.0.2", Effect.REFUSED),
-        (None, "10.0.0.1", Effect.PATCHED),
+        (None, "10.0.0.1", Effect.REFUSED),
         ("10.0.0.1", None, Effect.PATCHED),
     ],
 )
@@ -39,7 +39,8 @@ def test_service_cannot_become_headless_or_change_its_address(old, new, effect):
 def test_refusal_never_advises_deleting_an_object_that_holds_data(kind, field):
     verdict = verdict_of(*(manifest(kind, "web", {"spec": {field: value}}) for value in ("a", "b")))
     assert verdict.effect is Effect.REFUSED
-    assert verdict.detail == f"spec.{field} is immutable; keep the old value"
+    assert verdict.detail.startswith(f"spec.{field} is immutable")
+    assert "delete" not in verdict.detail
 
 
 def test_refusal_advises_deleting_an_object_that_holds_no_data():

@@ -129,6 +129,7 @@ class ContentKey(NamedTuple):
     has_application: bool
     no_longer_synced: bool
     applied_manually: bool
+    client_side_apply: bool
     unprunable: bool
     built_in: bool
     layers: tuple[str, str] | None
@@ -139,7 +140,7 @@ class ContentKey(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectReview:
-    """An object before and after the change, with secrets redacted.
+    """An object before and after the change. It can contain secrets, unlike a `Verdict`.
 
     `old` or `new` is None if it is added or removed.
     """
@@ -159,6 +160,8 @@ class ObjectReview:
     removed, renamed or moved to another cluster."""
     applied_manually: bool = False
     """Whether an administrator applies it with kubectl."""
+    client_side_apply: bool = False
+    """Whether its Application is known not to use server-side apply."""
     unprunable: bool = False
     """Whether Argo CD loses its permission to prune the object in the same change that removes the object."""
     built_in: bool = False
@@ -193,6 +196,7 @@ class ObjectReview:
             has_application=bool(self.application),
             no_longer_synced=self.no_longer_synced,
             applied_manually=self.applied_manually,
+            client_side_apply=self.client_side_apply,
             unprunable=self.unprunable,
             built_in=self.built_in,
             layers=self.layers,

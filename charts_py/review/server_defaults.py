@@ -10,9 +10,12 @@ from charts_py.review.images import Image
 from charts_py.review.model import ObjectReview
 
 _DEFAULTS: Final[dict[str, Any]] = {
+    "allocationMode": "ExactCount",
+    "attachRequired": True,
     "completionMode": "NonIndexed",
     "defaultMode": 0o644,
     "dnsPolicy": "ClusterFirst",
+    "exactly.count": 1,
     "failureThreshold": 3,
     "fieldRef.apiVersion": "v1",
     "hostIPC": False,
@@ -39,11 +42,22 @@ _DEFAULTS: Final[dict[str, Any]] = {
     "type": "Opaque",
     "value": "",
     "volumeBindingMode": "Immediate",
+    "volumeLifecycleModes": ["Persistent"],
     "volumeMode": "Filesystem",
 }
 """Defaults in pod templates and immutable fields, by the last one or two keys of the path."""
 
-_FREE_FORM: Final = ("annotations", "labels", "matchLabels", "nodeSelector", "parameters")
+_FREE_FORM: Final = (
+    "annotations",
+    "binaryData",
+    "data",
+    "labels",
+    "matchLabels",
+    "nodeSelector",
+    "parameters",
+    "stringData",
+    "volumeAttributes",
+)
 """Mappings whose keys the user chooses."""
 
 

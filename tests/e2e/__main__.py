@@ -33,6 +33,7 @@ from tests.e2e.region_tree import RegionTree, read_regions
 from tests.e2e.security_scenario import run_security
 from tests.e2e.strategy_scenario import run_strategies
 from tests.e2e.teams_scenario import run_teams
+from tests.e2e.update_scenario import run_updates
 from tests.e2e.vms_scenario import run_vms
 from tests.harness.processes import Supervisor
 from tests.harness.report import Report
@@ -54,7 +55,7 @@ SCENARIOS: Final = {
     "history": (run_history,),
     "upgrade": (run_upgrade,),
     "bad-days": (run_bad_days,),
-    "review": (run_review, run_region_rename),
+    "review": (run_updates, run_review, run_region_rename),
 }
 """Scenarios by `--only` value."""
 ON_REQUEST: Final = ("bad-days", "review")

@@ -1,0 +1,54 @@
+from dataclasses import replace
+
+import pytest
+
+from charts_py.contract.manifest import ObjectId
+from charts_py.review.change import changes
+from charts_py.review.model import ObjectReview, kind_of
+from charts_py.review.updates import IMMUTABLE, ignored_update, refusal
+from tests.e2e.update_cases import updates
+
+UPDATES = {update.description: update for update in updates()}
+
+
+def review_of(update):
+    return ObjectReview(
+        cluster="e/r",
+        object=ObjectId.of(update.old),
+        old=update.old,
+        new=update.new,
+        changes=changes(update.old, update.new),
+        client_side_apply=update.client_side_apply,
+    )
+
+
+def test_predictions_match_the_outcomes_on_a_real_api_server():
+    wrong = [
+        name for name, update in UPDATES.items() if bool(refusal(review_of(update))) != update.is_refused
+    ]
+    assert wrong == []
+
+
+@pytest.mark.parametrize("kind", sorted(IMMUTABLE.keys() - {"NovaCronRegion.novacron.io"}))
+def test_every_row_has_an_accepted_update_and_a_refused_one_for_each_field(kind):
+    cases = [update for update in UPDATES.values() if kind_of(ObjectId.of(update.old)) == kind]
+    refused = [review_of(update) for update in cases if update.is_refused]
+    assert len(refused) < len(cases)
+    assert [path for path in IMMUTABLE[kind] if not any(any(each.changed(path)) for each in refused)] == []
+
+
+def test_refusal_names_the_remedy_and_the_consequence_for_the_application():
+    detail = refusal(review_of(UPDATES["Deployment: spec.strategy.type: Recreate"]))
+    assert "set spec.strategy.rollingUpdate explicitly in an earlier commit" in detail
+    assert "can block all other changes of the Application" in detail
+
+
+def test_suggested_command_quotes_the_name():
+    review = review_of(UPDATES["RoleBinding: roleRef.name: edit"])
+    review = replace(review, object=replace(review.object, name="ops team; echo oops"))
+    assert "'ops team; echo oops' -n updates" in refusal(review)
+
+
+def test_service_stays_headless_when_its_cluster_ip_is_removed():
+    review = review_of(UPDATES["Service: spec.clusterIP: None => spec.clusterIP: null"])
+    assert ignored_update(review).startswith("it stays headless")
