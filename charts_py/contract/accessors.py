@@ -206,7 +206,9 @@ def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
         values = [[value_at(entry, *path) for entry in side] for side in sides]
         if all(type(name) in (str, int) for side in values for name in side):
             names = [[str(name) for name in side] for side in values]
-            if all(len(set(side)) == len(side) for side in names):
+            # Reports print the names, so a URL with credentials must not be one.
+            has_credentials = any("@" in name and "://" in name for side in names for name in side)
+            if not has_credentials and all(len(set(side)) == len(side) for side in names):
                 return names
     return None
 

@@ -90,9 +90,10 @@ class CompleteReader:
 
     def _read_scalar(self, event: Any) -> Node:
         text, mark = event.value, self._mark(event)
+        end = Mark(self.lines_before + event.end_mark.line + 1, event.end_mark.column + 1)
         self._size += len(text)
         if event.tag is None and event.style:
-            return Node(text, mark, None, _NO_ENTRIES, is_literal_block=event.style == "|")
+            return Node(text, mark, None, _NO_ENTRIES, is_literal_block=event.style == "|", end=end)
         try:
             value, is_ambiguous = plain_scalar(text) if event.tag is None else tagged_scalar(event.tag, text)
         except ValueError as error:
@@ -105,7 +106,7 @@ class CompleteReader:
                 "true, false or a number in plain decimal digits"
             )
             self.ambiguities.append(YamlError(message, mark))
-        return Node(value, mark, None if event.tag else text, _NO_ENTRIES)
+        return Node(value, mark, None if event.tag else text, _NO_ENTRIES, end=end)
 
     def _read_collection(self, start: Any, depth: int) -> Node:
         mark = self._mark(start)

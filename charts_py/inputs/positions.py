@@ -29,6 +29,8 @@ class Node(NamedTuple):
     """The children of a mapping or list, by key or index."""
     is_literal_block: bool = False
     """Whether the value is written below a `|`, so that each of its lines is a line of the file."""
+    end: Mark | None = None
+    """The position after a scalar of a manifest."""
 
     def find(self, path: KeyPath) -> Entry | None:
         """Return the entry at `path` below this node, or None if there is none or the path is empty."""

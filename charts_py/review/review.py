@@ -13,8 +13,8 @@ from charts_py.contract.manifest import Manifest
 from charts_py.review.change import Change, changes
 from charts_py.review.effect import EffectPredictor
 from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Removal, Risk, Verdict
-from charts_py.review.redact import CleanValues, redacted
 from charts_py.review.risks import RiskFinder
+from charts_py.validation.redactor import CleanValues, Redactor
 
 
 def judge_objects(
@@ -33,7 +33,8 @@ def judge_objects(
         risks = risk_finder.risks(review, effect)
         key = risks, (review.object, effect, detail, fingerprint, review.moves)
         groups.setdefault(key, []).append(prediction)
-    return sort_verdicts(_verdict(group, risks) for (risks, _), group in groups.items())
+    clean: CleanValues = {}
+    return sort_verdicts(_verdict(group, risks, Redactor(clean)) for (risks, _), group in groups.items())
 
 
 class _Prediction(NamedTuple):
@@ -63,22 +64,26 @@ def _with_deleted_namespaces(
         yield prediction
 
 
-def _verdict(group: Sequence[_Prediction], risks: tuple[Risk, ...]) -> Verdict:
+def _verdict(group: Sequence[_Prediction], risks: tuple[Risk, ...], redactor: Redactor) -> Verdict:
+    """Return the verdict without secrets. Rules see the real objects, and reports see only verdicts."""
     first = group[0].review
+    old, new = redactor.redact(first.old), redactor.redact(first.new)
+    has_secrets = old is not first.old or new is not first.new
+    hide = redactor.redact_message
     return Verdict(
         clusters=tuple(prediction.review.cluster for prediction in group),
         argocd_clusters=tuple(prediction.review.argocd_cluster for prediction in group),
         files=tuple(prediction.path for prediction in group),
         object=first.object,
         effect=group[0].effect,
-        detail=group[0].detail,
-        changes=first.changes,
-        risks=risks,
+        detail=hide(group[0].detail),
+        changes=changes(old, new) if has_secrets and first.changes else first.changes,
+        risks=tuple(replace(risk, consequence=hide(risk.consequence), fix=hide(risk.fix)) for risk in risks),
         moves=first.moves,
         built_in=first.built_in,
         no_longer_synced=first.no_longer_synced,
-        old=first.old,
-        new=first.new,
+        old=old,
+        new=new,
     )
 
 
@@ -101,7 +106,7 @@ def sort_verdicts(verdicts: Iterable[Verdict]) -> list[Verdict]:
 
 
 class VersionPair(NamedTuple):
-    """Both versions of an object, with secrets redacted."""
+    """Both versions of an object. They can contain secrets."""
 
     old: Manifest | None
     new: Manifest | None
@@ -114,16 +119,12 @@ class VersionPairs:
     """Compares the versions of objects, once for all files that share their parsed objects."""
 
     def __init__(self) -> None:
-        self._clean: CleanValues = {}
         self._pairs: dict[tuple[int, int], VersionPair] = {}
-        self._inputs: list[object] = []
-        """Keeps the objects alive, so that no other object gets their `id`."""
+        """A pair keeps its objects alive, so that no other object gets their `id`."""
 
     def compare(self, old: Manifest | None, new: Manifest | None) -> VersionPair:
         key = id(old), id(new)
         if key not in self._pairs:
-            self._inputs += (old, new)
-            old, new = redacted(old, new, self._clean)
             is_update = old is not None and new is not None
             differences = changes(old, new) if is_update else ()
             self._pairs[key] = VersionPair(

@@ -11,7 +11,7 @@ from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import POSTGRESQL, REDIS, ObjectReview, Risk
-from charts_py.review.redact import is_encrypted
+from charts_py.validation.redactor import is_encrypted
 
 _RBAC: Final = "rbac.authorization.k8s.io"
 ROLES: Final = (f"ClusterRole.{_RBAC}", f"Role.{_RBAC}")
@@ -201,7 +201,7 @@ def databases(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _plain_values(secret: Manifest | None) -> set[str]:
-    """Return the placeholders of a Secret's unencrypted values. Equal values have the same placeholder."""
+    """Return a Secret's unencrypted values."""
     values = [*mapping(secret, "data").values(), *mapping(secret, "stringData").values()]
     return {str(value) for value in values if value and not is_encrypted(value)}
 

@@ -21,6 +21,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.normalize import cluster_scoped_kinds
 from charts_py.validation.finding import Finding
+from charts_py.validation.redactor import Redactor
 from charts_py.validation.schemas import catalog, nulls
 from charts_py.validation.schemas.catalog import Catalog
 from charts_py.validation.schemas.kubernetes_constraints import (
@@ -203,8 +204,9 @@ class Validator:
         """Return the errors as pairs of field and message, or an empty tuple for a valid object."""
         if self._validator.is_valid(manifest):
             return ()
+        redacted = Redactor().redact(manifest)
         problems = (
-            (field_name(error.instance_path), _error_message(error))
+            (field_name(error.instance_path), _error_message(error, redacted))
             for error in self._validator.iter_errors(manifest)
         )
         return tuple(dict.fromkeys(problems))
@@ -251,42 +253,50 @@ def _with_supported_patterns(node: Any) -> Any:
     return converted
 
 
-def _error_message(error: jsonschema_rs.ValidationError) -> str:
+def _error_message(error: jsonschema_rs.ValidationError, redacted: Manifest) -> str:
+    """Describe an error. The message omits a value that the redacted object hides."""
     value, kind = error.instance, error.kind
+    shown: Any = redacted
+    for step in error.instance_path:
+        shown = shown[int(step)] if isinstance(shown, list) else shown[str(step)]
+    is_secret = shown != value
+    described = _describe_value(value, is_secret=is_secret)
+    quoted = "the value" if is_secret else repr(value)
+    fallback = f"the value violates the constraint {kind.name}" if is_secret else error.message
     match kind:
         case ValidationErrorKind.Type(types=types):
-            return f"got {_describe_value(value)}, expected {' or '.join(types)}"
+            return f"got {described}, expected {' or '.join(types)}"
         case ValidationErrorKind.Enum(options=options):
             allowed = ", ".join(repr(option) for option in options if option != "")
-            return f"got {_describe_value(value)}, must be one of {allowed}"
+            return f"got {described}, must be one of {allowed}"
         case ValidationErrorKind.AdditionalProperties(unexpected=fields):
             return f"{_UNKNOWN_FIELDS}{', '.join(map(repr, fields))}; not in the schema"
         case ValidationErrorKind.Required(property=field):
             return f"missing field {field!r}"
         case ValidationErrorKind.Pattern(pattern=pattern):
-            return f"{value!r} does not match pattern {pattern!r}"
+            return f"{quoted} does not match pattern {pattern!r}"
         case ValidationErrorKind.Format(format=name):
-            return f"{value!r} is not a valid {name}"
+            return f"{quoted} is not a valid {name}"
         case ValidationErrorKind.MaxProperties() | ValidationErrorKind.OneOfMultipleValid() if isinstance(
             value, Mapping
         ):
-            return _exclusive_fields_message(value) or error.message
+            return _exclusive_fields_message(value) or fallback
         case (
             ValidationErrorKind.OneOfNotValid(context=branches) | ValidationErrorKind.AnyOf(context=branches)
         ):
-            return _alternatives_message(branches)
+            return _alternatives_message(branches, redacted)
         case _ if hasattr(kind, "limit"):
-            return f"{kind.name}: got {_describe_value(value)}, but the limit is {kind.limit}"
-    return error.message
+            return f"{kind.name}: got {described}, but the limit is {kind.limit}"
+    return fallback
 
 
-def _describe_value(value: object) -> str:
-    """Return the value's JSON type, followed by the value if it is short."""
+def _describe_value(value: object, *, is_secret: bool) -> str:
+    """Return the value's JSON type, followed by the value if it is short and not a secret."""
     name = next((name for python_type, name in _TYPES if isinstance(value, python_type)), None)
     if name is None:
         return "null" if value is None else "object"
     text = json.dumps(value, ensure_ascii=False)
-    return name if isinstance(value, list) or len(text) > 60 else f"{name} {text}"
+    return name if is_secret or isinstance(value, list) or len(text) > 60 else f"{name} {text}"
 
 
 def _exclusive_fields_message(value: Mapping[str, object]) -> str:
@@ -304,17 +314,23 @@ def _mutually_exclusive_message(fields: set[str] | frozenset[str]) -> str:
     return f"{' and '.join(sorted(fields))} are mutually exclusive; set only one of them"
 
 
-def _alternatives_message(branches: Sequence[Sequence[jsonschema_rs.ValidationError]]) -> str:
+def _alternatives_message(
+    branches: Sequence[Sequence[jsonschema_rs.ValidationError]], redacted: Manifest
+) -> str:
     errors = [error for branch in branches for error in branch]
     missing = {
         error.kind.property for error in errors if isinstance(error.kind, ValidationErrorKind.Required)
     }
     if errors and len(missing) == len(errors):
         return f"needs one of {', '.join(sorted(missing))}"
-    return f"matches none of the allowed forms: {'; '.join(dict.fromkeys(_messages_with_fields(errors)))}"
+    messages = dict.fromkeys(_messages_with_fields(errors, redacted))
+    return f"matches none of the allowed forms: {'; '.join(messages)}"
 
 
-def _messages_with_fields(errors: Sequence[jsonschema_rs.ValidationError]) -> Iterator[str]:
+def _messages_with_fields(
+    errors: Sequence[jsonschema_rs.ValidationError], redacted: Manifest
+) -> Iterator[str]:
     for error in errors:
         field = field_name(error.instance_path)
-        yield f"{field}: {_error_message(error)}" if field else _error_message(error)
+        message = _error_message(error, redacted)
+        yield f"{field}: {message}" if field else message
