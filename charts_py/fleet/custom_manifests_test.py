@@ -7,6 +7,8 @@ from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.read import read_fleet, read_for_environment
+from tests.fakes.source_repositories import chart
+from tests.harness.toolchain import BINARIES
 
 BANNER = """\
 apiVersion: v1
@@ -344,6 +346,23 @@ def test_kustomization_is_built_relative_to_the_target_of_a_symlink(fleet: Path)
     assert identities(fleet) == ["ConfigMap shop/lab-settings"]
     (fleet / ".apps/base/x.yaml").unlink()
     with pytest.raises(FleetError, match=r"shop/kustomization.yaml: `.*` failed: .*x\.yaml"):
+        read_fleet(fleet)
+
+
+@pytest.mark.long(seconds=1)
+def test_build_options_of_a_parent_directory_enable_helm(
+    fleet: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", f"{BINARIES}{os.pathsep}{os.environ['PATH']}")
+    monkeypatch.chdir(fleet)
+    kustomization = "helmCharts: [{name: web, releaseName: a, namespace: shop}]"
+    write(fleet, {"lab/shop/kustomization.yaml": kustomization, **chart("lab/shop/charts/web")})
+    with pytest.raises(FleetError, match="add `kustomizeBuildOptions: --enable-helm`"):
+        read_fleet(fleet)
+    write(fleet, {"lab/.novacron.yaml": "kustomizeBuildOptions: --enable-helm"})
+    assert identities(fleet) == ["ConfigMap shop/a-web"]
+    write(fleet, {"lab/.novacron.yaml": "kustomizeBuildOptions: --enable-helm --enable-exec"})
+    with pytest.raises(FleetError, match="`--enable-exec` is not supported"):
         read_fleet(fleet)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import subprocess
@@ -21,7 +22,7 @@ class BuildError(Exception):
     """The kustomization cannot be built. The message is meant for the user."""
 
 
-def build(kustomization: Path) -> bytes:
+def build(kustomization: Path, options: str = "") -> bytes:
     """Return the manifests that the file `kustomization` produces, as a YAML stream.
 
     Raises:
@@ -34,6 +35,8 @@ def build(kustomization: Path) -> bytes:
             f"{kustomization.as_posix()}: cannot build this kustomization, because neither kustomize nor "
             "kubectl is on PATH. Install one of them, or replace the directory with the built manifests."
         )
+    if options:
+        return _build_with_options(kustomization.parent.resolve(), options)
     name = " ".join(command)
     try:
         result = subprocess.run(
@@ -54,5 +57,28 @@ def build(kustomization: Path) -> bytes:
     if result.returncode != 0:
         lines = result.stderr.decode(errors="replace").splitlines()
         reason = printable(" ".join(line for line in lines if not line.startswith("# Warning")))
+        if "--enable-helm" in reason:
+            reason += "; add `kustomizeBuildOptions: --enable-helm` to a .novacron.yaml in this directory"
         raise BuildError(f"`{name}` failed: {reason or f'exit code {result.returncode}'}")
     return result.stdout
+
+
+def _build_with_options(directory: Path, options: str) -> bytes:
+    """Build with the renderer's restrictions, because `novacron diff` also builds a pull request's fleet."""
+    # Imported here, because few fleets have build options.
+    from charts_py.renderers.cache import Cache
+    from charts_py.renderers.kustomize import unsupported_options
+    from charts_py.renderers.repository import Repository
+    from charts_py.renderers.source import NotRenderedError, Request
+    from charts_py.renderers.tree import find_git_root
+
+    if unsupported := unsupported_options(options):
+        raise BuildError(f"the build option `{printable(unsupported)}` is not supported; remove it")
+    root = find_git_root(directory) or Path.cwd()
+    request = Request(settings={"path": os.path.relpath(directory, root)}, build_options=options)
+    try:
+        with Repository(root, cache=Cache(fetch=True)) as repository:
+            objects = repository.render(request).objects
+    except NotRenderedError as error:
+        raise BuildError("; ".join(error.clauses())) from error
+    return "\n---\n".join(json.dumps(each.manifest, ensure_ascii=False) for each in objects).encode()

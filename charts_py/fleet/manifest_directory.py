@@ -50,6 +50,7 @@ class _Scope:
     region: str = ""
     namespace: str = ""
     app: str = ""
+    build_options: str = ""
     parents: frozenset[Path] = frozenset()
     """The resolved paths of the parent directories. A symlink to one of them is a loop."""
 
@@ -94,8 +95,13 @@ class DirectoryReader:
             self._report(directory, "symlink loop: the link points to a directory that contains it")
             return
         entries = list_directory(directory, self.problems)
-        namespace = (self._read_namespace(directory / SETTINGS_FILE) if entries else "") or scope.namespace
-        scope = replace(scope, namespace=namespace, parents=scope.parents | {resolved})
+        settings = self._read_settings(directory / SETTINGS_FILE) if entries else {}
+        scope = replace(
+            scope,
+            namespace=settings.get("namespace", scope.namespace),
+            build_options=settings.get("kustomizeBuildOptions", scope.build_options),
+            parents=scope.parents | {resolved},
+        )
         kustomization = next((entry for entry in entries if entry.name in FILE_NAMES), None)
         if kustomization is not None:
             yield from self._build_kustomization(kustomization, scope)
@@ -135,25 +141,27 @@ class DirectoryReader:
         )
         return False
 
-    def _read_namespace(self, file: Path) -> str:
+    def _read_settings(self, file: Path) -> dict[str, str]:
         if not file.exists() and not file.is_symlink():
-            return ""
+            return {}
         settings = [
             value for _, value in read_documents(self._read_bytes(file), file.as_posix(), self.problems)
         ]
         match settings:
             case [] | [{}] if not any(settings):
-                return ""
-            case [{"namespace": str(name), **others}] if not others and matches(DNS_LABEL, name):
-                return name
+                return {}
+            case [dict(values)] if all(_is_valid_setting(key, value) for key, value in values.items()):
+                return values
         self._report(
-            file, "expected only the key `namespace` with a valid name, for example `namespace: shop`"
+            file,
+            "expected only the key `namespace` with a valid name and the key `kustomizeBuildOptions` with a "
+            "string, for example `namespace: shop`",
         )
-        return ""
+        return {}
 
     def _build_kustomization(self, file: Path, scope: _Scope) -> Iterator[ManifestDocument]:
         try:
-            built = kustomize.build(file)
+            built = kustomize.build(file, scope.build_options)
         except kustomize.BuildError as error:
             self._report(file, str(error))
             return
@@ -182,6 +190,12 @@ class DirectoryReader:
 
     def _report(self, path: Path, message: str) -> None:
         self.problems.append(_problem(path, message))
+
+
+def _is_valid_setting(key: str, value: object) -> bool:
+    if not isinstance(value, str):
+        return False
+    return key == "kustomizeBuildOptions" or (key == "namespace" and matches(DNS_LABEL, value))
 
 
 def _parse_documents(

@@ -176,6 +176,11 @@ def commit_tree(root: Path, commit: str, cleanup: ExitStack) -> Tree:
     return Tree(modes, read, links, [path for path, mode in modes.items() if mode == _SUBMODULE])
 
 
+def find_git_root(directory: Path) -> Path | None:
+    resolved = directory.resolve()
+    return next((each for each in (resolved, *resolved.parents) if (each / ".git").exists()), None)
+
+
 def working_tree(root: Path) -> Tree:
     """Return the files that a commit of the working tree would contain. Outside Git, return all files."""
     if (root / ".git").exists():
