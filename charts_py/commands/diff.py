@@ -112,7 +112,9 @@ def _run(arguments: argparse.Namespace) -> int:
     else:
         from charts_py.commands.fleet_diff import build_report
 
-        report = build_report(arguments.root, arguments.base, synth_check=arguments.synth_check)
+        report = build_report(
+            arguments.root, arguments.base, synth_check=arguments.synth_check, fetch=arguments.fetch
+        )
     from charts_py.contract.risks import Severity
     from charts_py.review.report import formats
 

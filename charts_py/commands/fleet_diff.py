@@ -8,11 +8,13 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import GitComparison, working_tree
 from charts_py.inputs.git import file_at, read_file, resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk
+from charts_py.synth.streams import print_diagnostic
 
 _CHECK_FAILED: Final = Risk(
     RiskRule.MANIFESTS_OUTDATED,
@@ -27,7 +29,7 @@ _APP_NOT_RUN: Final = NotEvaluated(
 )
 
 
-def build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -> Report:
+def build_report(root: Path, base_ref: str | None, *, synth_check: str | None, fetch: bool = False) -> Report:
     base = resolve_base(root, base_ref)
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
@@ -48,8 +50,19 @@ def build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -
     tree = working_tree(root)
     verdicts = review_files(with_moved_files(root, files, destinations), tree, destinations)
     sources = Sources(root, base, comparison.paths)
-    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
+    verdicts = sources.with_causes(verdicts)
     not_evaluated = list(unread_files(files, destinations))
+    notes = list(unchanged_image_notes(verdicts, tree))
+    if any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
+        from charts_py.renderers.cache import Cache
+        from charts_py.review.fleet.add_on_charts import review_charts
+
+        cache = Cache(fetch=fetch, progress=print_diagnostic)
+        charts = review_charts(files, verdicts, root, cache, sources.fleet_file)
+        verdicts += charts.verdicts
+        not_evaluated += charts.not_evaluated
+        notes += charts.notes
+    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
     risks = []
     if synth_check == "failure":
         risks.append(_CHECK_FAILED)
@@ -59,12 +72,12 @@ def build_report(root: Path, base_ref: str | None, *, synth_check: str | None) -
         risks += _outdated_risks(root, comparison.paths, regenerated=bool(files))
     today = datetime.datetime.now(tz=datetime.UTC).date()
     return Report(
-        verdicts=apply_waivers(sources.with_causes(verdicts), waivers, today),
+        verdicts=apply_waivers(verdicts, waivers, today),
         other_files=other_files(files, verdicts),
         not_evaluated=not_evaluated,
         risks=risks,
         base=base,
-        notes=unchanged_image_notes(verdicts, tree),
+        notes=notes,
     )
 
 

@@ -18,8 +18,8 @@ from charts_py.rendered import settings
 from charts_py.rendered.applications import Application, Source
 from charts_py.rendered.contents import Contents
 from charts_py.rendered.manifest_files import Document, normalized, parse_file, stray_document
-from charts_py.rendered.random_values import mask_random
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.random_values import mask_random
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request, SourceType, override_files
 from charts_py.validation.application_sets.globs import matches_file

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import os
+import ssl
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -97,9 +98,12 @@ class _Handler(SimpleHTTPRequestHandler):
 
 
 @contextmanager
-def serve_sources(directory: Path) -> Iterator[SourceServer]:
+def serve_sources(directory: Path, tls: ssl.SSLContext | None = None) -> Iterator[SourceServer]:
     directory.mkdir(parents=True, exist_ok=True)
     with SourceServer(directory) as server:
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+            server.url = server.url.replace("http://", "https://")
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         try:

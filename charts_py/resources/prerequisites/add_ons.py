@@ -2,8 +2,8 @@
 
 Individual objects that the manifests depend on are listed in `externals.py`.
 
-Before you raise a chart version, run `helm template` with the chart's values to see what changes and which
-kinds it creates. Argo CD allows only `COMMON_KINDS` and the kinds in `Chart.extra_kinds`.
+After you raise a chart version, run `novacron diff --fetch` to see what changes and which kinds the chart
+creates. Argo CD allows only `COMMON_KINDS` and the kinds in `Chart.extra_kinds`.
 """
 
 from __future__ import annotations

@@ -1,0 +1,208 @@
+"""Review the objects inside the Helm charts of the Applications that a change adds or edits."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from charts_py.contract import labels
+from charts_py.contract.accessors import identify, mapping, mappings, text
+from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd import pruning
+from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.third_party import KUBERNETES_VERSIONS
+from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
+from charts_py.fleet.raw_file import RawFleetFile
+from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
+from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.renderers.cache import Cache, Once
+from charts_py.renderers.errors import NotRenderedError
+from charts_py.renderers.random_values import mask_random
+from charts_py.renderers.repository import Repository
+from charts_py.renderers.source import Request
+from charts_py.renderers.tree import find_git_root
+from charts_py.resources.prerequisites.add_ons import ADD_ONS
+from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Verdict
+from charts_py.review.region_objects import RegionObjects
+from charts_py.review.review import VersionPairs, judge_objects
+from charts_py.validation.schemas.served_apis import kind_apis
+
+_PROJECTS: Final = [add_on.project for add_on in ADD_ONS if add_on.project and add_on.charts]
+"""Charts are rendered as if the cluster served the APIs of all these add-ons."""
+
+_Objects = dict[ObjectId, Manifest]
+
+
+@dataclass(frozen=True)
+class ChartChange:
+    """An Application whose chart, values or namespace change. `old` is None if the Application is new."""
+
+    file: str
+    old: Manifest | None
+    new: Manifest
+
+    @property
+    def region(self) -> tuple[str, str]:
+        application_labels = mapping(self.new, "metadata", "labels")
+        return text(application_labels, labels.ENVIRONMENT), text(application_labels, labels.REGION)
+
+
+@dataclass
+class ChartReport:
+    verdicts: list[Verdict] = field(default_factory=list)
+    not_evaluated: list[NotEvaluated] = field(default_factory=list)
+    """The charts that are in the cache and fail to render."""
+    notes: list[str] = field(default_factory=list)
+    """How to get the objects of the other charts."""
+
+
+def _chart_changes(files: Iterable[ChangedFile]) -> list[ChartChange]:
+    """Return the changes that affect a chart's objects. Deleting an Application leaves them in place."""
+    old: _Objects = {}
+    new: dict[ObjectId, tuple[str, Manifest]] = {}
+    for file in files:
+        if is_argocd_file(file.path):
+            old.update(argocd_objects(file.path, file.old) or {})
+            for identity, manifest in (argocd_objects(file.path, file.new) or {}).items():
+                new[identity] = file.path, manifest
+    changes = [ChartChange(path, old.get(identity), manifest) for identity, (path, manifest) in new.items()]
+    return [each for each in changes if all(each.region) and _chart_of(each.old) != _chart_of(each.new)]
+
+
+def _chart_of(application: Manifest | None) -> tuple[Any, str] | None:
+    source = mapping(application, "spec", "source")
+    return (source, text(application, "spec", "destination", "namespace")) if source.get("chart") else None
+
+
+def review_charts(
+    files: Iterable[ChangedFile],
+    verdicts: Sequence[Verdict],
+    root: Path,
+    cache: Cache,
+    fleet_file: Callable[[str], RawFleetFile | None],
+) -> ChartReport:
+    """Render both versions of each chart, and review its objects.
+
+    Args:
+        files: The changed files of `argocd/`.
+        verdicts: The verdicts for the generated files. An object gets the causes of its Application.
+        root: The fleet repository.
+        cache: Provides the charts.
+        fleet_file: Returns an environment's fleet file.
+    """
+    report, pairs = ChartReport(), VersionPairs()
+    changes = _chart_changes(files)
+    if not changes:
+        return report
+    rendered: Once[_Objects] = Once()
+    reviews: list[tuple[ObjectReview, str, str]] = []
+    unavailable: dict[str, list[str]] = {}
+    causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
+    with Repository(find_git_root(root) or root, cache=cache) as repository:
+
+        def objects_of(application: Manifest | None, version: str) -> _Objects:
+            key = repr((_chart_of(application), version))
+            return rendered.get(key, partial(_render, repository, application, version))
+
+        for change in changes:
+            application = ObjectId.of(change.new)
+            environment, region = change.region
+            version = _kubernetes_version(fleet_file(environment), region)
+            try:
+                old, new = objects_of(change.old, version), objects_of(change.new, version)
+            except NotRenderedError as error:
+                if error.is_broken:
+                    reason, remedy = error.clauses()
+                    report.not_evaluated.append(
+                        NotEvaluated(
+                            file=change.file, application=application.name, reason=reason, remedy=remedy
+                        )
+                    )
+                else:
+                    advice = (
+                        "Install helm, and run novacron diff --fetch." if error.needs_fetch else str(error)
+                    )
+                    chart = text(
+                        change.new if _chart_of(change.new) else change.old, "spec", "source", "chart"
+                    )
+                    unavailable.setdefault(advice, []).append(chart)
+                continue
+            own_causes = next((each.causes for each in verdicts if each.object == application), ())
+            for review, fingerprint in _object_reviews(change, old, new, pairs):
+                reviews.append((review, change.file, fingerprint))
+                causes[review.cluster, review.object] = own_causes
+    for verdict in judge_objects(reviews):
+        all_causes = [cause for cluster in verdict.clusters for cause in causes[cluster, verdict.object]]
+        report.verdicts.append(replace(verdict, causes=tuple(dict.fromkeys(all_causes))))
+    for advice, charts in unavailable.items():
+        names = join_truncated(sorted(set(charts)), 10)
+        report.notes.append(f"The report omits the objects inside these charts: {names}. {advice}")
+    return report
+
+
+def _kubernetes_version(fleet: RawFleetFile | None, region: str) -> str:
+    settings = fleet.root.value if fleet else {}
+    own = [each for each in mappings(settings, "regions") if each.get("name") == region]
+    versions = [text(each, "kubernetes") for each in (*own, mapping(settings, "defaults"))]
+    return next((version for version in versions if version in KUBERNETES_VERSIONS), KUBERNETES_VERSIONS[-1])
+
+
+def _render(repository: Repository, application: Manifest | None, kubernetes: str) -> _Objects:
+    chart = _chart_of(application)
+    if chart is None:
+        return {}
+    source, namespace = chart
+    request = Request(
+        settings=source,
+        application=text(application, "metadata", "name"),
+        namespace=namespace,
+        kube_version=f"{kubernetes}.0",
+        api_versions=kind_apis(kubernetes, _PROJECTS),
+    )
+    rendering = repository.render(request)
+    manifests = [each.manifest for each in rendering.objects]
+    if rendering.may_be_random:
+        repeated = zip(manifests, repository.render(request).objects, strict=False)
+        manifests = [mask_random(first, second.manifest)[0] for first, second in repeated]
+    cluster_scoped = cluster_scoped_kinds(manifests)
+    placed = [
+        apply_default_namespace(each, namespace, cluster_scoped) for each in manifests if identify(each)
+    ]
+    return {ObjectId.of(manifest): manifest for manifest in placed if not argo.is_skipped(manifest)}
+
+
+def _object_reviews(
+    change: ChartChange, old: _Objects, new: _Objects, pairs: VersionPairs
+) -> Iterator[tuple[ObjectReview, str]]:
+    application = ArgoApplication(manifest=change.new)
+    by_kind: dict[str, list[Manifest]] = {}
+    for identity, manifest in new.items():
+        by_kind.setdefault(identity.kind, []).append(manifest)
+    chart_objects = RegionObjects(lambda kind: by_kind.get(kind, ()), by_kind.keys)
+    for identity in new | old:
+        if old.get(identity) == new.get(identity):
+            continue
+        pair = pairs.compare(old.get(identity), new.get(identity))
+        removal = None
+        if identity not in new:
+            outcome = pruning.after_removal(old[identity], application)
+            removal = Removal(Effect.PRUNED if outcome.deleted else Effect.LEFT, outcome.reason)
+        review = ObjectReview(
+            cluster="/".join(change.region),
+            argocd_cluster=application.destination,
+            object=identity,
+            old=pair.old,
+            new=pair.new,
+            changes=pair.changes,
+            application=application.name,
+            region_objects=chart_objects,
+            removal=removal,
+            # The fleet file asks for everything in a new add-on.
+            built_in=not old,
+        )
+        yield review, pair.fingerprint

@@ -1,0 +1,96 @@
+"""The diff of a fleet reports the objects inside an add-on's chart."""
+
+import os
+import ssl
+
+import pytest
+import trustme
+
+from tests.fakes.source_repositories import chart
+from tests.fakes.source_server import serve_sources
+from tests.harness.toolchain import BINARIES
+from tests.review.small_fleet import FLEET, SmallFleet, risks
+
+pytestmark = pytest.mark.long(seconds=5)
+
+SERVICE = """\
+apiVersion: v1
+kind: Service
+metadata: {name: webhook}
+spec: {type: {{ .Values.type }}, ports: [{port: 443}]}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: generated}
+stringData: {password: {{ randAlpha 20 }}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: cluster}
+data:
+  {{- if and (eq .Capabilities.KubeVersion.Minor "34") (.Capabilities.APIVersions.Has "batch/v1/Job") }}
+  chart: {{ .Chart.Version }}
+  {{- end }}
+"""
+CRD = """\
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: orders.example.com}
+spec: {group: example.com, names: {kind: Order, plural: orders}, scope: Namespaced}
+"""
+
+
+def add_on_chart(version, service_type, crd=""):
+    return {
+        **chart("cert-manager", version),
+        "cert-manager/values.yaml": f"type: {service_type}",
+        "cert-manager/templates/values.yaml": SERVICE,
+        "cert-manager/templates/crd.yaml": crd,
+    }
+
+
+@pytest.fixture
+def fleet(tmp_path, monkeypatch):
+    authority, tls = trustme.CA(), ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    authority.issue_cert("127.0.0.1").configure_cert(tls)
+    authority.cert_pem.write_to_path(tmp_path / "ca.pem")
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
+    monkeypatch.setenv("NOVACRON_CACHE_DIR", str(tmp_path / "cache"))
+    monkeypatch.setenv("HELM_CONFIG_HOME", str(tmp_path / "helm"))
+    monkeypatch.setenv("PATH", f"{BINARIES}{os.pathsep}{os.environ['PATH']}")
+    with serve_sources(tmp_path / "server", tls) as server:
+        server.add_chart(add_on_chart("1.21.1", "ClusterIP", CRD))
+        server.add_chart(add_on_chart("1.21.2", "LoadBalancer"))
+        server.add_chart(add_on_chart("1.21.3", "ClusterIP", '{{ fail "set an issuer" }}'))
+        (tmp_path / "fleet").mkdir()
+        created = SmallFleet.create(tmp_path / "fleet")
+        add_on = f"  addOns: {{certManager: {{version: 1.21.1, repository: '{server.url}/charts'}}}}\n"
+        created.change(FLEET, "defaults:\n", f"defaults:\n{add_on}")
+        created.set_objects()
+        created.commit()
+        yield created
+
+
+def test_an_upgrade_shows_the_objects_of_the_chart_once_it_is_in_the_cache(fleet):
+    fleet.change(FLEET, "version: 1.21.1", "version: 1.21.2")
+    fleet.set_objects()
+    assert "run novacron diff --fetch" in fleet.report(code=0)["notes"][0]
+
+    report = fleet.report("--fetch", code=1)
+    inside = {each["object"]: each for each in report["verdicts"] if "Application" not in each["object"]}
+    assert {name: each["effect"] for name, each in inside.items()} == {
+        "Service cert-manager/webhook": "patched in place",
+        "ConfigMap cert-manager/cluster": "patched in place",
+        "CustomResourceDefinition.apiextensions.k8s.io orders.example.com": "left in the cluster",
+    }
+    assert "danger service-exposed Service" in risks(report)
+    service = inside["Service cert-manager/webhook"]
+    assert service["clusters"] == ["lab/east", "lab/west"]
+    assert "addOns.certManager.version" in service["causes"][0]
+    assert fleet.report(code=1) == report
+
+
+def test_a_cached_chart_that_fails_to_render_fails_the_gate(fleet):
+    fleet.change(FLEET, "version: 1.21.1", "version: 1.21.3")
+    fleet.set_objects()
+    assert "set an issuer" in fleet.report("--fetch", code=1)["not_evaluated"][0]["reason"]
