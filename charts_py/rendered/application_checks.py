@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
 from typing import Final
 
-from charts_py.contract.accessors import mapping, mappings, texts, walk
+from charts_py.contract.accessors import mapping, mappings, text, texts, walk
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.rendered.applications import Application, Definition
 from charts_py.rendered.placement import PlacedObject, Placement
+from charts_py.rendered.revision import Revision
 from charts_py.rendered.snapshot import is_below
-from charts_py.validation.checks import argocd_view
+from charts_py.validation.checks import argocd_view, registry
 from charts_py.validation.checks.rules import argocd
 from charts_py.validation.finding import Finding
 
@@ -21,8 +24,6 @@ _RULES: Final = (
     *(argocd.destination_not_allowed, argocd.kind_not_allowed),
 )
 """The rules for Argo CD objects that do not enforce conventions of NovaCron's own Applications."""
-
-RULE_IDS: Final = frozenset(rule.id for rule in (*_RULES, argocd.path_missing))
 
 
 class _View(argocd_view.ArgoView):
@@ -82,15 +83,46 @@ def check_applications(
             for owner, field, message in rule.check(view):
                 yield Finding(rule.id, instance, owner, field, message), definitions[owner]
         for application in applications:
-            for path in revision.missing_directories(application):
-                message = (
-                    f"Application {application.name}: the directory {path} does not exist. Correct the path."
-                )
-                field = f"{_spec_field(application)}.source.path"
+            for rule_id, field, message in _problems(application, revision, definitions):
                 yield (
-                    Finding(argocd.path_missing.id, instance, application.owner, field, message),
+                    Finding(rule_id, instance, application.owner, field, message),
                     definitions[application.owner],
                 )
+        names = Counter((application.definition, application.name) for application in applications)
+        for (definition, name), count in names.items():
+            if count > 1:
+                message = (
+                    f"it generates the Application {name} {count} times, which Argo CD refuses. Make the "
+                    "name in its template unique."
+                )
+                owner, field = definition.identity, "spec.template.metadata.name"
+                yield (
+                    Finding(registry.APPLICATION_REPEATED, instance, owner, field, message),
+                    definitions[owner],
+                )
+
+
+def _problems(
+    application: Application, revision: Revision, definitions: Mapping[ObjectId, PlacedObject]
+) -> Iterator[tuple[str, str, str]]:
+    """Yield the rule, the field and the message for a missing directory and for a forbidden namespace."""
+    for path in revision.missing_directories(application):
+        message = f"Application {application.name}: the directory {path} does not exist. Correct the path."
+        yield argocd.path_missing.id, f"{_spec_field(application)}.source.path", message
+    namespace = application.owner.namespace
+    name = text(application.manifest, "spec", "project")
+    projects = [each for each in definitions if (each.kind, each.name) == ("AppProject", name)]
+    # An AppProject is always in the namespace of Argo CD, where every Application is allowed.
+    if not namespace or not projects or any(each.namespace in ("", namespace) for each in projects):
+        return
+    patterns = texts(definitions[projects[0]].manifest, "spec", "sourceNamespaces")
+    is_regex = any(pattern.startswith("/") for pattern in patterns)
+    if not is_regex and not any(fnmatchcase(namespace, pattern) for pattern in patterns):
+        message = (
+            f"project {name} does not allow Applications in the namespace {namespace}, so Argo CD does not "
+            "sync it. Add the namespace to the project's sourceNamespaces."
+        )
+        yield registry.APPLICATION_NAMESPACE, "metadata.namespace", message
 
 
 def _definitions(

@@ -61,6 +61,7 @@ def to_json(validation: Validation) -> dict[str, Any]:
             "severity": diagnostic.severity,
             "rule": diagnostic.rule,
             "object": diagnostic.object,
+            "other_objects": list(diagnostic.other_objects),
             "field": diagnostic.cause.path,
             "message": diagnostic.message,
             "clusters": list(diagnostic.clusters),

@@ -52,7 +52,7 @@ def change_notes(
     yield from input_notes(placement, limit=limit)
 
 
-def input_notes(placement: Placement, *, limit: int | None) -> Iterator[str]:
+def input_notes(placement: Placement, *, limit: int | None, unsynced: Collection[str] = ()) -> Iterator[str]:
     """Yield sentences about what was skipped or assumed in the last revision."""
     revision = placement.revisions[-1]
     contents = revision.contents
@@ -80,7 +80,7 @@ def input_notes(placement: Placement, *, limit: int | None) -> Iterator[str]:
         if path.lower().endswith(SUFFIXES) and not path.endswith(SUFFIXES)
     ]
     for introduction, names in (
-        ("Skipped files that no Application syncs", placement.unsynced_paths(revision)),
+        ("Skipped files that no Application syncs", {*unsynced, *placement.unsynced_paths(revision)}),
         (
             "Skipped invalid files, which novacron validate explains",
             invalid if len(placement.revisions) > 1 else (),

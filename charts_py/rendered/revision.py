@@ -201,7 +201,7 @@ class Revision:
         definitions = {}
         is_target_in_scope = target is not None and self.in_scope(target)
         for path, document in objects:
-            if not _configures_argocd(document.manifest):
+            if not configures_argocd(document.manifest):
                 continue
             is_written = document.written is not None
             definition = Definition(
@@ -277,7 +277,7 @@ class Revision:
         self.claimed |= included
 
 
-def _configures_argocd(manifest: Manifest) -> bool:
+def configures_argocd(manifest: Manifest) -> bool:
     is_argocd_kind = manifest["kind"] in ARGOCD_KINDS and manifest["apiVersion"].startswith(f"{ARGO_GROUP}/")
     return is_argocd_kind or is_cluster_secret(manifest)
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.argocd.objects import is_delete_hook, sync_phases
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_built_in
@@ -16,7 +17,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.settings.checks import Level
 from charts_py.fleet.problem import Problem
-from charts_py.rendered import application_checks, notes, settings
+from charts_py.rendered import application_checks, levels, notes, settings
 from charts_py.rendered.causes import locate
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.revision import Revision, read_revisions
@@ -24,7 +25,7 @@ from charts_py.rendered.snapshot import Snapshot
 from charts_py.rendered.targets import EXCLUDE_ADVICE, Target
 from charts_py.renderers.cache import Cache
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
-from charts_py.validation.checks import registry, severity
+from charts_py.validation.checks import registry
 from charts_py.validation.finding import Cause, Finding
 from charts_py.validation.schemas.check import CRD_KIND, RULE, RULE_MISSING, SchemaCheck
 
@@ -36,23 +37,13 @@ STYLE_RULES: Final = frozenset(
 )
 """Most third-party charts violate these conventions, and the warnings would bury all other findings."""
 
-_UNCERTAIN_RULES: Final = frozenset(
-    {
-        # A directory rarely holds everything in a cluster.
-        *("namespace-missing", "priority-class-missing", "runtime-class-missing", "service-account-missing"),
-        "custom-resource-undefined",
-        # These are heuristics, and the values in a third-party chart cannot be rephrased.
-        *("credential-in-config-map", "credential-in-container", "credential-in-helm-values"),
-        # Argo CD can know more: other branches, global projects and the server of a named cluster.
-        *application_checks.RULE_IDS,
-    }
-)
-"""The rules that report errors in a fleet, but only warnings here."""
 
 _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must be encoded in base64."
 """Replaces the schema's message, which contains the value."""
 
 _REMOVED_GROUPS: Final = ("extensions",)
+_PAIRWISE_RULES: Final = ("backup-minutes-collide",)
+"""These rules have a finding with its own message for each pair of objects."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -66,6 +57,8 @@ class Diagnostic:
     object: str = ""
     """Empty if the finding concerns a file."""
     clusters: tuple[str, ...] = ()
+    other_objects: tuple[str, ...] = ()
+    """The other objects that have the same finding."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -112,8 +105,18 @@ def validate_directory(
         targets = _deployed_targets(revision)
         revision.reader.load(targets)
         placement = Placement({revision: targets}, named_clusters)
-    objects = [placed for placed in placement.objects[revision] if placed.in_scope]
-    diagnostics = [*_source_diagnostics(revision, targets), *_file_diagnostics(placement, objects)]
+    loose_paths = placement.loose_paths(revision)
+    undeployed = set()
+    if _has_local_applications(targets):
+        # Someone applies the first Applications by hand.
+        undeployed = set(loose_paths) - revision.contents.argocd_files
+    candidates = [placed for placed in placement.objects[revision] if placed.in_scope]
+    skipped = {placed.path for placed in candidates if placed.target is None and placed.path in undeployed}
+    objects = [placed for placed in candidates if placed.path not in skipped and _is_applied(placed.manifest)]
+    diagnostics = [
+        *_source_diagnostics(revision, targets),
+        *_file_diagnostics(revision, [path for path in loose_paths if path not in undeployed], objects),
+    ]
     by_cluster = group_by(objects, lambda placed: placed.cluster)
     checker = _Checker(placement, objects, SchemaCheck(schemas), kubernetes)
     for cluster, members in by_cluster.items():
@@ -123,7 +126,7 @@ def validate_directory(
     reported = []
     for diagnostic in diagnostics:
         is_waived = repository_settings.waiver(diagnostic.rule, diagnostic.object, diagnostic.cause.file)
-        if diagnostic.rule not in ignored_rules and not is_waived:
+        if diagnostic.rule not in ignored_rules and diagnostic.severity != "ignore" and not is_waived:
             reported.append(diagnostic)
     if not objects and not any(diagnostic.severity == "error" for diagnostic in reported):
         reasons = "".join(f"\n{each.cause.file}: {each.message}" for each in reported[: notes.MAX_NAMES])
@@ -140,7 +143,7 @@ def validate_directory(
         clusters=sorted(by_cluster),
         notes=[
             *([assumption] if assumed else []),
-            *notes.input_notes(placement, limit=limit),
+            *notes.input_notes(placement, limit=limit, unsynced=skipped),
         ],
     )
 
@@ -148,12 +151,30 @@ def validate_directory(
 def _deployed_targets(revision: Revision) -> list[Target]:
     """Return the targets in the directory. Top-level kustomizations count only if no Application has any."""
     targets = list(filter(revision.touches_directory, revision.targets))
-    if any(target.application and target.inputs for target in targets):
+    if _has_local_applications(targets):
         return [target for target in targets if target.application or revision.may_configure_argocd(target)]
     return targets
 
 
+def _has_local_applications(targets: Sequence[Target]) -> bool:
+    return any(target.application and target.inputs for target in targets)
+
+
+def _is_applied(manifest: Manifest) -> bool:
+    """Return whether Argo CD ever applies the object. It skips Helm's tests, for example."""
+    return bool(sync_phases(manifest)) or is_delete_hook(manifest)
+
+
 def _source_diagnostics(revision: Revision, targets: Sequence[Target]) -> Iterator[Diagnostic]:
+    for definition, error in revision.unreadable_sets.items():
+        if definition.in_scope:
+            yield Diagnostic(
+                cause=Cause(file=definition.path, line=definition.document.line, column=1, path=""),
+                rule=registry.SOURCE_NOT_RENDERED,
+                severity="warning",
+                message=f"its Applications are not validated, because {error}.",
+                object=str(definition.identity),
+            )
     for target in targets:
         output = revision.reader.output(target)
         for problem in output.problems:
@@ -171,9 +192,10 @@ def _source_diagnostics(revision: Revision, targets: Sequence[Target]) -> Iterat
             )
 
 
-def _file_diagnostics(placement: Placement, objects: Sequence[PlacedObject]) -> Iterator[Diagnostic]:
-    revision = placement.revisions[-1]
-    for path in placement.loose_paths(revision):
+def _file_diagnostics(
+    revision: Revision, loose_paths: Sequence[str], objects: Sequence[PlacedObject]
+) -> Iterator[Diagnostic]:
+    for path in loose_paths:
         file = revision.contents.file(path)
         yield from (_file_diagnostic(path, problem, "error") for problem in file.errors)
         for document in file.documents:
@@ -196,23 +218,28 @@ def _file_diagnostic(path: str, problem: Problem, level: Level) -> Diagnostic:
 
 
 def _merged(diagnostics: Sequence[Diagnostic]) -> list[Diagnostic]:
-    """Merge equal findings of several clusters. Report each missing schema and namespace once."""
-
-    def key(diagnostic: Diagnostic) -> object:
-        if diagnostic.rule in (RULE_MISSING, "namespace-missing") and diagnostic.severity == "warning":
-            return diagnostic.message
-        return replace(diagnostic, clusters=())
-
+    """Report a repeated finding once, with all of its clusters and objects."""
     merged = []
     ordered = sorted(diagnostics, key=lambda diagnostic: (diagnostic.cause, diagnostic.rule))
-    for first, *others in group_by(ordered, key).values():
+    for first, *others in group_by(ordered, _repetition_key).values():
         clusters = set(first.clusters).union(*(other.clusters for other in others))
-        other_objects = {other.object for other in others} - {first.object}
-        suffix = (
-            f" This also applies to {pluralize(len(other_objects), 'other object')}." if other_objects else ""
+        other_objects = tuple(sorted({other.object for other in others} - {first.object}))
+        message = first.message
+        if other_objects:
+            message += f" This also applies to {pluralize(len(other_objects), 'other object')}."
+        merged.append(
+            replace(first, message=message, clusters=tuple(sorted(clusters)), other_objects=other_objects)
         )
-        merged.append(replace(first, message=first.message + suffix, clusters=tuple(sorted(clusters))))
     return merged
+
+
+def _repetition_key(diagnostic: Diagnostic) -> Hashable:
+    """Return a value that is equal for repeated findings. Each line that has an error keeps its finding."""
+    if diagnostic.rule in _PAIRWISE_RULES:
+        return diagnostic.rule
+    if diagnostic.severity == "warning" and diagnostic.object and diagnostic.rule != RULE:
+        return diagnostic.rule, diagnostic.message
+    return diagnostic.rule, diagnostic.message, diagnostic.cause, diagnostic.cause.path
 
 
 class _Checker:
@@ -270,7 +297,9 @@ class _Checker:
         return [namespace for namespace in namespaces if namespace.identity not in defined]
 
     def _duplicate(self, first: PlacedObject, other: PlacedObject) -> Diagnostic:
-        if (
+        if first.application is other.application and first.target is not other.target and first.application:
+            problem = f"several sources of the Application {first.application.name} contain it"
+        elif (
             first.document is other.document
             and first.path == other.path
             and first.application
@@ -287,7 +316,8 @@ class _Checker:
         return self.diagnostic(finding, other)
 
     def diagnostic(self, finding: Finding, placed: PlacedObject) -> Diagnostic:
-        level = severity.default_level(finding.rule)
+        inputs = placed.target.inputs if placed.target is not None else ()
+        level = levels.level_of(finding, placed, map(self._revision.contents.content, inputs))
         message, field = finding.message, finding.field
         if finding.rule == RULE_MISSING:
             level, message = self._missing_schema(placed)
@@ -298,8 +328,6 @@ class _Checker:
             and field.startswith(("data", "stringData"))
         ):
             message = _INVALID_SECRET_VALUE
-        if finding.rule in _UNCERTAIN_RULES:
-            level = "warning"
         return Diagnostic(
             cause=locate(self._revision, placed, field),
             rule=finding.rule,

@@ -8,7 +8,7 @@ import yaml
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.rendered.manifest_files import parse_file
-from tests.rendered.manifests import application, crd, deployment, volume
+from tests.rendered.manifests import application, application_set, crd, deployment, volume
 from tests.repository import ROOT, run_program
 
 
@@ -90,7 +90,7 @@ def test_each_definition_of_a_repeated_object_is_checked_in_its_own_file(reposit
     result = repository.validate({"out/a.yaml": deployment("two"), "out/b.yaml": deployment()})
     assert findings(result) == [
         ("error", "schema", "out/a.yaml", 6),
-        ("error", "duplicate-object", "out/b.yaml", 4),
+        ("warning", "duplicate-object", "out/b.yaml", 4),
     ]
 
 
@@ -213,3 +213,131 @@ def test_command_starts_no_program_but_git_and_does_not_import_cdk8s(repository,
     )
     result = run_program(sys.executable, "-c", script, *argv, cwd=repository.root)
     assert result.stdout.splitlines()[-1] == "0 {'git'} set()", result.stderr
+
+
+SHOP = application(policy={"syncOptions": ["CreateNamespace=true"]})
+
+
+def rules(result):
+    return [(finding["severity"], finding["rule"]) for finding in result["findings"]]
+
+
+def secret(**values):
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "stringData": values}
+
+
+def test_only_what_the_applications_deploy_is_validated(repository):
+    broken = deployment("two", name="fixture")
+    files = {"out/apps/shop.yaml": SHOP, "out/shop/web.yaml": deployment(), "out/tests/given.yaml": broken}
+    repository.commit({**files, "out/tests/invalid.yaml": "kind: Pod\napiVersion: v1\n\tx: 1\n"})
+    result = repository.validate({})
+    assert (rules(result), result["objects"]) == ([], 2)
+    assert "Skipped files that no Application syncs: out/tests/given.yaml." in result["notes"]
+    assert rules(repository.validate({"out/shop/given.yaml": broken})) == [("error", "schema")]
+
+
+@pytest.mark.parametrize(("hook", "expected"), [("test", []), ("pre-delete", [("error", "schema")])])
+def test_hook_is_validated_only_if_argocd_can_run_it(repository, hook, expected):
+    hooked = deployment("two", name="hook")
+    hooked["metadata"]["annotations"] = {"helm.sh/hook": hook}
+    assert rules(repository.validate({"out/all.yaml": [deployment(), hooked]})) == expected
+
+
+@pytest.mark.parametrize(
+    ("edit", "client_side"),
+    [
+        (lambda container: container.update(imagePullPolcy="Always"), "warning"),
+        (lambda container: container.update(env=[{"name": "A"}, {"name": "A"}]), "warning"),
+        (lambda container: container.update(resources={"limits": {"memroy": "1Gi"}}), "error"),
+    ],
+)
+def test_mistake_that_only_server_side_apply_refuses_is_otherwise_a_warning(repository, edit, client_side):
+    web = deployment()
+    edit(web["spec"]["template"]["spec"]["containers"][0])
+    repository.commit({"apps/shop.yaml": SHOP, "out/shop/web.yaml": web})
+    assert [level for level, _ in rules(repository.validate({}))] == [client_side]
+    server_side = application(policy={"syncOptions": ["CreateNamespace=true", "ServerSideApply=true"]})
+    assert [level for level, _ in rules(repository.validate({"apps/shop.yaml": server_side}))] == ["error"]
+
+
+@pytest.mark.parametrize(
+    ("values", "level"), [({"password": "hunter2hunter2"}, "error"), ({"run.sh": "echo ready\n"}, "warning")]
+)
+def test_secret_is_an_error_only_if_it_has_a_credential(repository, values, level):
+    assert rules(repository.validate({"out/s.yaml": secret(**values)})) == [(level, "secret-in-plain-text")]
+
+
+def test_later_source_of_an_application_may_override_an_object(repository):
+    shop = {**SHOP, "spec": dict(SHOP["spec"])}
+    source = shop["spec"].pop("source")
+    shop["spec"]["sources"] = [source, {**source, "path": "out/override"}]
+    repository.commit(
+        {"apps/shop.yaml": shop, "out/shop/web.yaml": deployment(), "out/override/web.yaml": deployment(3)}
+    )
+    result = repository.validate({})
+    assert rules(result) == [("warning", "duplicate-object")]
+    assert "several sources of the Application shop" in result["findings"][0]["message"]
+
+
+def test_repeated_finding_is_reported_once_with_its_objects(repository):
+    workloads = [deployment(name=name) for name in ("a", "b", "c")]
+    for workload in workloads:
+        workload["spec"]["template"]["spec"]["imagePullSecrets"] = [{"name": "registry"}]
+    repository.commit({"apps/shop.yaml": SHOP, "out/shop/all.yaml": workloads})
+    (finding,) = repository.validate({})["findings"]
+    assert (finding["rule"], finding["object"]) == ("secret-missing", "Deployment.apps shop/a")
+    assert finding["other_objects"] == ["Deployment.apps shop/b", "Deployment.apps shop/c"]
+
+
+@pytest.mark.parametrize(
+    ("generator", "expected"),
+    [
+        ({"list": {"elements": [{"name": "a"}, {"name": "a"}]}}, ("error", "argo-application-repeated")),
+        ({"plugin": {"configMapRef": {"name": "teams"}}}, ("warning", "source-not-rendered")),
+    ],
+)
+def test_application_set_that_repeats_a_name_or_cannot_be_expanded_is_reported(
+    repository, generator, expected
+):
+    template = {**SHOP, "metadata": {"name": "{{name}}"}}
+    repository.commit(
+        {"out/set.yaml": application_set(generator, template), "out/shop/web.yaml": deployment()}
+    )
+    assert expected in rules(repository.validate({}))
+
+
+@pytest.mark.parametrize(("allowed", "is_reported"), [([], True), (["blue"], True), (["team-*"], False)])
+def test_application_in_another_namespace_needs_the_permission_of_its_project(
+    repository, allowed, is_reported
+):
+    spec = {
+        "sourceRepos": ["*"],
+        "destinations": [{"name": "*", "namespace": "*"}],
+        "clusterResourceWhitelist": [{"group": "*", "kind": "*"}],
+        "sourceNamespaces": allowed,
+    }
+    project = {**application(name="default"), "kind": "AppProject", "spec": spec}
+    shop = {**SHOP, "metadata": {"name": "shop", "namespace": "team-red"}}
+    repository.commit({"apps/all.yaml": [project, shop], "out/shop/web.yaml": deployment()})
+    assert (
+        rules(repository.validate({}))
+        == [("warning", "argo-application-namespace-not-allowed")] * is_reported
+    )
+
+
+@pytest.mark.long(seconds=1)
+@pytest.mark.usefixtures("tools")
+@pytest.mark.parametrize(
+    ("password", "expected"), [("", []), ("hunter2hunter2", [("error", "secret-in-plain-text")])]
+)
+def test_password_of_a_chart_is_an_error_only_if_it_is_in_git(repository, password, expected):
+    template = json.dumps(secret(password="{{ .Values.password | default (randAlphaNum 20) }}"))
+    repository.commit(
+        {
+            "apps/shop.yaml": SHOP,
+            "out/shop/Chart.yaml": {"apiVersion": "v2", "name": "shop", "version": "1.0.0"},
+            "out/shop/values.yaml": {"password": password},
+            "out/shop/templates/secret.yaml": template,
+        }
+    )
+    assert rules(repository.validate({})) == expected

@@ -91,6 +91,8 @@ _UNIDENTIFIED: Final = "object-unidentified"
 _COUNT_MISMATCH: Final = "object-count-mismatch"
 MANIFEST_INVALID: Final = "manifest-invalid"
 SOURCE_NOT_RENDERED: Final = "source-not-rendered"
+APPLICATION_REPEATED: Final = "argo-application-repeated"
+APPLICATION_NAMESPACE: Final = "argo-application-namespace-not-allowed"
 NOT_DETERMINISTIC: Final = "app-not-deterministic"
 
 RULE_DOCS: Final = {
@@ -100,6 +102,8 @@ RULE_DOCS: Final = {
     NOT_DETERMINISTIC: "The app in fleet/app/ produces the same objects every time it runs.",
     MANIFEST_INVALID: "Every manifest file that novacron validate reads can be parsed and repeats no key.",
     SOURCE_NOT_RENDERED: "novacron validate can render every source, so that it sees all objects.",
+    APPLICATION_REPEATED: "No ApplicationSet generates two Applications with the same name.",
+    APPLICATION_NAMESPACE: "Every Application's namespace is among its project's sourceNamespaces.",
     RULE: "Every object conforms to the schema of its kind.",
     RULE_MISSING: "Every kind has a schema: from Kubernetes, from a CRD among the manifests, or in schemas/.",
     severity.INVALID_SETTING: "Every key under checks.rules is a rule whose severity can be changed.",

@@ -45,7 +45,7 @@ def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
     """
     for identity, manifest in view.of_kinds("Secret"):
         for field in ("data", "stringData"):
-            plain = sorted(_plain_values(manifest, field))
+            plain = sorted(plain_values(manifest, field))
             if plain:
                 yield (
                     identity,
@@ -54,12 +54,7 @@ def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
                 )
 
 
-def secret_credentials(secret: Manifest, field: str) -> list[str]:
-    """Return the values in `data` or `stringData` that look like credentials, unlike scripts and settings."""
-    return [value for key, value in _plain_values(secret, field).items() if is_credential(key, value)]
-
-
-def _plain_values(secret: Manifest, field: str) -> dict[str, str]:
+def plain_values(secret: Manifest, field: str) -> dict[str, str]:
     """Return the decoded values in `data` or `stringData` that are neither encrypted nor public."""
     if secret.get("type") == SERVICE_ACCOUNT_TOKEN:
         return {}

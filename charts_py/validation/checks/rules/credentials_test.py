@@ -1,6 +1,6 @@
 import pytest
 
-from charts_py.validation.checks.rules.credentials import secret_credentials
+from charts_py.validation.checks import credential_patterns
 
 API = "Deployment.apps novacron/novacron-api"
 CONTAINER = "spec.template.spec.containers[0]"
@@ -108,4 +108,4 @@ def test_argocd_secret_is_reported_only_for_a_credential(baseline, values, is_re
     ],
 )
 def test_credentials_in_a_secret_are_distinguished_from_scripts_and_settings(key, value, is_credential):
-    assert secret_credentials({"stringData": {key: value}}, "stringData") == [value] * is_credential
+    assert credential_patterns.is_credential(key, value) is is_credential
