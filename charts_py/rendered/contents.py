@@ -32,8 +32,7 @@ class Contents:
     def __init__(self, snapshot: Snapshot, settings: Settings) -> None:
         self.snapshot: Final = snapshot
         self.settings: Final = settings
-        self.excluded_paths: Final = set(filter(settings.excludes, snapshot.paths))
-        self.paths: Final = sorted(snapshot.paths - self.excluded_paths)
+        self.paths: Final = sorted(snapshot.paths)
         self.charts: Final = {
             parent_of(path) for path in self.paths if path.rpartition("/")[2] == "Chart.yaml"
         }
@@ -43,16 +42,20 @@ class Contents:
         }
         """The kustomization files, by directory."""
         chart_files = {chart: posixpath.normpath(f"{chart}/Chart.yaml") for chart in self.charts}
-        self.buildable: Final = dict(sorted((chart_files | self.kustomizations).items()))
+        self.buildable: Final = {
+            directory: file
+            for directory, file in sorted((chart_files | self.kustomizations).items())
+            if not settings.excludes(file)
+        }
         """The directories of kustomizations and charts, each with its main file."""
-        self.argocd_files: Final = frozenset(snapshot.search(_ARGOCD_CONTENT)).intersection(self.paths)
+        self.argocd_files: Final = snapshot.paths & snapshot.search(_ARGOCD_CONTENT)
         """The files from which Argo CD's own objects can come, as written or after rendering."""
         self.manifest_paths: Final = [
             path
             for path in self.paths
             if (self.in_scope(path) or path in self.argocd_files)
             and path.endswith(SUFFIXES)
-            and not self.chart_of(path)
+            and not (self.chart_of(path) or settings.excludes(path))
         ]
         """The files that are read as written unless a source reads them."""
         self._contents: Final = snapshot.read(sorted({*self.manifest_paths, *self.argocd_files}))
@@ -94,8 +97,8 @@ class Contents:
     def build_options(self) -> str:
         """The kustomize options of `argocd-cm`, from a ConfigMap, a patch, a generator or Helm values."""
         options: set[str] = set()
-        for path in self.snapshot.search(re.escape(_BUILD_OPTIONS)) - self.excluded_paths:
-            if path.endswith(SUFFIXES):
+        for path in self.snapshot.search(re.escape(_BUILD_OPTIONS)):
+            if path.endswith(SUFFIXES) and not self.settings.excludes(path):
                 options.update(_build_options([each.value for each in load_documents(self.content(path))]))
         return " ".join(" ".join(sorted(options)).split())
 

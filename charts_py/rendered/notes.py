@@ -38,7 +38,7 @@ def change_notes(
     random_fields = {
         field for target in selection.targets[after] for field in after.reader.output(target).random_fields
     }
-    excluded = list(filter(after.contents.settings.excludes, selection.changed_paths))
+    excluded = list(filter(after.contents.settings.excludes, selection.changed_paths - after.claimed))
     for introduction, names in (
         ("The change is assumed to reach the targetRevision of these Applications", pinned),
         ("These values are random, so they are not compared", random_fields),

@@ -11,7 +11,6 @@ from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.rendered.applications import Application
 from charts_py.rendered.placement import Placement
-from charts_py.rendered.snapshot import is_below
 from charts_py.review.model import Effect, ObjectReview, Removal, Risk
 from charts_py.review.rules.applications import delete_hook_risks, emptied_risks
 
@@ -84,10 +83,6 @@ class Removals:
 
     def _is_empty(self, application: Application) -> bool:
         """Return whether an Application is known to have no objects other than hooks."""
-        contents = self._after.contents
-        for source in filter(self._after.is_local, application.sources):
-            if any(is_below(path, source.path) for path in contents.excluded_paths):
-                return False
         for output in map(self._after.reader.output, self._targets.get(application, ())):
             if output.error or output.problems:
                 return False

@@ -24,7 +24,7 @@ from charts_py.rendered.applications import (
 from charts_py.rendered.contents import Contents
 from charts_py.rendered.settings import Settings
 from charts_py.rendered.snapshot import Snapshot
-from charts_py.rendered.targets import Output, SourceObject, Target, TargetReader
+from charts_py.rendered.targets import SharedResults, SourceObject, Target, TargetReader
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request
@@ -50,8 +50,7 @@ class Revision:
         cache: Cache,
         kubernetes: str,
         known_directories: Collection[str],
-        changed_paths: Collection[str],
-        outputs: dict[tuple[str, str], Output],
+        shared: SharedResults,
     ) -> None:
         snapshot = contents.snapshot
         self.contents: Final = contents
@@ -64,7 +63,7 @@ class Revision:
             snapshot.root, snapshot.commit, cache=cache, is_local=self._names_this_repository
         )
         self.reader: Final = TargetReader(
-            contents, cleanup.enter_context(repository), self._names_this_repository, changed_paths, outputs
+            contents, cleanup.enter_context(repository), self._names_this_repository, shared
         )
         self._generator_files: set[str] = set()
         self.guessed_repository = ""
@@ -301,7 +300,8 @@ def read_revisions(
 ) -> Iterator[list[Revision]]:
     """Read one version of a repository, or two that differ in `changed_paths`."""
     directories = frozenset[str]().union(*(snapshot.directories for snapshot in snapshots))
-    outputs: dict[tuple[str, str], Output] = {}
+    has_same_files = snapshots[0].paths == snapshots[-1].paths
+    shared = SharedResults(changed_paths=frozenset(changed_paths), has_same_files=has_same_files)
     with ExitStack() as cleanup:
         revisions = []
         for snapshot in snapshots:
@@ -311,8 +311,7 @@ def read_revisions(
                 cache=cache,
                 kubernetes=kubernetes,
                 known_directories=directories,
-                changed_paths=changed_paths,
-                outputs=outputs,
+                shared=shared,
             )
             revision.discover()
             revisions.append(revision)

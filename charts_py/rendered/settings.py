@@ -37,7 +37,7 @@ class ClusterSettings:
 class Settings:
     """What NovaCron cannot learn from the manifests."""
 
-    exclude: tuple[str, ...] = setting("Patterns of files and directories that are not read.", default=())
+    exclude: tuple[str, ...] = setting("Files and directories that Argo CD does not deploy.", default=())
     clusters: tuple[ClusterSettings, ...] = setting("The clusters that are registered.", default=())
     waivers: tuple[Waiver, ...] = setting("Risks and findings that are accepted.", default=())
 

@@ -7,11 +7,14 @@ import posixpath
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import cache
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import text
 from charts_py.contract.program import cpus
+from charts_py.contract.region import Region
+from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.fleet.problem import Problem
 from charts_py.rendered import settings
@@ -19,14 +22,18 @@ from charts_py.rendered.applications import Application, Source
 from charts_py.rendered.contents import Contents
 from charts_py.rendered.manifest_files import Document, normalized, parse_file, stray_document
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.objects import Rendering
 from charts_py.renderers.random_values import mask_random
 from charts_py.renderers.repository import Repository
 from charts_py.renderers.source import Request, SourceType, override_files
+from charts_py.renderers.source import Source as DetectedSource
 from charts_py.validation.application_sets.globs import matches_file
+from charts_py.validation.schemas.served_apis import kind_apis
 
 _SKIP_MARKER: Final = b"+argocd:skip-file-rendering"
 """Argo CD ignores a file of a directory source that contains this text."""
 EXCLUDE_ADVICE: Final = f"exclude it in {settings.FILE} if Argo CD does not deploy it"
+_JSONNET_SUFFIXES: Final = (".jsonnet", ".libsonnet")
 _JSONNET: Final = NotRenderedError(
     "The source has Jsonnet files or a Git submodule, which NovaCron does not read.",
     "Review it manually, or commit its rendered manifests.",
@@ -92,15 +99,21 @@ class Target:
         return self.request_key, self.version
 
 
+@dataclass(frozen=True, kw_only=True)
+class SharedResults:
+    """What the revisions of one run share, so that an unchanged source is inspected and rendered once."""
+
+    changed_paths: frozenset[str]
+    has_same_files: bool
+    """Otherwise, a file that only one revision has can be another input of an unchanged source."""
+    outputs: dict[tuple[str, str], Output] = field(default_factory=dict)
+    unchanged_targets: dict[str, list[Target]] = field(default_factory=dict)
+
+
 class TargetReader:
     """Finds the inputs and the objects of the targets of one revision.
 
-    Args:
-        contents: The files of the revision.
-        repository: Renders the sources of the revision.
-        is_local: Returns whether the settings of a source name this repository.
-        changed_paths: The files that differ between the revisions.
-        outputs: The results so far, which the revisions share.
+    `is_local` returns whether the settings of a source name this repository.
     """
 
     def __init__(
@@ -108,30 +121,26 @@ class TargetReader:
         contents: Contents,
         repository: Repository,
         is_local: Callable[[Mapping[str, Any]], bool],
-        changed_paths: Collection[str],
-        outputs: dict[tuple[str, str], Output],
+        shared: SharedResults,
     ) -> None:
         self._contents, self._repository, self._is_local = contents, repository, is_local
-        self._changed_paths = frozenset(changed_paths)
-        self._outputs = outputs
+        self._shared, self._outputs = shared, shared.outputs
         self._version = contents.snapshot.commit or "working tree"
-        self._targets: dict[str, list[Target]] = {}
+        self._targets = dict(shared.unchanged_targets)
 
     def of_application(self, application: Application, defaults: Request) -> Iterator[Target]:
         """Yield the targets of an Application. `defaults` describes its cluster and its Argo CD instance."""
         all_settings = [source.settings for source in application.sources]
         for source in application.sources:
-            is_excluded = self._is_local(source.settings) and self._contents.settings.excludes(source.path)
-            if not (source.path or source.settings.get("chart")) or (source.path and is_excluded):
+            if not source.path and not source.settings.get("chart"):
                 continue
+            # Outside Argo CD's namespace, the name of an Application starts with its own namespace.
             qualified_name = "_".join(application.identity)
-            has_qualified_name = (
-                f"{source.path}/.argocd-source-{qualified_name}.yaml" in self._contents.snapshot.paths
-            )
+            override = f"{source.path}/.argocd-source-{qualified_name}.yaml"
             request = replace(
                 defaults,
                 settings=source.settings,
-                application=qualified_name if has_qualified_name else application.name,
+                application=qualified_name if override in self._contents.snapshot.paths else application.name,
                 namespace=application.namespace,
                 project=text(application.manifest, "spec", "project"),
                 sources=[other for other in all_settings if other.get("ref")],
@@ -172,14 +181,7 @@ class TargetReader:
     def _mask_random_values(self, target: Target) -> Output:
         first = self.output(target)
         if first.may_be_random:
-            second = self._read(target)
-            objects, fields = [], []
-            for index, (path, document) in enumerate(first.objects):
-                other = second.objects[index].document if index < len(second.objects) else document
-                manifest, random_fields = mask_random(document.manifest, other.manifest)
-                objects.append(SourceObject(path, Document(manifest=manifest)))
-                fields += random_fields
-            self._outputs[target.key] = Output(objects=tuple(objects), random_fields=tuple(fields))
+            self._outputs[target.key] = _without_random_values(first, self._read(target))
         return self._outputs[target.key]
 
     def _of_request(self, request: Request) -> list[Target]:
@@ -187,6 +189,8 @@ class TargetReader:
         key = json.dumps([vars(request), is_local], sort_keys=True)
         if key not in self._targets:
             self._targets[key] = list(self._inspect(request, key))
+            if self._shared.has_same_files and not any(target.version for target in self._targets[key]):
+                self._shared.unchanged_targets[key] = self._targets[key]
         return self._targets[key]
 
     def _inspect(self, request: Request, key: str) -> Iterator[Target]:
@@ -214,9 +218,8 @@ class TargetReader:
         yield target
         unreadable = set(source.tree.submodules.intersection(selected))
         if any(path.endswith(".jsonnet") for path in selected):
-            unreadable.update(
-                path for path in self._contents.paths if path.endswith((".jsonnet", ".libsonnet"))
-            )
+            unreadable.update(names)
+            unreadable.update(path for path in self._contents.paths if path.endswith(_JSONNET_SUFFIXES))
         if unreadable:
             yield self._unreadable(target, unreadable | set(override_files(request, directory)), _JSONNET)
 
@@ -235,7 +238,7 @@ class TargetReader:
         )
 
     def _version_of(self, inputs: Collection[str]) -> str:
-        return "" if self._changed_paths.isdisjoint(inputs) else self._version
+        return "" if self._shared.changed_paths.isdisjoint(inputs) else self._version
 
     def _read(self, target: Target) -> Output:
         if target.error is not None:
@@ -244,33 +247,51 @@ class TargetReader:
             return _read_plain({path: self._contents.content(path) for path in target.plain_files})
         try:
             source = self._repository.detect(target.request)
-            if source.type is SourceType.DIRECTORY:  # It is in another repository.
-                paths = list(
-                    _directory_files(source.tree.paths_below(source.path), source.path, source.options)
-                )
-                output = _read_plain(
-                    {path: source.tree.read(path) or b"" for path in paths if path.endswith(SUFFIXES)}
-                )
-                if any(path.endswith(".jsonnet") for path in paths):
-                    return Output(error=_JSONNET)
-                if output.problems:
-                    return Output(
-                        error=BrokenSourceError(f"{output.problems[0].headline()}.", "Fix the source.")
-                    )
-                return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
-            rendering = self._repository.render(target.request)
+            if source.type is SourceType.DIRECTORY:
+                return _read_remote_directory(source)
+            apis = (*_built_in_apis(target.request.kube_version), *target.request.api_versions)
+            return _normalize(self._repository.render(replace(target.request, api_versions=apis)))
         except NotRenderedError as error:
             return Output(error=error)
-        objects = []
-        for rendered in rendering.objects:
-            try:
-                objects.append(
-                    SourceObject(rendered.origin, Document(manifest=normalized(rendered.manifest)))
-                )
-            except ValueError as error:
-                reason = f"A rendered {rendered.manifest['kind']} is invalid: {error}."
-                return Output(error=BrokenSourceError(reason, "Fix the source."))
-        return Output(objects=tuple(objects), may_be_random=rendering.may_be_random)
+
+
+@cache
+def _built_in_apis(kubernetes: str) -> list[str]:
+    """Return the APIs that Argo CD would discover. Without them, charts fall back to removed versions."""
+    return kind_apis(kubernetes if kubernetes in KUBERNETES_VERSIONS else Region.kubernetes)
+
+
+def _normalize(rendering: Rendering) -> Output:
+    objects = []
+    for rendered in rendering.objects:
+        try:
+            document = Document(manifest=normalized(rendered.manifest))
+        except ValueError as error:
+            reason = f"A rendered {rendered.manifest['kind']} is invalid: {error}."
+            raise BrokenSourceError(reason, "Fix the source.") from error
+        objects.append(SourceObject(rendered.origin, document))
+    return Output(objects=tuple(objects), may_be_random=rendering.may_be_random)
+
+
+def _without_random_values(first: Output, second: Output) -> Output:
+    if len(first.objects) != len(second.objects):
+        return Output(error=NotRenderedError("Two renderings have different objects.", "Review it manually."))
+    objects, fields = [], []
+    for (path, document), (_, other) in zip(first.objects, second.objects, strict=True):
+        manifest, random_fields = mask_random(document.manifest, other.manifest)
+        objects.append(SourceObject(path, Document(manifest=manifest)))
+        fields += random_fields
+    return Output(objects=tuple(objects), random_fields=tuple(fields))
+
+
+def _read_remote_directory(source: DetectedSource) -> Output:
+    paths = list(_directory_files(source.tree.paths_below(source.path), source.path, source.options))
+    if any(path.endswith(".jsonnet") for path in paths):
+        return Output(error=_JSONNET)
+    output = _read_plain({path: source.tree.read(path) or b"" for path in paths if path.endswith(SUFFIXES)})
+    if output.problems:
+        raise BrokenSourceError(f"{output.problems[0].headline()}.", "Fix the source.")
+    return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
 
 
 def _directory_files(paths: Iterable[str], directory: str, options: Mapping[str, Any]) -> Iterator[str]:

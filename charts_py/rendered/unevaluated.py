@@ -29,13 +29,11 @@ _LIST_CLUSTERS: Final = f"list your clusters in {settings.FILE}"
 
 
 def not_rendered(file: str, target: Target, error: NotRenderedError) -> NotEvaluated:
-    remedy = error.remedy[:1].lower() + error.remedy[1:].removesuffix(".")
+    reason, remedy = error.clauses()
     if target.application is None and error.is_broken:
         remedy += f", or {EXCLUDE_ADVICE}"
     application = target.application.name if target.application is not None else ""
-    return NotEvaluated(
-        file=file, application=application, reason=error.reason.removesuffix("."), remedy=remedy
-    )
+    return NotEvaluated(file=file, application=application, reason=reason, remedy=remedy)
 
 
 def not_expanded(file: str, definition: Definition, error: Exception) -> NotEvaluated:
@@ -201,6 +199,8 @@ def _files_of_hidden_applications(revision: Revision, unclaimed: set[str]) -> It
     for target in filter(revision.may_configure_argocd, revision.targets if paths else ()):
         error = revision.reader.output(target).error
         if error is not None:
-            reason = f"An Application from {revision.file_of(target)} may read the file. {error.reason}"
+            reason = (
+                f"The Applications of {revision.file_of(target)} may read the file, but {error.clauses()[0]}."
+            )
             hidden = NotRenderedError(reason, error.remedy)
             yield from (not_rendered(path, target, hidden) for path in paths if path in revision.paths)

@@ -200,6 +200,12 @@ def test_new_exclusion_applies_only_after_the_merge(repository):
     assert repository.validate({})["findings"] == []
 
 
+def test_excluded_directory_is_read_once_an_application_deploys_it(repository):
+    before = {**SHOP, SETTINGS: {"exclude": ["out/tests"]}}
+    changes = {"out/tests/web.yaml": deployment(name="new"), "apps/new.yaml": application("out/tests")}
+    assert effects(repository.diff(before, changes)) == {("Deployment.apps shop/new", "created", "eu")}
+
+
 @pytest.mark.parametrize(("expires", "code"), [("2999-01-01", 0), ("2020-01-01", 1)])
 def test_waiver_turns_a_danger_into_a_notice_until_it_expires(repository, expires, code):
     changes = {"out/shop/data.yaml": None, SETTINGS: waiver("data-deleted", VOLUME, expires)}
