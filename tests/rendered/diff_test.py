@@ -210,6 +210,16 @@ def test_emptied_application_and_delete_hook_are_risks(repository):
     assert "delete-hook-runs" in {risk["rule"] for risk in verdict["risks"]}
 
 
+@pytest.mark.parametrize(
+    ("options", "effect"), [([], PATCHED), (["ServerSideApply=true"], "refused by the API server")]
+)
+def test_sync_options_decide_whether_a_new_strategy_is_refused(repository, options, effect):
+    web = deployment()
+    web["spec"]["strategy"] = {"type": "Recreate"}
+    before = {**SHOP, "apps/shop.yaml": application(policy={"syncOptions": options})}
+    assert repository.diff(before, {"out/shop/web.yaml": web})["verdicts"][0]["effect"] == effect
+
+
 def test_applications_of_one_name_in_two_namespaces_keep_their_own_policies(repository):
     other = application("out/other", policy={})
     other["metadata"]["namespace"] = "team"
