@@ -28,8 +28,8 @@ jobs:
           python-version: "3.13"
       - run: pip install './charts_py[synth]'
       - run: novacron synth --check
-      - name: Write the report with the pull request's NovaCron
-        run: novacron diff HEAD^1 --markdown --full --synth-check success >> "$GITHUB_STEP_SUMMARY"
+      - name: Write the report with the pull request's NovaCron, and with the runner's Helm for add-on charts
+        run: novacron diff HEAD^1 --fetch --markdown --full --synth-check success >> "$GITHUB_STEP_SUMMARY"
 
   # This job holds the write token, so it must run nothing from the pull request.
   review:

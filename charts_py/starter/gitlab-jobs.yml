@@ -26,6 +26,10 @@
         [ -z "$base" ] || [ -e fleet/app/main.py ] ||
           changed fleet generated argocd schemas requirements.txt :/.gitlab/novacron.yml
       }
+      # Look for an Application of a Helm chart anywhere in the changed files.
+      charts_changed() {
+        [ "$base" ] && git diff --unified=1000000 "$base" HEAD -- generated argocd | grep '^. *chart: ' > /dev/null
+      }
       work=$(mktemp -d)
       quality="$CI_PROJECT_DIR/novacron-code-quality.json"
       page="$CI_PROJECT_DIR/novacron-report.html"
@@ -36,7 +40,7 @@
     reports:
       codequality: novacron-code-quality.json
 
-# This job runs the merge request's app and dependencies. Give it no secret.
+# This job runs the merge request's app and dependencies, and fetches the charts that it names. Give it no secret.
 novacron-manifests:
   extends: .novacron
   needs: []
@@ -47,6 +51,10 @@ novacron-manifests:
     # Another version can generate different manifests, so use the same versions on your workstation.
     HELM_VERSION: v3.22.0
     KUSTOMIZE_VERSION: v5.8.1
+    NOVACRON_CACHE_DIR: $CI_PROJECT_DIR/.novacron-cache
+  cache:
+    key: novacron-$CI_COMMIT_REF_SLUG # one for each branch, because the branch's code can write to it
+    paths: [.novacron-cache]
   script:
     - |
       if [ "${NOVACRON_GITLAB_TOKEN:+set}" ]; then
@@ -57,11 +65,12 @@ novacron-manifests:
       fleet_changed || exit 0
     - |
       export PATH="$work:$PATH"
-      if [ -e fleet/app/main.py ]; then
+      kustomizations=$(git ls-files ':/*kustomization.yaml' ':/*kustomization.yml' ':/*Kustomization')
+      if [ -e fleet/app/main.py ] || [ "$kustomizations" ] || charts_changed; then
         curl -fsSL --retry 3 "https://get.helm.sh/helm-$HELM_VERSION-linux-amd64.tar.gz" |
           tar -xz -C "$work" --strip-components 1 linux-amd64/helm
       fi
-      if [ "$(git ls-files ':/*kustomization.yaml' ':/*kustomization.yml' ':/*Kustomization')" ]; then
+      if [ "$kustomizations" ]; then
         release="https://github.com/kubernetes-sigs/kustomize/releases/download/kustomize%2F$KUSTOMIZE_VERSION"
         curl -fsSL --retry 3 "$release/kustomize_${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
           tar -xz -C "$work" kustomize
@@ -74,8 +83,8 @@ novacron-manifests:
       fi
     - |
       # A newer NovaCron can know effects and risks that the version on the target branch does not.
-      if changed requirements.txt; then
-        novacron diff "$base" --html --synth-check success > "$page"
+      if changed requirements.txt || charts_changed; then
+        novacron diff "$base" --fetch --html --synth-check success > "$page"
       fi
 
 # This job holds the token, so it must run nothing from the merge request. For the same reason, it uses no cache, no
@@ -131,6 +140,10 @@ novacron-manifests:
       fi
       if changed requirements.txt; then
         printf '\n%s %s\n' "**This merge request changes \`requirements.txt\`.** Read the report of its own NovaCron" \
+          "in the artifacts of [the job \`novacron-manifests\`]($CI_PIPELINE_URL)." >> "$work/note.md"
+      fi
+      if charts_changed && [ "$CHECK" = success ]; then
+        printf '\n%s %s\n' "**This report does not look inside Helm charts.** Read the report that does" \
           "in the artifacts of [the job \`novacron-manifests\`]($CI_PIPELINE_URL)." >> "$work/note.md"
       fi
     - |

@@ -34,6 +34,7 @@ jobs:
     outputs:
       fleet: $${{ steps.compare.outputs.fleet }}
       requirements: $${{ steps.compare.outputs.requirements }}
+      charts: $${{ steps.compare.outputs.charts }}
     steps:
       # Fetch the merge commit of the pull request and its parent on the base branch.
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
@@ -50,9 +51,14 @@ jobs:
           elif [ -e fleet/app/main.py ] || ! git diff --quiet HEAD^1 -- "$${inputs[@]}"; then
             echo fleet=changed >> "$$GITHUB_OUTPUT"
             git diff --quiet HEAD^1 -- requirements.txt || echo requirements=changed >> "$$GITHUB_OUTPUT"
+            # Look for an Application of a Helm chart anywhere in the changed files.
+            if git diff --unified=1000000 HEAD^1 -- generated argocd | grep '^. *chart: ' > /dev/null; then
+              echo charts=changed >> "$$GITHUB_OUTPUT"
+            fi
           fi
 
-  # This job runs the pull request's app and dependencies. Give it no secret and no write permission.
+  # This job runs the pull request's app and dependencies, and fetches the charts that it names. Give it no secret and
+  # no write permission.
   manifests:
     needs: changed
     if: needs.changed.outputs.fleet
@@ -68,27 +74,36 @@ jobs:
           python-version: "3.13"
           cache: pip
           cache-dependency-path: "**/requirements.txt"
-      - name: Install Helm for an app, and kustomize for kustomizations
+      - name: Install Helm and kustomize if the fleet needs them
         shell: bash
+        env:
+          CHARTS: $${{ needs.changed.outputs.charts }}
         run: |
           tools="$$RUNNER_TEMP/tools"
           mkdir "$$tools"
           echo "$$tools" >> "$$GITHUB_PATH"
-          if [ -e fleet/app/main.py ]; then
+          kustomizations=$$(git ls-files ':/*kustomization.yaml' ':/*kustomization.yml' ':/*Kustomization')
+          if [ -e fleet/app/main.py ] || [ "$$kustomizations" ] || [ "$$CHARTS" ]; then
             curl -fsSL --retry 3 "https://get.helm.sh/helm-$$HELM_VERSION-linux-amd64.tar.gz" |
               tar -xz -C "$$tools" --strip-components 1 linux-amd64/helm
           fi
-          if [ "$$(git ls-files ':/*kustomization.yaml' ':/*kustomization.yml' ':/*Kustomization')" ]; then
+          if [ "$$kustomizations" ]; then
             release="https://github.com/kubernetes-sigs/kustomize/releases/download/kustomize%2F$$KUSTOMIZE_VERSION"
             curl -fsSL --retry 3 "$$release/kustomize_$${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
               tar -xz -C "$$tools" kustomize
           fi
       - run: pip install --requirement requirements.txt
       - run: novacron synth --check
-      - name: Write the report with the pull request's NovaCron
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        if: needs.changed.outputs.charts
+        with:
+          path: ~/.cache/novacron/sources
+          key: novacron-sources-$${{ github.run_id }}
+          restore-keys: novacron-sources-
+      - name: Write the report with the pull request's NovaCron and charts
         # A newer NovaCron can know effects and risks that the version on the base branch does not.
-        if: needs.changed.outputs.requirements
-        run: novacron diff HEAD^1 --markdown --full --synth-check success >> "$$GITHUB_STEP_SUMMARY"
+        if: needs.changed.outputs.requirements || needs.changed.outputs.charts
+        run: novacron diff HEAD^1 --fetch --markdown --full --synth-check success >> "$$GITHUB_STEP_SUMMARY"
 
   # This job holds the credentials, so it must run nothing from the pull request. For the same reason, it uses no
   # cache and no artifact, which the job above could have written.
@@ -132,6 +147,7 @@ jobs:
         name: Write the report
         env:
           CHECK: $${{ needs.manifests.result == 'success' && 'success' || 'failure' }}
+          CHARTS: $${{ needs.changed.outputs.charts }}
           INSTALL: $${{ steps.install.outcome }}
           REQUIREMENTS: $${{ needs.changed.outputs.requirements }}
           RUN_URL: $${{ github.server_url }}/$${{ github.repository }}/actions/runs/$${{ github.run_id }}
@@ -157,6 +173,10 @@ jobs:
           fi
           if [ "$$REQUIREMENTS" ]; then
             printf '\n%s %s\n' "**This pull request changes \`requirements.txt\`.** Read the report of its own NovaCron" \
+              "in [the summary of the job \`manifests\`]($$RUN_URL)." >> "$$comment"
+          fi
+          if [ "$$CHARTS" ] && [ "$$CHECK" = success ]; then
+            printf '\n%s %s\n' "**This report does not look inside Helm charts.** Read the report that does" \
               "in [the summary of the job \`manifests\`]($$RUN_URL)." >> "$$comment"
           fi
           exit "$${failed:-0}"

@@ -9,7 +9,7 @@ import yaml
 from tests.docs.doc_examples import every_example
 from tests.rendered.manifests import deployment, volume
 from tests.repository import ROOT, run_program
-from tests.workflows.runner import Runner
+from tests.workflows.runner import FAKE_DOWNLOADS, Runner
 
 GUIDE = (ROOT / "docs/guides/rendered-manifests.md").read_text()
 WORKFLOW, PRE_COMMIT_CONFIG = re.findall(r"^```yaml\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL)
@@ -33,11 +33,12 @@ def test_workflow_annotates_errors_and_still_writes_the_diff(repository, tmp_pat
     repository.commit({"rendered/all.yaml": deployment("two")})
     workflow = tmp_path / "workflow.yaml"
     workflow.write_text(WORKFLOW)
-    programs = {"pip": f'ln -s "{PROGRAMS}/novacron" "${{0%/*}}/novacron"'}
+    programs = {**FAKE_DOWNLOADS, "pip": f'ln -s "{PROGRAMS}/novacron" "${{0%/*}}/novacron"'}
     job = Runner(repository=repository.root, workflow=workflow, programs=programs).run()["review"]
     assert job.result == "failure"
     assert "::error file=rendered/all.yaml,line=6," in job.log
     assert "data-deleted" in job.file("summary")
+    assert len(job.file("downloaded").split()) == 2
 
 
 def test_pre_commit_hook_fails_on_an_invalid_manifest(repository):

@@ -11,7 +11,7 @@ from charts_py.starter.files import WORKFLOW
 from tests.in_process_cli import novacron_output
 from tests.repository import ROOT, Repository, git, write_program
 from tests.review.pull_requests import commit
-from tests.workflows.runner import RUN_URL, Runner
+from tests.workflows.runner import FAKE_DOWNLOADS, RUN_URL, Runner
 
 FLEET = "fleet/staging.yaml"
 SETTINGS = "fleet/manifests/staging/settings.yaml"
@@ -208,10 +208,25 @@ def test_pinned_helm_and_kustomize_are_installed_only_where_they_are_used(top, r
         return runner.run("push")["manifests"]
 
     assert check_job("notes.md").file("downloaded") == ""
-    assert check_job("../../base/kustomization.yaml").log == "pinned kustomize\n"
+    assert check_job("../../base/kustomization.yaml").log == "pinned linux-amd64/helm\npinned kustomize\n"
     job = check_job("fleet/app/main.py")
     assert job.log == "pinned linux-amd64/helm\npinned kustomize\n"
     versions = yaml.safe_load(runner.workflow.read_text())["env"]
     helm_url, kustomize_url = job.file("downloaded").split()
     assert helm_url.endswith(f"/helm-{versions['HELM_VERSION']}-linux-amd64.tar.gz")
     assert kustomize_url.endswith(f"/kustomize_{versions['KUSTOMIZE_VERSION']}_linux_amd64.tar.gz")
+
+
+def test_changed_chart_is_fetched_only_in_the_job_without_credentials(top, runner):
+    fleet = add_fleet(top, "infra/platform")
+    for replicas in (1, 2):
+        values = "".join(f"  key{number}: 1\n" for number in range(10))
+        write(
+            fleet, "argocd/add-on.yaml", f"source:\n  chart: metrics-server\n{values}  replicas: {replicas}\n"
+        )
+        commit_unchecked(fleet)
+    runner.programs = {**NO_PROGRAMS, **FAKE_DOWNLOADS, "novacron": 'echo "$*" >> "$RUNNER_TEMP/calls"'}
+    _, manifests, report = runner.run().values()
+    assert ("/helm-" in manifests.file("downloaded"), "--fetch" in manifests.file("calls")) == (True, True)
+    assert (report.file("downloaded"), "--fetch" in report.file("calls")) == ("", False)
+    assert "does not look inside Helm charts" in report.file("comment")

@@ -174,7 +174,10 @@ class Pipeline:
             "TMPDIR": str(run.temp),
             "CI_PROJECT_DIR": str(project),
             **variables,
-            **job["variables"],
+            **{
+                name: value.replace("$CI_PROJECT_DIR", str(project))
+                for name, value in job["variables"].items()
+            },
         }
         if self.token and self.token_scope in ("*", job.get("environment", {}).get("name")):
             environment["NOVACRON_GITLAB_TOKEN"] = self.token

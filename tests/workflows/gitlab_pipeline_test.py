@@ -13,6 +13,7 @@ from tests.in_process_cli import novacron_output
 from tests.repository import Repository, git
 from tests.review.pull_requests import commit
 from tests.workflows.gitlab import BOT, NotesApi, Pipeline
+from tests.workflows.runner import FAKE_DOWNLOADS
 
 pytestmark = pytest.mark.slow
 
@@ -215,3 +216,17 @@ def test_merge_request_that_adds_novacron_links_to_its_own_report(fleet, pipelin
     assert results(jobs) == {"manifests": "success", "report": "success"}
     assert REPORT in jobs["novacron-manifests"].file("project/novacron-report.html")
     assert "The target branch has no NovaCron" in pipeline.api.notes[0]["body"]
+
+
+def test_changed_chart_is_fetched_only_in_the_job_without_the_token(fleet, pipeline):
+    commit_file(fleet, "argocd/add-on.yaml", "source:\n  chart: metrics-server\n")
+    record = 'echo "$* $NOVACRON_CACHE_DIR" >> "$RUNNER_TEMP/calls"\n'
+    pipeline.programs = {**FAKE_DOWNLOADS, "pip": "true", "novacron": record + FAKE_NOVACRON["novacron"]}
+    manifests, report = pipeline.run().values()
+    assert ("/helm-" in manifests.file("downloaded"), "--fetch" in manifests.file("calls")) == (True, True)
+    (cached,) = yaml.safe_load((pipeline.repository / GITLAB_JOBS).read_text())["novacron-manifests"][
+        "cache"
+    ]["paths"]
+    assert manifests.file("calls").endswith(f"/project/{cached}\n")
+    assert (report.file("downloaded"), "--fetch" in report.file("calls")) == ("", False)
+    assert "does not look inside Helm charts" in pipeline.api.notes[0]["body"]

@@ -30,6 +30,11 @@ PROGRAMS: Final = {
     "gh": 'case "$*" in *review.md) cp "$RUNNER_TEMP/review.md" "$RUNNER_TEMP/comment";; esac',
     "curl": 'echo "curl: no network" >&2; exit 6',
 }
+FAKE_DOWNLOADS: Final = {
+    "curl": 'echo "$4" >> "$RUNNER_TEMP/downloaded"',
+    "tar": "cat",
+}
+"""Programs that record the URL of a download, and install nothing."""
 _TOKEN: Final = re.compile(r"'[^']*'|!=|==|&&|\|\||!|cancelled\(\)|[\w.-]+")
 _OPERATORS: Final = {"!=": "!=", "==": "==", "&&": "and", "||": "or", "!": "not", "cancelled()": "False"}
 
@@ -139,6 +144,7 @@ class Runner:
             "PYTHONPATH": str(ROOT),
             "PYTHONPYCACHEPREFIX": sys.pycache_prefix or "",
             "RUNNER_TEMP": str(run.temp),
+            "TMPDIR": str(run.temp),
             "GITHUB_EVENT_NAME": self._context["github.event_name"],
             "GITHUB_SHA": git(self.repository, "rev-parse", "HEAD").strip(),
             "GITHUB_ENV": str(run.temp / "env"),
