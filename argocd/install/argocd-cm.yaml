@@ -45,6 +45,10 @@ data:
         hs.status = "Degraded"
       end
       hs.message = operation.message or "OutOfSync"
+      if obj.operation == nil and hs.status ~= "Degraded" then
+        hs.message = "OutOfSync, and waiting for a manual sync or a sync window"
+        return waiting(operation.finishedAt or (obj.metadata or {}).creationTimestamp)
+      end
       return hs
     end
     hs.status = status.health.status

@@ -21,6 +21,7 @@ from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
+from charts_py.fleet.layer_rules import layer_findings
 from charts_py.fleet.merge import build_environment, merged_settings
 from charts_py.fleet.positions import KeyPath, Node
 from charts_py.fleet.problem import Problem, SourceFile
@@ -57,7 +58,7 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
         problems += (p for p in schema_errors if (p.line, p.column) not in reported_positions)
     if not isinstance(root.value, dict):
         return tuple(problems)
-    for finding in runtime_findings(root.value):
+    for finding in (*runtime_findings(root.value), *layer_findings(root.value)):
         problems.append(source.problem(root.mark_of(finding.path), finding.path, finding.message))
         invalid_paths.add(finding.path)
     file = _CheckedFile(root=root, invalid_paths=frozenset(invalid_paths))

@@ -75,11 +75,19 @@ def with_additions(region: Region, manifests: list[Manifest], *, user: bool = Fa
 
 def _with_argocd_options(region: Region, manifests: list[Manifest], *, user: bool) -> list[Manifest]:
     result = []
-    for manifest in map(with_confirmed_deletion, manifests):
+    for manifest in map(with_confirmed_deletion, map(_without_aggregated_rules, manifests)):
         ignored = with_ignored_removal(manifest)
         is_needed = ignored is not manifest and (user or ObjectId.of(manifest) in user_objects(region))
         result.append(ignored if is_needed else manifest)
     return result
+
+
+def _without_aggregated_rules(manifest: Manifest) -> Manifest:
+    """Drop the rules of an aggregated ClusterRole. Kubernetes overwrites them, so it would stay OutOfSync."""
+    is_aggregated = manifest.get("kind") == "ClusterRole" and manifest.get("aggregationRule")
+    if not is_aggregated or "rules" not in manifest or is_sops_encrypted(manifest):
+        return manifest
+    return {key: value for key, value in manifest.items() if key != "rules"}
 
 
 def _with_settings(region: Region, manifests: list[Manifest], *, user: bool) -> list[Manifest]:

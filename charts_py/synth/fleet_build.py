@@ -25,13 +25,14 @@ from charts_py.resources.argocd.layers import (
     region_layers,
     with_handovers,
 )
+from charts_py.resources.argocd.patches import refuse_unknown_layers
 from charts_py.synth.committed import FORGOTTEN_FILE, Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.removals import Removals, find_removals, refuse_stranded_objects
 from charts_py.synth.session import BuildSession
-from charts_py.validation.checks import waivers
+from charts_py.validation.checks import synced_objects, waivers
 from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
@@ -80,7 +81,13 @@ def build_tree(
 
     layers = []
     for environment in environments:
-        layers += region_layers(environment, layer_objects, committed.deployed)
+        own_layers = region_layers(environment, layer_objects, committed.deployed)
+        refuse_unknown_layers(environment, own_layers)
+        layers += own_layers
+        for layer in own_layers:
+            for finding in synced_objects.placement_findings(layer, environment.argocd):
+                sources = [each for each in built[finding.cluster].sources if each.object == finding.object]
+                findings_by_cluster[finding.cluster].append(with_app_cause(finding, sources))
         for region in environment.regions if environment.argocd.mode != "none" else ():
             for version in committed.replaced:
                 refuse_stranded_objects(region, built[region.path].objects, version)

@@ -22,7 +22,7 @@ _REGIONS: Final = ("one", "two")
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Context:
+class TeamsContext:
     fleet: TeamFleet
     git: GitRepository
     argo: argo.Argo
@@ -81,22 +81,27 @@ def run_teams(suite: Suite, report: Report) -> None:
             previous = name
 
 
-def _start(suite: Suite, report: Report) -> _Context:
-    directory = suite.supervisor.directory / "teams-fleet"
+def start_teams(suite: Suite, report: Report, name: str) -> TeamsContext:
+    """Start two clusters and an Argo CD, and create an empty fleet."""
+    directory = suite.supervisor.directory / f"{name}-fleet"
     directory.mkdir()
     git = GitRepository(directory)
     fleet = TeamFleet.create(git.work, url=git.url)
-    clusters = {region: suite.start_cluster(f"teams-{region}") for region in _REGIONS}
+    clusters = {region: suite.start_cluster(f"{name}-{region}") for region in _REGIONS}
     for region, cluster in clusters.items():
         start_nodes(suite.supervisor, cluster, nodes(region, [f"{region}-a"]))
     hub = clusters[_REGIONS[0]]
     crds = suite.load_crds({"argoproj.io"}).in_groups({"argoproj.io"})
-    argocd = argo.start_argo(suite.supervisor, hub.kubectl, crds, name="teams-argo")
+    argocd = argo.start_argo(suite.supervisor, hub.kubectl, crds, name=f"{name}-argo")
     hub.kubectl.apply([argo.cluster_secret(region, cluster) for region, cluster in clusters.items()])
     report.simulated["Node, Pod status"] = "by KWOK: pods are scheduled and Ready, their containers don't run"
     kubectls = {region: cluster.kubectl for region, cluster in clusters.items()}
-    context = _Context(fleet=fleet, git=git, argo=argocd, clusters=kubectls)
+    return TeamsContext(fleet=fleet, git=git, argo=argocd, clusters=kubectls)
 
+
+def _start(suite: Suite, report: Report) -> TeamsContext:
+    context = start_teams(suite, report, "teams")
+    fleet = context.fleet
     fleet.set_chart("shop", namespace("shop"), deployment("shop"))
     fleet.set_chart("search", namespace("search"), deployment("search"), cluster_role("search"), crd("Index"))
     fleet.set_directory("tools", namespace("tools"), deployment("tools"), cluster_role("tools"))
@@ -105,11 +110,11 @@ def _start(suite: Suite, report: Report) -> _Context:
     for path in ("argocd/install", "argocd/novacron-core.yaml", "argocd/novacron-app.yaml"):
         context.apply(path)
     context.wait_for_layers(revision, "core", "app")
-    check_equal("the runtime's Namespace", None, hub.kubectl.find("namespace", names.NAMESPACE))
+    check_equal("the runtime's Namespace", None, context.argo.kubectl.find("namespace", names.NAMESPACE))
     return context
 
 
-def _identities(context: _Context) -> dict[str, object]:
+def _identities(context: TeamsContext) -> dict[str, object]:
     """Return the UID and deletion time of every object of the teams, including their pods."""
     identities: dict[str, object] = {}
     for region, kubectl in context.clusters.items():
@@ -120,7 +125,7 @@ def _identities(context: _Context) -> dict[str, object]:
     return identities
 
 
-def _check_opt_in(context: _Context) -> None:
+def _check_opt_in(context: TeamsContext) -> None:
     """Let `core` sync the commit first, because only then could it prune the directory's objects."""
     before = _identities(context)
     check_equal("pods", 6, sum(" Pod " in key for key in before))
@@ -143,12 +148,12 @@ def _check_opt_in(context: _Context) -> None:
         )
 
 
-def _image(context: _Context, region: str, team: str) -> str:
+def _image(context: TeamsContext, region: str, team: str) -> str:
     pod = context.clusters[region].get("deployment", "web", "-n", team)["spec"]["template"]["spec"]
     return str(pod["containers"][0]["image"].rpartition(":")[2])
 
 
-def _check_independence(context: _Context) -> None:
+def _check_independence(context: TeamsContext) -> None:
     context.fleet.set_chart("shop", namespace("shop"), deployment("shop", tag="2", schedulable=False))
     context.push()
     context.wait("the broken version reaches the first region", lambda: _image(context, "one", "shop") == "2")
@@ -160,7 +165,7 @@ def _check_independence(context: _Context) -> None:
     check_equal("the broken team's image in the last region", "1", _image(context, "two", "shop"))
 
 
-def _check_dependency(context: _Context) -> None:
+def _check_dependency(context: TeamsContext) -> None:
     """The chart `shop` is still unhealthy, and no chart depends on it."""
     fleet = context.fleet
     fleet.set_chart("database", namespace("database"), deployment("database", schedulable=False))
@@ -184,7 +189,7 @@ def _check_dependency(context: _Context) -> None:
     context.wait_for_layers(context.git.head, "app/database", "app/web")
 
 
-def _check_removal(context: _Context) -> None:
+def _check_removal(context: TeamsContext) -> None:
     context.fleet.remove_chart("search")
     revision = context.push()
     for region, kubectl in context.clusters.items():
@@ -208,7 +213,7 @@ def _is_gone(kubectl: Kubectl, *arguments: str) -> bool:
     return kubectl.find(*arguments) is None
 
 
-def _check_forgetting(context: _Context) -> None:
+def _check_forgetting(context: TeamsContext) -> None:
     def search_objects() -> list[str]:
         objects = context.argo.kubectl.items("applications.argoproj.io,appprojects", "-n", argo.NAMESPACE)
         return [item["metadata"]["name"] for item in objects if "search" in item["metadata"]["name"]]
@@ -223,7 +228,7 @@ def _check_forgetting(context: _Context) -> None:
     )
 
 
-def _check_add_on(context: _Context) -> None:
+def _check_add_on(context: TeamsContext) -> None:
     """The chart is never downloaded. One tracked object stands in for it, and only its removal is synced."""
     settings = {"url": context.git.url, "applications": "separate"}
     application = names.region_application("lab", "two", "cert-manager")

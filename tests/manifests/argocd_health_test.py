@@ -102,6 +102,19 @@ def test_application_that_progresses_too_long_is_degraded_in_any_time_zone(monke
     assert application(since=argocd_rollout.REGION_WAIT_SECONDS + 30) == "Healthy"
 
 
+@pytest.mark.parametrize(
+    ("operation", "expected"), [({}, "Degraded"), ({"operation": {"sync": {}}}, "Progressing")]
+)
+def test_application_that_starts_no_sync_lets_the_rollout_check_for_a_newer_commit(operation, expected):
+    status = {
+        "health": {"status": "Healthy"},
+        "sync": {"status": "OutOfSync", "revision": NEW},
+        "operationState": {"phase": "Succeeded", "finishedAt": "2020-01-01T00:00:00Z"},
+    }
+    spec = {"source": {"targetRevision": NEW}}
+    assert health(argocd_rollout.HEALTH_SCRIPT, spec=spec, status=status, **operation)["status"] == expected
+
+
 def test_application_that_tracks_a_branch_keeps_the_health_of_its_resources() -> None:
     assert application(target="main", sync="OutOfSync") == "Healthy"
 

@@ -183,3 +183,10 @@ def test_data_holder_that_is_a_hook_is_rejected_with_a_patch_that_fixes_it(fleet
     novacron_output(fleet, "synth")
     synced = fleet.read("generated/lab/one/app/shop/own/PersistentVolumeClaim_default_data.yaml")
     assert "Prune=confirm" in synced["metadata"]["annotations"][labels.SYNC_OPTIONS]
+
+
+def test_data_holder_that_every_sync_replaces_is_rejected(fleet):
+    fleet.set_directory(
+        "shop", with_annotation(claim("default"), labels.SYNC_OPTIONS, "Force=true,Replace=true")
+    )
+    assert "argo-hook-holds-data" in novacron_output(fleet, "synth", code=1)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar, Final, Literal
+from typing import Any, ClassVar, Final, Literal
 
 from charts_py.contract import names
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, GIT_DIRECTORY, GIT_REVISION, GIT_URL
@@ -11,6 +12,21 @@ from charts_py.contract.schema.setting import CelRule, optional, setting
 
 REPOSITORY_ROOT: Final = "."
 """The value of `argocd.folder` for a fleet at the root of its Git repository."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class LayerSettings:
+    """Settings for the Applications and the AppProject of one layer or team."""
+
+    namespaces: tuple[str, ...] | None = optional(
+        "Namespaces that the layer may use. An object in another namespace is an error.",
+        "any namespace",
+        pattern=DNS_LABEL,
+    )
+    application: Mapping[str, Any] = setting(
+        "Patch for the layer's Application in each region.", default_factory=dict
+    )
+    project: Mapping[str, Any] = setting("Patch for the layer's AppProject.", default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,6 +72,10 @@ class ArgoCd:
         "Whether to roll out each commit to one region at a time, in the order of `regions`. A region is "
         "synced only when the previous one is healthy.",
         default=True,
+    )
+    layers: Mapping[str, LayerSettings] = setting(
+        "Settings by layer, such as `core`. With `applications: separate`, a team is the layer `app/NAME`.",
+        default_factory=dict,
     )
 
     def path(self, relative_path: str) -> str:

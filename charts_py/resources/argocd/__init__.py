@@ -3,6 +3,6 @@
 Start with `argocd.py`, which lays out the files under `argocd/`. It uses `layers.py` to decide which
 Applications exist, `deployed.py` for what earlier commits deployed, `projects.py` for AppProjects,
 `applications.py` for Applications and ApplicationSets, `rollout.py` for the region-by-region rollout,
-`handover.py` for changes of ownership, `add_ons.py` for the Helm charts of add-ons, and `install.py` for the
-settings of Argo CD itself.
+`handover.py` for changes of ownership, `patches.py` for the user's changes, `add_ons.py` for the Helm charts
+of add-ons, and `install.py` for the settings of Argo CD itself.
 """

@@ -12,7 +12,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.api import rollout as api_rollout
-from charts_py.resources.argocd import handover
+from charts_py.resources.argocd import handover, patches
 from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.resources.argocd.layers import RegionLayer
@@ -120,7 +120,10 @@ def region_application(argocd: ArgoCd, layer: RegionLayer, namespace: str) -> Ma
     name = names.region_application(region.environment, region.name, layer.name)
     spec = _region_spec(argocd, region.name, layer.destination, namespace, [layer])
     app_labels = _labels(region.environment, layer.name, region.name)
-    return argocd_object(argocd, "Application", name, spec, labels=app_labels, annotations=REGION_ANNOTATIONS)
+    application = argocd_object(
+        argocd, "Application", name, spec, labels=app_labels, annotations=REGION_ANNOTATIONS
+    )
+    return patches.merged(application, layer.settings.application)
 
 
 def application_set(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> Manifest:
@@ -187,16 +190,17 @@ def _parallel_spec(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str
     environment, name = layers[0].region.environment, layers[0].name
     elements = [{"region": layer.region.name, "cluster": layer.destination.value} for layer in layers]
     destination = Destination.named("{{.cluster}}")
+    template = {
+        "metadata": {
+            "name": names.region_application(environment, "{{.region}}", name),
+            "labels": _labels(environment, name, "{{.region}}"),
+            "annotations": REGION_ANNOTATIONS,
+        },
+        "spec": _region_spec(argocd, "{{.region}}", destination, namespace, layers),
+    }
     return {
         "generators": [{"list": {"elements": elements}}],
-        "template": {
-            "metadata": {
-                "name": names.region_application(environment, "{{.region}}", name),
-                "labels": _labels(environment, name, "{{.region}}"),
-                "annotations": REGION_ANNOTATIONS,
-            },
-            "spec": _region_spec(argocd, "{{.region}}", destination, namespace, layers),
-        },
+        "template": patches.merged(template, layers[0].settings.application),
         # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
         "syncPolicy": {"preserveResourcesOnDeletion": True},
         # The controller removes every other annotation that the template does not have.
@@ -248,6 +252,7 @@ def rollout_applications(
         application = region_application(argocd, layer, namespace)
         annotations, spec = application["metadata"]["annotations"], application["spec"]
         annotations[labels.SYNC_WAVE] = str(first_wave + position if argocd.region_by_region else first_wave)
+        annotations |= argocd_rollout.PINNED_ANNOTATIONS
         if layer.handovers:
             annotations[labels.HANDOVER] = ",".join(sorted(layer.handovers))
         if layer.released:

@@ -19,7 +19,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import add_ons as argocd_add_ons
-from charts_py.resources.argocd import handover, install
+from charts_py.resources.argocd import handover, install, patches
 from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.applications import (
     application_set,
@@ -286,9 +286,9 @@ def _project_files(argocd: ArgoCd, layers: Sequence[RegionLayer], deployed: Depl
         destinations = {destination for destination, _ in needed.namespaces}
         grants = needed | deployed.grants(instance, project).within(destinations)
         layer = groups[0][0]
-        result |= _project_file(
-            _project_directory(layer), argocd, region_project(project, layer.name, argocd, grants)
-        )
+        generated = region_project(project, layer.name, argocd, grants)
+        patched = patches.patched_project(generated, [group[0] for group in groups])
+        result |= _project_file(_project_directory(layer), argocd, patched)
     return result
 
 

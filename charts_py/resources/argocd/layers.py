@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import layer_directory
+from charts_py.contract.settings.delivery import LayerSettings
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd.deployed import HUB, RELEASED, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
@@ -33,6 +34,7 @@ class RegionLayer:
     """Empty if the Application only prunes what it synced before."""
     previous_namespace: str = ""
     """The destination namespace that the Application had before it was emptied."""
+    settings: LayerSettings = field(default_factory=LayerSettings)
     has_only_hooks: bool = False
     released: Collection[ObjectId] = ()
     """The objects that have moved from this Application to another one."""
@@ -89,7 +91,8 @@ def region_layers(
         layers += [
             layer for layer in _deployed_layers(region, instance, earlier) if layer.name not in current
         ]
-    return layers
+    settings = environment.argocd.layers
+    return [replace(each, settings=settings[each.name]) if each.name in settings else each for each in layers]
 
 
 def with_handovers(layer: RegionLayer, deployed: Deployed, released: Collection[ObjectId]) -> RegionLayer:

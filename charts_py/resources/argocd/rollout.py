@@ -33,6 +33,13 @@ REGION_WAIT_SECONDS: Final = 300
 sync, and later regions still wait for it.
 """
 
+PINNED_ANNOTATIONS: Final = {"argocd.argoproj.io/manifest-generate-paths": "."}
+"""Lets Argo CD reuse the manifests of a pinned Application if a commit leaves its directory unchanged.
+
+A rollout must be rendered for each commit. An Application that follows a branch would treat a commit that
+arrives during a sync as already attempted, so a fix for a failed sync would never start.
+"""
+
 HEALTH_KEY: Final = "resource.customizations.health.argoproj.io_Application"
 HEALTH_SCRIPT: Final = f"""\
 -- An Application that is pinned to a commit is Healthy only when that commit is synced and healthy.
@@ -73,6 +80,10 @@ if sync.status ~= "Synced" then
     hs.status = "Degraded"
   end
   hs.message = operation.message or "OutOfSync"
+  if obj.operation == nil and hs.status ~= "Degraded" then
+    hs.message = "OutOfSync, and waiting for a manual sync or a sync window"
+    return waiting(operation.finishedAt or (obj.metadata or {{}}).creationTimestamp)
+  end
   return hs
 end
 hs.status = status.health.status

@@ -39,6 +39,8 @@ def patch_findings(
 
 
 def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:
+    if kind.partition(".")[0] in ("Application", "AppProject"):
+        return "the region has no such object. To patch a generated one, use argocd.layers."
     same_kind = sorted(
         {_patch_key(each, each.kind) for each in objects if each.kind == kind.partition(".")[0]}
     )

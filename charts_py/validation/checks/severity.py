@@ -13,6 +13,7 @@ from charts_py.validation.finding import Finding
 
 PATCH_AMBIGUOUS: Final = "patch-matches-several"
 DEPENDENCY_IGNORED: Final = "dependency-not-ordered"
+APPLICATION_UNREAD: Final = "argo-application-not-read"
 INVALID_SETTING: Final = "checks-rule-invalid"
 
 _PRACTICES: Final = """
@@ -60,7 +61,7 @@ _ADVICE: Final = frozenset(
 )
 """These are warnings for every object, including NovaCron's, and do not follow `checks.style`."""
 
-CONFIGURABLE: Final = STYLE | _HEURISTICS | _ADVICE
+CONFIGURABLE: Final = STYLE | _HEURISTICS | _ADVICE | {APPLICATION_UNREAD}
 """The rule IDs that `checks.rules` accepts."""
 
 

@@ -7,15 +7,28 @@ from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.data_holders import holds_data
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.resources.argocd.layers import RegionLayer
+from charts_py.validation.checks.severity import APPLICATION_UNREAD, assign_severity
 from charts_py.validation.finding import Finding
 
 HOOK_HOLDS_DATA: Final = "argo-hook-holds-data"
+NAMESPACE_NOT_DECLARED: Final = "argo-namespace-not-declared"
 DOCS: Final = {
-    HOOK_HOLDS_DATA: "No object that holds data is a hook, because Argo CD deletes hooks without asking.",
+    HOOK_HOLDS_DATA: "No object that holds data is a hook, or has the sync options Force and Replace.",
+    NAMESPACE_NOT_DECLARED: "A layer that declares its namespaces has no object in another namespace.",
+    APPLICATION_UNREAD: "Every Application of yours is in the cluster and namespace of Argo CD.",
 }
+
+_RECREATED: Final = (
+    "the object holds data, but Argo CD would delete it and create it again on every sync, without asking "
+    "for confirmation."
+)
+_ARGOCD_KINDS: Final = frozenset(["Application", "ApplicationSet", "AppProject"])
 
 
 def findings(region: Region, objects: Mapping[str, Sequence[Manifest]]) -> Iterator[Finding]:
@@ -24,18 +37,59 @@ def findings(region: Region, objects: Mapping[str, Sequence[Manifest]]) -> Itera
         return
     for manifests in objects.values():
         for manifest in manifests:
-            if argo.is_hook(manifest) and holds_data(manifest):
-                yield _hook_finding(region, manifest)
+            if argo.is_recreated(None, manifest) and holds_data(manifest):
+                message = f"{_RECREATED} {_remedy(manifest)}"
+                yield Finding(HOOK_HOLDS_DATA, region.path, ObjectId.of(manifest), "metadata", message)
 
 
-def _hook_finding(region: Region, manifest: Manifest) -> Finding:
+def _remedy(manifest: Manifest) -> str:
+    if not argo.is_hook(manifest):
+        return (
+            "Remove the sync options Force=true and Replace=true. If it already runs with them, remove them "
+            "from the live object too, because Argo CD also reads them there."
+        )
     identity = ObjectId.of(manifest)
     names = [name for name in (labels.HOOK, labels.HELM_HOOK) if argo.annotation_values(manifest, name)]
-    removal = ", ".join(f"{name}: null" for name in names)
-    patch = "{metadata: {annotations: {" + removal + "}}}"
-    message = (
-        "the object holds data and is a hook, so Argo CD would delete it and create it again on every sync, "
-        "without asking for confirmation. Remove the hook annotation. For an object of a Helm chart, add "
-        f"this entry to patches: {identity.kind}/{identity.name}: {patch}"
+    patch = "{metadata: {annotations: {" + ", ".join(f"{name}: null" for name in names) + "}}}"
+    return (
+        "Remove its hook annotation. For an object of a Helm chart, add this entry to patches: "
+        f"{identity.kind}/{identity.name}: {patch}"
     )
-    return Finding(HOOK_HOLDS_DATA, region.path, identity, "metadata.annotations", message)
+
+
+def placement_findings(layer: RegionLayer, argocd: ArgoCd) -> list[Finding]:
+    """Return the findings for the objects that a layer syncs to the wrong namespace or cluster."""
+    result = []
+    for identity in layer.objects:
+        if message := _undeclared_message(layer, identity):
+            result.append(Finding(NAMESPACE_NOT_DECLARED, layer.region.path, identity, "metadata", message))
+        if message := _unread_message(layer, identity, argocd):
+            result.append(Finding(APPLICATION_UNREAD, layer.region.path, identity, "metadata", message))
+    return assign_severity(result, layer.region.checks, layer.objects)
+
+
+def _undeclared_message(layer: RegionLayer, identity: ObjectId) -> str:
+    declared = layer.settings.namespaces
+    namespace = identity.name if (identity.group, identity.kind) == ("", "Namespace") else identity.namespace
+    if declared is None or not namespace or namespace in declared:
+        return ""
+    return (
+        f"{layer.name} has not declared the namespace {namespace}. Correct the namespace, or add it to "
+        f"argocd.layers.{layer.name}.namespaces."
+    )
+
+
+def _unread_message(layer: RegionLayer, identity: ObjectId, argocd: ArgoCd) -> str:
+    """Return why Argo CD would not read one of its own kinds, or "" if it does."""
+    if identity.group != "argoproj.io" or identity.kind not in _ARGOCD_KINDS:
+        return ""
+    otherwise = f"If an Argo CD does read it there, set checks.rules.{APPLICATION_UNREAD} to ignore."
+    if argocd.mode == "hub" and layer.destination.value != IN_CLUSTER:
+        return (
+            f"the object would be created in the cluster {layer.destination.value}, but Argo CD reads it "
+            "only in the hub. Render the chart with cdk8s.Helm, or move the object to a region with "
+            f"`cluster: {IN_CLUSTER}`, which is the hub. {otherwise}"
+        )
+    if identity.namespace != argocd.namespace:
+        return f"Argo CD reads this kind only in {argocd.namespace}. Move it to that namespace. {otherwise}"
+    return ""

@@ -16,7 +16,8 @@ local common = {
     },
     "annotations": {
       "argocd.argoproj.io/compare-options": "ServerSideDiff=true",
-      "novacron.io/prunes-removed": "true"
+      "novacron.io/prunes-removed": "true",
+      "argocd.argoproj.io/manifest-generate-paths": "."
     }
   },
   "spec": {

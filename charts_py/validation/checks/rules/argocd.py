@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from functools import cache
 from typing import Any, Final
 
-from charts_py.contract import names, selectors
+from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import ObjectId
@@ -247,26 +247,28 @@ def object_delivered_twice(view: ArgoView) -> Iterator[Problem]:
 def ignore_unmatched(view: ArgoView) -> Iterator[Problem]:
     """Every ignoreDifferences entry matches an object that the Application syncs.
 
-    An object of another Application of the same ApplicationSet also counts.
+    An object of another region's Application with the same entry also counts.
     """
-    unmatched: dict[tuple[ObjectId, str], list[Problem]] = {}
-    matched: set[tuple[ObjectId, str]] = set()
+    unmatched: dict[tuple[object, str], list[Problem]] = {}
+    matched: set[tuple[object, str]] = set()
     for application in view.applications:
         if any("chart" in source for _, source in application.sources()):
             continue  # A chart's objects are not among the manifests.
         synced = [item for _, item, _ in view.synced_objects(application)]
+        layer = [application.labels.get(name) for name in (labels.ENVIRONMENT, labels.PART, labels.CHART)]
+        siblings = tuple(layer) if any(layer) else application.owner
         for field, entry in entries(application.spec, "ignoreDifferences[]", application.field):
             if any(
                 entry_matches(entry, item) and text(entry, "namespace") in ("", item.namespace)
                 for item in synced
             ):
-                matched.add((application.owner, field))
+                matched.add((siblings, repr(entry)))
                 continue
             message = (
                 f"Application {application.name} does not sync {text(entry, 'kind')} "
                 f"{text(entry, 'name')}. Remove or correct the entry."
             )
-            unmatched.setdefault((application.owner, field), []).append((application.owner, field, message))
+            unmatched.setdefault((siblings, repr(entry)), []).append((application.owner, field, message))
     for location, problems in unmatched.items():
         if location not in matched:
             yield from problems
