@@ -14,7 +14,7 @@ from charts_py.contract.argocd.objects import annotation_values, is_skipped
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import ARGOCD, GENERATED, INSTALL
 from charts_py.inputs.documents import parse_objects
-from charts_py.resources.argocd import rollout
+from charts_py.resources.argocd import handover, rollout
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import API_VERSION, Destination, Grants
 from charts_py.validation.application_sets.generators import expand_application_set
@@ -22,8 +22,6 @@ from charts_py.validation.application_sets.templates import UnsupportedApplicati
 
 _HUB_DIRECTORIES: Final = ("applicationsets", rollout.DIRECTORY, INSTALL)
 _ROLLOUT_FILE: Final = re.compile(rf"{ARGOCD}/{rollout.DIRECTORY}/[^/]+/.+/{re.escape(rollout.FILE)}")
-_RELEASE_SET_SUFFIX: Final = "-released"
-"""Marks an ApplicationSet that only patches the Application of another owner."""
 _MIN_REGION_PATH_DEPTH: Final = 4
 """The minimum number of segments in the path of a file for a region's own Argo CD."""
 
@@ -84,9 +82,12 @@ def argocd_objects(path: str, content: bytes | None) -> Mapping[ObjectId, Manife
         return None
     objects = {identity: manifest for identity, manifest in written.items() if not is_skipped(manifest)}
     for owner, manifest in written.items():
-        if owner.kind == "ApplicationSet" and not owner.name.endswith(_RELEASE_SET_SUFFIX):
+        if owner.kind == "ApplicationSet":
+            unowned = handover.unowned_applications(manifest)
             with suppress(UnsupportedApplicationSetError):
                 for generated in expand_application_set(manifest):
+                    if text(generated, "metadata", "name") in unowned:
+                        continue
                     metadata = {**generated["metadata"], "namespace": owner.namespace}
                     application = {"apiVersion": API_VERSION, "kind": "Application", **generated}
                     application["metadata"] = metadata

@@ -4,8 +4,11 @@ import pytest
 import yaml
 
 from charts_py.contract import labels
+from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.data_holders import with_annotation
+from charts_py.resources.argocd.handover import unowned_applications
 from charts_py.resources.argocd.rollout import HEALTH_KEY, from_jsonnet
+from charts_py.validation.application_sets.generators import expand_application_set
 from tests.fakes.team_fleet import TeamFleet, claim, config_map, fleet_file
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import git
@@ -57,12 +60,19 @@ def test_previous_parent_keeps_the_application_of_the_first_region_until_that_is
     set_regions(fleet, "one", "two")
     for _ in range(3):
         fleet.commit()
-        assert fleet.read(CORE_SET)["spec"]["syncPolicy"] == {"applicationsSync": "create-update"}
+        parent, kept = expand_application_set(fleet.read(CORE_SET))
+        assert parent["metadata"]["finalizers"] == [RESOURCES_FINALIZER]
+        assert (kept["metadata"]["name"], kept["metadata"].get("finalizers")) == (
+            "novacron-lab-one-core",
+            None,
+        )
+        assert "syncPolicy" not in kept["spec"]
+        assert unowned_applications(fleet.read(CORE_SET)) == {"novacron-lab-one-core"}
         assert skipped_applications(fleet) == ["novacron-lab-one-app-shop"]
     assert fleet.read("argocd/install/argocd-cm.yaml") == installed
     fleet.commit("--forget-removed")
     novacron_output(fleet, "synth", "--check")
-    assert "syncPolicy" not in fleet.read(CORE_SET)["spec"]
+    assert expand_application_set(fleet.read(CORE_SET)) == [parent]
     assert skipped_applications(fleet) == []
 
 

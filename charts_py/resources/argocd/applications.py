@@ -138,8 +138,9 @@ def rollout_application_set(argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Ma
     name = names.rollout_application(environment, layer)
     body = _parent_spec(argocd, environment, layer, name, argocd_rollout.source(argocd, "{{.path}}"))
     body["template"]["metadata"]["annotations"] = _ROLLOUT_ANNOTATIONS
-    if any(ADOPTED in each.handovers for each in layers):
-        body |= handover.KEEP_APPLICATIONS
+    if adopted := [each.region.name for each in layers if ADOPTED in each.handovers]:
+        applications = [names.region_application(environment, region, layer) for region in adopted]
+        body = handover.keeping_applications(body, applications)
     return _application_set(argocd, environment, layer, body)
 
 

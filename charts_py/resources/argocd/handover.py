@@ -6,10 +6,11 @@ forward until `novacron synth --forget-removed`, because Git does not show when 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Any, Final
 
 from charts_py.contract import labels
+from charts_py.contract.accessors import mappings, text, texts
 from charts_py.contract.data_holders import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
@@ -22,9 +23,9 @@ ADOPTION_ANNOTATIONS: Final = {
 removes the owner reference, with which Argo CD would never prune that Application.
 """
 
-KEEP_APPLICATIONS: Final = {"syncPolicy": {"applicationsSync": "create-update"}}
-"""Keeps an ApplicationSet from deleting the Applications that its rollout is about to adopt."""
-
+_METADATA: Final = [
+    f"/metadata/{field}" for field in ("annotations", "finalizers", "labels", "ownerReferences")
+]
 _CONTENT: Final = '.[keys[] | select(. != "apiVersion" and . != "kind" and . != "metadata")]'
 
 
@@ -35,6 +36,38 @@ def skipped_copy(manifest: Manifest) -> Manifest:
     if it synced first. The copy is complete, because Argo CD sends it to the API server in a dry run.
     """
     return with_annotation(manifest, labels.HOOK, "Skip")
+
+
+def keeping_applications(spec: dict[str, Any], names: Sequence[str]) -> dict[str, Any]:
+    """Return the spec of a rollout's ApplicationSet that neither deletes nor updates these Applications.
+
+    It has created them earlier, and the rollout is about to adopt them. Their template is used only if one is
+    missing, and never syncs. The policy `create-update` is no alternative: a controller can forbid it, and
+    deleting the ApplicationSet would then leave the rollout behind.
+    """
+    (generator,), template = spec["generators"], spec["template"]
+    source = {
+        "repoURL": template["spec"]["source"]["repoURL"],
+        "path": generator["list"]["elements"][0]["path"],
+    }
+    placeholder = {field: template["spec"][field] for field in ("project", "destination")}
+    return {
+        "generators": [
+            {"list": {**generator["list"], "template": template}},
+            {"list": {"elements": [{"application": name} for name in names]}},
+        ],
+        "template": {"metadata": {"name": "{{.application}}"}, "spec": {**placeholder, "source": source}},
+        "ignoreApplicationDifferences": [
+            {"name": name, "jsonPointers": [*_METADATA, "/spec"]} for name in names
+        ],
+        "syncPolicy": {"preserveResourcesOnDeletion": True},
+    }
+
+
+def unowned_applications(application_set: Manifest) -> set[str]:
+    """Return the names of the Applications that an ApplicationSet lists although a rollout owns them."""
+    rules = mappings(application_set, "spec", "ignoreApplicationDifferences")
+    return {text(rule, "name") for rule in rules if set(_METADATA) <= set(texts(rule, "jsonPointers"))}
 
 
 def ignore_rules(objects: Collection[ObjectId]) -> list[dict[str, Any]]:
@@ -69,7 +102,8 @@ def release_set(argocd: ArgoCd, application: Manifest) -> Manifest:
         },
         "ignoreApplicationDifferences": [
             {
-                "jsonPointers": ["/metadata"],
+                "name": name,
+                "jsonPointers": _METADATA,
                 "jqPathExpressions": ['.spec | .[keys[] | select(. != "ignoreDifferences")]'],
             }
         ],
