@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import annotation_values, is_skipped
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import ARGOCD, GENERATED, INSTALL
@@ -116,4 +117,5 @@ def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool
         prunes_removed=labels.PRUNES_REMOVED in mapping(manifest, "metadata", "annotations"),
         rollout_wave=int(wave) if in_rollout and wave.isdecimal() else None,
         handovers=frozenset(annotation_values(manifest, labels.HANDOVER)),
+        definition=ArgoApplication(manifest=dict(manifest)),
     )

@@ -70,6 +70,16 @@ class EffectPredictor:
 
 def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
     """Return the effect on the object in its cluster, and a description of the details."""
+    effect, detail = _effect_of_sync(review)
+    note = review.sync_note
+    if note is None or effect in (Effect.LEFT, Effect.NOT_APPLIED):
+        return effect, detail
+    if note.skips:
+        return Effect.NOT_APPLIED, note.clause
+    return effect, "; ".join(filter(None, (detail, note.clause)))
+
+
+def _effect_of_sync(review: ObjectReview) -> tuple[Effect, str]:
     if review.applied_manually:
         return _manual_effect(review)
     if reason := _reason_to_skip(review):

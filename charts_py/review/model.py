@@ -121,6 +121,14 @@ def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
     return dict(walk_mappings({key: value for key, value in manifest.items() if key != "metadata"}))
 
 
+class SyncNote(NamedTuple):
+    """How the settings of an object's Application hold its change back."""
+
+    clause: str
+    skips: bool = False
+    """Whether no sync applies the change."""
+
+
 class ContentKey(NamedTuple):
     """Everything about an `ObjectReview` that a cached effect or risk may depend on."""
 
@@ -135,6 +143,7 @@ class ContentKey(NamedTuple):
     layers: tuple[str, str] | None
     new_application: str
     removal: Removal | None
+    sync_note: SyncNote | None
     move: tuple[str, ...] | None
 
 
@@ -180,6 +189,7 @@ class ObjectReview:
     """The layer or chart whose Application takes over the object, if the old one cannot prune it."""
     removal: Removal | None = None
     """The outcome of a removal, if the sync policy of the user's own Application decides it."""
+    sync_note: SyncNote | None = None
     known_risks: tuple[Risk, ...] = ()
     """The risks that follow from other files of the repository, which the rules cannot see."""
 
@@ -202,6 +212,7 @@ class ObjectReview:
             layers=self.layers,
             new_application=self.new_application,
             removal=self.removal,
+            sync_note=self.sync_note,
             move=move if self.moves else None,
         )
 

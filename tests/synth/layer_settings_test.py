@@ -165,3 +165,31 @@ def test_aggregated_cluster_role_leaves_its_rules_to_kubernetes(fleet):
     fleet.set_directory("", {**cluster_role("web"), "aggregationRule": aggregation, "rules": []})
     novacron_output(fleet, "synth")
     assert "rules" not in fleet.read(next(fleet.root.glob("generated/lab/one/core/own/ClusterRole*")))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("rule", "policy", "effect", "detail"),
+    [
+        (None, {}, "patched in place", ""),
+        (None, {"automated": {"enabled": False}}, "patched in place", "waits for argocd app sync --prune"),
+        ({"jsonPointers": ["/data"]}, {}, "patched in place", "only a sync for another change"),
+        ({"jsonPointers": ["/data/val"]}, {}, "patched in place", ""),
+        ({"jqPathExpressions": [".data"]}, {}, "patched in place", "may skip this change"),
+        (
+            {"jsonPointers": ["/data"]},
+            {"syncOptions": ["RespectIgnoreDifferences=true"]},
+            "not applied",
+            "ignores",
+        ),
+    ],
+)
+def test_diff_follows_the_patch_of_the_application(fleet, rule, policy, effect, detail):
+    spec = {"ignoreDifferences": [{"kind": "ConfigMap", **rule}] if rule else [], "syncPolicy": policy}
+    set_layers(fleet, {"core": {"application": {"spec": spec}}}, regions=["one"])
+    fleet.commit()
+    fleet.set_directory("", config_map("default", value="2"))
+    fleet.commit()
+    ((predicted, description),) = fleet.effects().values()
+    assert (predicted, bool(description)) == (effect, bool(detail))
+    assert detail in description

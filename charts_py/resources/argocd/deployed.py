@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Final
 
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import application_directories
 from charts_py.resources.argocd.projects import Destination, Grants
@@ -44,6 +45,7 @@ class DeployedApplication:
     """Its sync wave, if a rollout creates it."""
     handovers: frozenset[str] = frozenset()
     """The handovers that its rollout may not have completed: `ADOPTED` and `RELEASED`."""
+    definition: ArgoApplication | None = field(default=None, compare=False)
 
     @property
     def cluster(self) -> tuple[str, Destination]:

@@ -35,6 +35,7 @@ from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.output.file_names import identity_of_file
 from charts_py.output.write_plan import INDEX_NAME, is_generated
 from charts_py.review.fleet.known_risks import KnownRisks
+from charts_py.review.fleet.sync_notes import sync_note
 from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Risk, Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.region_objects import RegionObjects
@@ -127,6 +128,9 @@ def _object_reviews(
             region_objects=region_objects(_cluster(path)),
             exists_in_other_region=partial(_exists_in_other_region, lookup, path, edited),
         )
+        deployed = destinations.after.deployed.application_of(path)
+        if deployed and deployed.definition and (note := sync_note(review, deployed.definition)):
+            review = replace(review, sync_note=note)
         risks = known_risks.of(review, path)
         if after is not None and object_key in unguarded:
             risks += (_COPY_DROPPED,)
