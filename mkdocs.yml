@@ -47,6 +47,7 @@ nav:
           - guides/pull-request-diffs.md
       - Deploy:
           - guides/argocd.md
+          - guides/migrate-applications.md
           - guides/team-applications.md
           - guides/remove-objects.md
           - guides/manage-regions.md

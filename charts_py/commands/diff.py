@@ -113,7 +113,11 @@ def _run(arguments: argparse.Namespace) -> int:
         from charts_py.commands.fleet_diff import build_report
 
         report = build_report(
-            arguments.root, arguments.base, synth_check=arguments.synth_check, fetch=arguments.fetch
+            arguments.root,
+            arguments.base,
+            synth_check=arguments.synth_check,
+            fetch=arguments.fetch,
+            full=arguments.full or arguments.json or arguments.html,
         )
     from charts_py.contract.risks import Severity
     from charts_py.review.report import formats

@@ -6,7 +6,7 @@ import datetime
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
@@ -15,6 +15,9 @@ from charts_py.generated_files.git_tree import GitComparison, working_tree
 from charts_py.inputs.git import file_at, read_file, resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk
 from charts_py.synth.streams import print_diagnostic
+
+if TYPE_CHECKING:
+    from charts_py.renderers.cache import Cache
 
 _CHECK_FAILED: Final = Risk(
     RiskRule.MANIFESTS_OUTDATED,
@@ -29,41 +32,57 @@ _APP_NOT_RUN: Final = NotEvaluated(
 )
 
 
-def build_report(root: Path, base_ref: str | None, *, synth_check: str | None, fetch: bool = False) -> Report:
+def build_report(
+    root: Path, base_ref: str | None, *, synth_check: str | None, fetch: bool, full: bool
+) -> Report:
     base = resolve_base(root, base_ref)
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_waivers import apply_waivers
-    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+    from charts_py.generated_files.destination_files import (
+        hand_written_files,
+        read_destinations,
+        with_moved_files,
+    )
     from charts_py.review.fleet.files import other_files, review_files
+    from charts_py.review.fleet.takeovers import live_keys
     from charts_py.review.fleet.unchanged_images import unchanged_image_notes
     from charts_py.review.fleet.unread_files import unread_files
+    from charts_py.review.review import sort_verdicts
 
     files = comparison.files()
+    hand_written = hand_written_files(root, files)
+    files = [file for file in files if file.path not in hand_written]
     destinations = read_destinations(
         root,
         files,
         lambda name: file_at(root, base, f"fleet/{name}"),
         lambda name: read_file(root / "fleet" / name),
     )
+    takeovers, others = {}, Report()
+    if hand_written:
+        from charts_py.rendered.hand_written import HandWritten
+
+        applications = HandWritten(root, hand_written, _cache(fetch=fetch))
+        added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
+        takeovers = applications.takeovers(base, added)
+        others = applications.report(base, takeovers, full=full)
     tree = working_tree(root)
-    verdicts = review_files(with_moved_files(root, files, destinations), tree, destinations)
+    verdicts = review_files(with_moved_files(root, files, destinations), tree, destinations, takeovers)
     sources = Sources(root, base, comparison.paths)
     verdicts = sources.with_causes(verdicts)
-    not_evaluated = list(unread_files(files, destinations))
-    notes = list(unchanged_image_notes(verdicts, tree))
+    not_evaluated = [*unread_files(files, destinations), *others.not_evaluated]
+    notes = [*unchanged_image_notes(verdicts, tree), *others.notes]
     if any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
-        from charts_py.renderers.cache import Cache
         from charts_py.review.fleet.add_on_charts import review_charts
 
-        cache = Cache(fetch=fetch, progress=print_diagnostic)
-        charts = review_charts(files, verdicts, root, cache, sources.fleet_file)
+        charts = review_charts(files, verdicts, root, _cache(fetch=fetch), sources.fleet_file)
         verdicts += charts.verdicts
         not_evaluated += charts.not_evaluated
         notes += charts.notes
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    risks = []
+    risks = list(others.risks)
     if synth_check == "failure":
         risks.append(_CHECK_FAILED)
     elif synth_check is None and comparison.paths and os.path.lexists(root / APP):
@@ -72,13 +91,20 @@ def build_report(root: Path, base_ref: str | None, *, synth_check: str | None, f
         risks += _outdated_risks(root, comparison.paths, regenerated=bool(files))
     today = datetime.datetime.now(tz=datetime.UTC).date()
     return Report(
-        verdicts=apply_waivers(verdicts, waivers, today),
-        other_files=other_files(files, verdicts),
+        verdicts=sort_verdicts([*apply_waivers(verdicts, waivers, today), *others.verdicts]),
+        other_files=[*other_files(files, verdicts), *others.other_files],
         not_evaluated=not_evaluated,
         risks=risks,
         base=base,
         notes=notes,
     )
+
+
+def _cache(*, fetch: bool) -> Cache:
+    # Imported here, because most changes render nothing.
+    from charts_py.renderers.cache import Cache
+
+    return Cache(fetch=fetch, progress=print_diagnostic)
 
 
 def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:

@@ -19,6 +19,9 @@ from charts_py.generated_files.destinations import (
     root_directory,
 )
 from charts_py.generated_files.git_tree import ChangedFile, objects_below
+from charts_py.inputs.documents import is_manifest_file
+from charts_py.inputs.git import read_file
+from charts_py.output.write_plan import is_generated
 
 _PROJECT_FILE: Final = "/AppProject."
 
@@ -116,3 +119,19 @@ def _parse_fleet(text: bytes | None, name: str) -> Mapping[str, Any]:
     """Parse a fleet file without validating it. Return an empty mapping if it is missing or unreadable."""
     root = read_yaml(text, name).root if text is not None else None
     return root.value if root is not None and isinstance(root.value, dict) else {}
+
+
+def hand_written_files(root: Path, changed: Iterable[ChangedFile] = ()) -> set[str]:
+    """Return the files in `argocd/` that NovaCron did not generate, unless none of them has an object."""
+    files = {
+        file.relative_to(root).as_posix(): read_file(file) or b""
+        for file in (root / ARGOCD).rglob("*")
+        if file.is_file()
+    }
+    for file in changed:
+        if file.path.startswith(f"{ARGOCD}/") and file.old is not None:
+            files[file.path] = file.old + (file.new or b"")
+    others = {path for path, content in files.items() if not is_generated(content)}
+    return (
+        others if any(is_manifest_file(path) and b"apiVersion" in files[path] for path in others) else set()
+    )

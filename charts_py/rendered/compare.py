@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
@@ -43,9 +43,17 @@ class _Pair(NamedTuple):
 
 
 def compare_directory(
-    working_tree: Snapshot, base: str, named_clusters: Mapping[str, str], *, cache: Cache, full: bool
+    working_tree: Snapshot,
+    base: str,
+    named_clusters: Mapping[str, str],
+    *,
+    cache: Cache,
+    full: bool,
+    omitted: Collection[tuple[str, ObjectId]] = (),
 ) -> Report:
     """Return the report for the changes since the commit `base`. With `full`, no note is shortened.
+
+    `omitted` are the clusters and identities of objects that the caller reports itself.
 
     Raises:
         UserError: The directory has no manifests, or the change makes a file invalid.
@@ -60,7 +68,11 @@ def compare_directory(
         _check_input(placement, selection)
         not_evaluated = {*selection.not_evaluated, *unevaluated_files(placement, changed_paths)}
         comparison = _Comparison(placement, selection)
-        pairs = list(comparison.changed_pairs())
+        pairs = [
+            pair
+            for pair in comparison.changed_pairs()
+            if (pair.latest.cluster, pair.latest.identity) not in omitted
+        ]
         verdicts = comparison.verdicts(pairs)
         changed_objects = [pair.latest for pair in pairs]
         report_notes = list(notes.change_notes(placement, selection, changed_objects, full=full))

@@ -11,6 +11,7 @@ from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.resources.argocd.projects import Grants
+from charts_py.review.change import Change
 from charts_py.review.model import (
     APPLICATION,
     CONTROLLER_RESTART,
@@ -71,12 +72,23 @@ class EffectPredictor:
 def predict_effect(review: ObjectReview) -> tuple[Effect, str]:
     """Return the effect on the object in its cluster, and a description of the details."""
     effect, detail = _effect_of_sync(review)
+    if review.taken_over_from:
+        if effect is Effect.PATCHED and all(map(_only_instructs_argocd, review.changes)):
+            effect, detail = Effect.TAKEN_OVER, "only Argo CD's annotations change" if review.changes else ""
+        detail = "; ".join(filter(None, (f"it comes from the Application {review.taken_over_from}", detail)))
     note = review.sync_note
     if note is None or effect in (Effect.LEFT, Effect.NOT_APPLIED):
         return effect, detail
     if note.skips:
         return Effect.NOT_APPLIED, note.clause
     return effect, "; ".join(filter(None, (detail, note.clause)))
+
+
+def _only_instructs_argocd(change: Change) -> bool:
+    if change.steps[:2] != ("metadata", "annotations"):
+        return False
+    keys = change.steps[2:3] or (*(change.old or ()), *(change.new or ()))
+    return all(str(key).startswith("argocd.argoproj.io/") for key in keys)
 
 
 def _effect_of_sync(review: ObjectReview) -> tuple[Effect, str]:

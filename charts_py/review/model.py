@@ -50,6 +50,7 @@ class Effect(StrEnum):
     RESTARTED = "rolling restart"
     PATCHED = "patched in place"
     CREATED = "created"
+    TAKEN_OVER = "taken over, unchanged"
     NOT_APPLIED = "not applied"
 
 
@@ -78,12 +79,10 @@ class Risk:
 
 @dataclass(frozen=True)
 class Removal:
-    """What an Application that NovaCron did not generate does with an object that it no longer syncs."""
+    """What happens to a removed object, if its Namespace or a hand-written Application decides it."""
 
     effect: Effect
     detail: str = ""
-    max_severity: Severity | None = Severity.DANGER
-    """The limit for the severity of the object's risks, if there is one."""
 
 
 CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
@@ -142,6 +141,7 @@ class ContentKey(NamedTuple):
     built_in: bool
     layers: tuple[str, str] | None
     new_application: str
+    taken_over_from: str
     removal: Removal | None
     sync_note: SyncNote | None
     move: tuple[str, ...] | None
@@ -187,6 +187,8 @@ class ObjectReview:
     """The old and the new layer, if the object moves to another Application and the old one may prune it."""
     new_application: str = ""
     """The layer or chart whose Application takes over the object, if the old one cannot prune it."""
+    taken_over_from: str = ""
+    """The hand-written Application that rendered `old`, if the change adds the object to a fleet."""
     removal: Removal | None = None
     """The outcome of a removal, if the sync policy of the user's own Application decides it."""
     sync_note: SyncNote | None = None
@@ -211,6 +213,7 @@ class ObjectReview:
             built_in=self.built_in,
             layers=self.layers,
             new_application=self.new_application,
+            taken_over_from=self.taken_over_from,
             removal=self.removal,
             sync_note=self.sync_note,
             move=move if self.moves else None,

@@ -163,9 +163,4 @@ class RiskFinder:
             risks += self._images.risks(review)
         if self._in_fleet and risks:
             risks = [replace(risk, fix=risk.fix + risk.fleet_advice) for risk in risks]
-        limit = review.removal.max_severity if review.removal is not None else None
-        if limit is not None:
-            risks = [
-                replace(risk, reduced_severity=limit) if risk.severity > limit else risk for risk in risks
-            ]
         return tuple(sorted(dict.fromkeys(risks), key=lambda risk: -risk.severity))

@@ -26,6 +26,7 @@ from tests.e2e.helm_scenario import run_helm
 from tests.e2e.history.bad_days import CASES, run_bad_days
 from tests.e2e.history.scenario import DEFAULT_SEEDS, run_history
 from tests.e2e.history.upgrade_scenario import run_upgrade
+from tests.e2e.migration_scenario import run_migration
 from tests.e2e.operator_scenario import run_operator
 from tests.e2e.region_rename_scenario import run_region_rename
 from tests.e2e.region_scenario import Suite, run_host_mode, run_regions, run_review
@@ -54,13 +55,14 @@ SCENARIOS: Final = {
     "app": (run_app,),
     "history": (run_history,),
     "upgrade": (run_upgrade,),
+    "migration": (run_migration,),
     "bad-days": (run_bad_days,),
     "review": (run_updates, run_review, run_region_rename),
 }
 """Scenarios by `--only` value."""
 ON_REQUEST: Final = ("bad-days", "review")
 """The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
-WITH_OWN_FLEETS: Final = ("history", "upgrade", "bad-days")
+WITH_OWN_FLEETS: Final = ("history", "upgrade", "migration", "bad-days")
 """The scenarios that do not use this repository's fleet."""
 
 

@@ -133,3 +133,12 @@ def test_fleet_with_an_app_passes_only_after_a_successful_check(fleet):
 def test_fleet_edit_without_synth_fails_the_gate(fleet):
     fleet.write({"fleet/manifests/lab/payments/objects.yaml": [LEDGER, manifest("ConfigMap", "new")]})
     assert risks(fleet.report(code=1)) == {"danger manifests-outdated"}
+
+
+def test_synth_warns_about_a_kind_that_argo_cd_ignores(fleet):
+    slice_ = manifest(
+        "EndpointSlice.discovery.k8s.io", "db", "{addressType: IPv4, endpoints: []}", "payments"
+    )
+    warnings = fleet.set_objects(payments=[LEDGER, slice_])
+    assert warnings.count("standard installation ignores the kind EndpointSlice") == 1
+    assert risks(fleet.report(code=0)) == {"warning kind-ignored EndpointSlice"}

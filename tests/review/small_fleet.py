@@ -50,7 +50,7 @@ class SmallFleet(Repository):
         self.write({f"fleet/manifests/lab/{team}/objects.yaml": objects for team, objects in teams.items()})
         result = novacron(self, "synth")
         assert result.returncode == 0, result.stdout + result.stderr
-        return result.stderr
+        return result.stdout
 
     def commit(self):
         git(self.root, "add", ".")

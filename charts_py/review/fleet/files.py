@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from typing import Final, NamedTuple
@@ -33,9 +33,10 @@ from charts_py.generated_files.destinations import (
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file, parse_objects
 from charts_py.output.file_names import identity_of_file
-from charts_py.output.write_plan import INDEX_NAME, is_generated
+from charts_py.output.write_plan import INDEX_NAME
 from charts_py.review.fleet.known_risks import KnownRisks
 from charts_py.review.fleet.sync_notes import sync_note
+from charts_py.review.fleet.takeovers import LiveKey, Takeover
 from charts_py.review.model import ManifestLookup, ObjectReview, OtherFile, Risk, Verdict
 from charts_py.review.redact import redacted
 from charts_py.review.region_objects import RegionObjects
@@ -55,7 +56,10 @@ _COPY_DROPPED: Final = Risk(
 
 
 def review_files(
-    files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations | None = None
+    files: Iterable[ChangedFile],
+    lookup: ManifestLookup,
+    destinations: Destinations | None = None,
+    takeovers: Mapping[LiveKey, Takeover] | None = None,
 ) -> list[Verdict]:
     """Return a verdict for each changed object, the most severe first.
 
@@ -63,11 +67,14 @@ def review_files(
         files: Every changed file, and every file of each layer that moves to another cluster.
         lookup: The other objects of the regions.
         destinations: The cluster of each layer before and after the change.
+        takeovers: The added objects that a hand-written Application delivers.
 
     Raises:
         UserError: A manifest file contains something other than manifests.
     """
-    return judge_objects(_object_reviews(files, lookup, destinations or Destinations()), lookup)
+    return judge_objects(
+        _object_reviews(files, lookup, destinations or Destinations(), takeovers or {}), lookup
+    )
 
 
 def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> list[OtherFile]:
@@ -92,15 +99,17 @@ class _ObjectInFile(NamedTuple):
 
     path: str
     manifest: Manifest
-    is_generated: bool = True
 
 
 _ObjectKey = tuple[TargetCluster | str, ObjectId]
-"""An object in its cluster. In place of a cluster, the hub has `ARGOCD`, and a hand-written file its path."""
+"""An object in its cluster. In place of a cluster, the hub has `ARGOCD`."""
 
 
 def _object_reviews(
-    files: Iterable[ChangedFile], lookup: ManifestLookup, destinations: Destinations
+    files: Iterable[ChangedFile],
+    lookup: ManifestLookup,
+    destinations: Destinations,
+    takeovers: Mapping[LiveKey, Takeover],
 ) -> Iterator[tuple[ObjectReview, str, str]]:
     """Yield each changed object with its file and its `VersionPair.fingerprint`."""
     files = list(files)
@@ -119,19 +128,25 @@ def _object_reviews(
     )
     for object_key in dict.fromkeys((*new, *old)):
         before, after = old.get(object_key), new.get(object_key)
-        pair = pairs.compare(before.manifest if before else None, after.manifest if after else None)
+        target, identity = object_key
+        takeover = None
+        if before is None and isinstance(target, TargetCluster):
+            takeover = takeovers.get((target.cluster, identity))
+        previous = before.manifest if before else takeover.manifest if takeover else None
+        pair = pairs.compare(previous, after.manifest if after else None)
         path = (new if after else old)[object_key].path
         review = _locate(object_key, before, after, destinations, old_layers, moved_copies)(
             old=pair.old,
             new=pair.new,
             changes=pair.changes,
+            taken_over_from=takeover.application if takeover and previous else "",
             region_objects=region_objects(_cluster(path)),
             exists_in_other_region=partial(_exists_in_other_region, lookup, path, edited),
         )
         deployed = destinations.after.deployed.application_of(path)
         if deployed and deployed.definition and (note := sync_note(review, deployed.definition)):
             review = replace(review, sync_note=note)
-        risks = known_risks.of(review, path)
+        risks = known_risks.of(review, path) + (takeover.risks if takeover else ())
         if after is not None and object_key in unguarded:
             risks += (_COPY_DROPPED,)
         if risks:
@@ -139,6 +154,7 @@ def _object_reviews(
         if (
             not review.updated
             or review.known_risks
+            or review.taken_over_from
             or review.changes
             or review.layers
             or review.new_application
@@ -157,7 +173,6 @@ def _index_objects(
             continue
         in_argocd = file.path.startswith(f"{ARGOCD}/")
         parse = partial(argocd_objects, file.path) if in_argocd else parse_objects
-        is_ours = not in_argocd or is_generated(file.old or file.new)
         after = parse(file.new)
         if after is None:
             raise UserError(
@@ -167,7 +182,7 @@ def _index_objects(
         before = parse(file.old) or {}  # an unreadable file never reached a cluster
         directory = containing_layer_directory(file.path) or layer_of_regional_argocd(file.path)
         # A generated Application keeps its identity if it moves from an ApplicationSet to a rollout.
-        hub = ARGOCD if in_argocd and is_ours else file.path
+        hub = ARGOCD if in_argocd else file.path
         old_target = destinations.old(directory) if directory else hub
         new_target = destinations.new(directory) if directory else hub
         if layer_of_regional_argocd(file.path):
@@ -175,9 +190,7 @@ def _index_objects(
         for index, manifests, target in ((old, before, old_target), (new, after, new_target)):
             if target is not None:
                 for identity, manifest in manifests.items():
-                    index[target, identity] = _ObjectInFile(
-                        file.path, _without_application_name(manifest), is_ours
-                    )
+                    index[target, identity] = _ObjectInFile(file.path, _without_application_name(manifest))
     return old, new
 
 
@@ -264,10 +277,9 @@ def _locate(
         unprunable=new is None
         and synced_directory is not None
         and (argo.is_untracked(entry.manifest) or not destinations.after.can_prune(entry.path, identity)),
-        built_in=(directory is None and entry.is_generated)
+        built_in=directory is None
         or (
-            directory is not None
-            and _layer(directory) in names.PARTS
+            _layer(directory) in names.PARTS
             and not is_user_manifest(entry.path)
             and chart_directory(entry.path) is None
         ),

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.argocd.exclusions import exclusion
+from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.repository import ARGOCD, containing_layer_directory
 from charts_py.generated_files.argocd_files import parse_deployed
 from charts_py.generated_files.destination_files import read_destination_files
 from charts_py.generated_files.destinations import Destinations, Revision, is_destination_file
 from charts_py.generated_files.git_tree import ChangedFile, working_tree
 from charts_py.inputs.git import read_file
+from charts_py.output.file_names import identity_of_file
 from charts_py.output.write_plan import WritePlan
+from charts_py.review.fleet.takeovers import LiveKey, live_keys
 
 _REVIEWED_KINDS: Final = (
     "BackupStorageLocation",
@@ -32,7 +36,7 @@ a large fleet would take longer than generating them.
 
 
 def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
-    """Return a line for each update that a cluster will reject, and for endangered data.
+    """Return a line for each update that a cluster will reject, for ignored kinds and for endangered data.
 
     Data is endangered if it would be lost or become inaccessible.
     """
@@ -47,14 +51,30 @@ def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
         )
         if path.rpartition("/")[2].startswith(_REVIEWED_KINDS)
     ]
+    ignored = list(_ignored_kind_warnings(plans, destinations))
     if all(file.old is None for file in files):
-        return []  # New objects never get a warning here.
+        return ignored  # New objects get no other warning here.
     # Imported here, because most runs change none of these kinds.
     from charts_py.review.fleet.files import review_files
     from charts_py.review.report import formats
 
     verdicts = review_files(files, working_tree(root), destinations)
-    return formats.warning_lines([verdict for verdict in verdicts if verdict.old is not None])
+    return ignored + formats.warning_lines([verdict for verdict in verdicts if verdict.old is not None])
+
+
+def planned_objects(root: Path, plans: Sequence[WritePlan]) -> set[LiveKey]:
+    """Return the objects that the generated Applications deliver after the plans are applied."""
+    paths = (f"{plan.output_dir}/{path}" for plan in plans for path in plan.desired)
+    return live_keys(paths, _destinations(root, plans).after.deployed)
+
+
+def _ignored_kind_warnings(plans: Sequence[WritePlan], destinations: Destinations) -> Iterator[str]:
+    """Yield a line for each added or changed object of a kind that Argo CD does not apply."""
+    written = (f"{plan.output_dir}/{path}" for plan in plans for path in (*plan.create, *plan.update))
+    synced = filter(destinations.after.deployed.directory_of, written)
+    for identity in sorted(set(filter(None, map(identity_of_file, synced)))):
+        if excluded := exclusion(identity):
+            yield escape_line(f"{identity}: {'; '.join(excluded)}")
 
 
 def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:

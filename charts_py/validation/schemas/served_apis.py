@@ -1,12 +1,14 @@
-"""List the APIs that a region's cluster serves, according to its Kubernetes version and its add-ons."""
+"""List the APIs that a region's cluster serves, according to its version, its add-ons and `existing`."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
+from itertools import chain
 from typing import Final
 
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.validation.schemas import bundled
@@ -30,7 +32,7 @@ def served_apis(region: Region) -> list[str]:
             match = _API_PATH.fullmatch(path)
             if match is not None:
                 apis.add(match[1])
-    return sorted({*apis, *kind_apis(region.kubernetes, projects)})
+    return sorted({*apis, *_existing_apis(region), *kind_apis(region.kubernetes, projects)})
 
 
 def kind_apis(kubernetes: str, projects: Iterable[str] = ()) -> list[str]:
@@ -43,6 +45,18 @@ def kind_apis(kubernetes: str, projects: Iterable[str] = ()) -> list[str]:
         api_version, kind = entry.split()
         apis |= {api_version, f"{api_version}/{kind}"}
     return sorted(apis)
+
+
+def _existing_apis(region: Region) -> Iterator[str]:
+    """Yield the APIs of the CRDs under `existing`. Only a bundled schema says which versions they serve."""
+    identities = filter(None, map(ObjectId.read, region.existing))
+    crds = {identity.name for identity in identities if identity.kind == "CustomResourceDefinition"}
+    for entry in chain(*_kinds_by_project().values()) if crds else ():
+        api_version, kind = entry.split()
+        group, singular = api_version.partition("/")[0], kind.lower()
+        plurals = (singular, f"{singular}s", f"{singular}es", f"{singular.removesuffix('y')}ies")
+        if any(f"{plural}.{group}" in crds for plural in plurals):
+            yield from (api_version, f"{api_version}/{kind}")
 
 
 @cache

@@ -1,0 +1,2 @@
+# The name of an existing Secret. Without it, the chart generates a password.
+secret: ""
