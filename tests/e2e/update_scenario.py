@@ -74,17 +74,25 @@ def _check_outcomes(cluster: ControlPlane, collections: Mapping[str, str], repor
     authority = "-----BEGIN" + cluster.certificate.read_text().rpartition("-----BEGIN")[2]
     cases, wrong = updates(authority), []
     for update in cases:
-        url = f"{collections[update.old['kind']]}/{update.old['metadata']['name']}"
-        if error := _apply(cluster, url, update.old, update):
-            wrong.append(f"{update.description}: the old object is invalid: {error}")
-            continue
-        _settle(cluster, url, update.old)
-        error = _apply(cluster, url, update.new, update)
-        if bool(error) != update.is_refused:
-            wrong.append(f"{update.description}: {error or 'accepted'}")
+        try:
+            _check_outcome(cluster, collections, update)
+        except CheckError as error:
+            wrong.append(f"{update.description}: {error}")
     if wrong:
         raise CheckError("\n".join([f"{len(wrong)} of {len(cases)} updates had another outcome", *wrong]))
     report.log(f"{sum(update.is_refused for update in cases)} of {len(cases)} updates were refused")
+
+
+def _check_outcome(cluster: ControlPlane, collections: Mapping[str, str], update: Update) -> None:
+    if update.old["kind"] not in collections:
+        raise CheckError("the API server does not serve this kind")
+    url = f"{collections[update.old['kind']]}/{update.old['metadata']['name']}"
+    if reason := _apply(cluster, url, update.old, update):
+        raise CheckError(f"the old object is invalid: {reason}")
+    _settle(cluster, url, update.old)
+    reason = _apply(cluster, url, update.new, update)
+    if bool(reason) != update.is_refused:
+        raise CheckError(reason or "accepted")
 
 
 def _settle(cluster: ControlPlane, url: str, manifest: Manifest) -> None:
@@ -119,6 +127,6 @@ def _apply(cluster: ControlPlane, url: str, manifest: Manifest, update: Update) 
     except urllib.error.HTTPError as error:
         message = json.load(error)["message"][:300]
         if error.code != HTTPStatus.UNPROCESSABLE_ENTITY:
-            raise CheckError(f"{update.description}: status {error.code}: {message}") from error
+            raise CheckError(f"status {error.code}: {message}") from error
         return str(message)
     return ""
