@@ -10,7 +10,6 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from charts_py.contract.argocd.objects import option_values
 from charts_py.contract.settings.checks import Level
 from charts_py.rendered.placement import PlacedObject
 from charts_py.validation.checks import registry
@@ -54,16 +53,8 @@ def level_of(finding: Finding, placed: PlacedObject, source_files: Iterable[byte
         return "warning"
     is_repeated_entry = finding.rule == uniqueness.list_entry_repeated.id
     if is_about_unknown_fields(finding) or (is_repeated_entry and _LENIENT_LIST.fullmatch(finding.field)):
-        return "warning" if _is_applied_client_side(placed) else "error"
+        return "warning" if placed.is_applied_client_side else "error"
     return "error"
-
-
-def _is_applied_client_side(placed: PlacedObject) -> bool:
-    """Return whether Argo CD uses client-side apply, with which the API server drops unknown fields."""
-    if placed.application is None:
-        return False
-    options = placed.application.option_values | option_values(placed.manifest)
-    return options.get("ServerSideApply") != "true"
 
 
 def _secret_level(field: str, placed: PlacedObject, source_files: Iterable[bytes]) -> Level:

@@ -57,9 +57,9 @@ class ManifestFile:
 def parse_file(content: bytes) -> ManifestFile:
     """Parse a YAML or JSON file. Invalid content never raises an exception."""
     keys = set(_MANIFEST_KEY.findall(content.replace(b"\0", b"")))  # The search must also match UTF-16.
-    is_too_large = len(content) > yaml_loader.MAX_FILE_BYTES
-    if len(keys) < 2:
-        return ManifestFile(content=b"" if is_too_large else content)  # Unrelated files can be large.
+    # A file over the size limit was not read, so it may hold objects. The loader reports it.
+    if len(keys) < 2 and len(content) <= yaml_loader.MAX_FILE_BYTES:
+        return ManifestFile(content=content)
     documents, errors, stray_documents = [], [], []
     duplicate_keys: list[Problem] = []
     for written in yaml_loader.load_manifests(content):

@@ -12,6 +12,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER, ArgoApplication
+from charts_py.contract.argocd.objects import option_values
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.rendered.applications import Application, Definition, Source
@@ -48,6 +49,14 @@ class PlacedObject:
     def application(self) -> Application | None:
         """None if no Application in the repository syncs the object."""
         return self.target.application if self.target is not None else None
+
+    @property
+    def is_applied_client_side(self) -> bool:
+        """Whether Argo CD uses client-side apply, with which the API server drops unknown fields."""
+        if self.application is None:
+            return False
+        options = self.application.option_values | option_values(self.manifest)
+        return options.get("ServerSideApply") != "true"
 
     @cached_property
     def identity(self) -> ObjectId:

@@ -97,8 +97,11 @@ class Snapshot:
         matches = set()
         if self.has_git:
             options = ("--no-color", "-I", "-l", "-z", "-E", "-e", pattern)
-            # Git exits with status 1 if nothing matches.
-            output = run_git(self.root, "grep", *options, self.commit or "--untracked", "--", ":!*.md").stdout
+            result = run_git(self.root, "grep", *options, self.commit or "--untracked", "--", ":!*.md")
+            if result.returncode not in (0, 1):  # Git exits with status 1 if nothing matches.
+                reason = result.stderr.decode(errors="replace").strip()
+                raise UserError(f"git cannot search the repository: {reason}; check it for very large files")
+            output = result.stdout
             matches = {
                 name.removeprefix(f"{self.commit}:") for name in os.fsdecode(output).split("\0") if name
             }
