@@ -183,6 +183,7 @@ class _Comparison:
             old=None,
             new=None,
             application=placed.application.name if placed.application else "",
+            client_side_apply=placed.is_applied_client_side,
             region_objects=self._region_objects(placed.cluster),
             removal=None if removal is ORPHANED else removal,
             known_risks=risks,
