@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
-from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.problem import FleetError, Problem
@@ -187,7 +186,6 @@ class _Comparison:
             region_objects=self._region_objects(placed.cluster),
             removal=None if removal is ORPHANED else removal,
             known_risks=risks,
-            client_side_apply=_uses_client_side_apply(placed),
             no_longer_synced=removal is ORPHANED,
             layers=self._handover(pair.old, pair.new) if pair.old and pair.new else None,
         )
@@ -216,13 +214,6 @@ class _Comparison:
             if len(definitions) > 1:
                 index[key] = _without_overridden(definitions)
         return index
-
-
-def _uses_client_side_apply(placed: PlacedObject) -> bool:
-    if placed.application is None:
-        return False
-    options = placed.application.option_values | argo.option_values(placed.manifest)
-    return options.get("ServerSideApply") != "true"
 
 
 def _differs(old: PlacedObject, new: PlacedObject) -> bool:

@@ -17,7 +17,7 @@ from tests.e2e.kubectl import as_list, condition
 from tests.e2e.region_scenario import Suite
 from tests.e2e.update_cases import NAMESPACE, NOT_PREDICTED, WITHOUT_RESTRICTIONS, Update, updates
 from tests.harness.report import CheckError, Report
-from tests.harness.waiting import wait_until
+from tests.harness.wait import wait_until
 
 _CLASS = "expandable"
 _PREREQUISITES = [
