@@ -23,6 +23,7 @@ from charts_py.review.change import changes
 from charts_py.review.model import Effect, ObjectReview, OtherFile, Report, Risk, Verdict
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
+from charts_py.review.rules.removal import is_wiped_by_sync
 
 _Index = dict[tuple[str, ObjectId], list[PlacedObject]]
 """The definitions of each object, by its cluster and identity. There is usually one."""
@@ -72,6 +73,7 @@ def compare_directory(
             for pair in comparison.changed_pairs()
             if (pair.latest.cluster, pair.latest.identity) not in omitted
         ]
+        pairs += comparison.wiped_objects(pairs)
         verdicts = comparison.verdicts(pairs)
         changed_objects = [pair.latest for pair in pairs]
         report_notes = list(notes.change_notes(placement, selection, changed_objects, full=full))
@@ -142,6 +144,18 @@ class _Comparison:
                     yield _Pair(old, None)  # It is removed, or moves to a file that no Application syncs.
                 elif old is None or new is None or self._handover(old, new) or _differs(old, new):
                     yield _Pair(old, new)
+
+    def wiped_objects(self, changed: Sequence[_Pair]) -> list[_Pair]:
+        """Return the unchanged objects whose data the sync of these changes deletes."""
+        keys = {(pair.latest.cluster, pair.latest.identity) for pair in changed}
+        synced = {self._placement.key(pair.latest.application) for pair in changed if pair.latest.application}
+        wiped = []
+        for key, (*_, placed) in self._new.items():
+            if key in keys or placed.application is None or not is_wiped_by_sync(placed.manifest):
+                continue
+            if self._placement.key(placed.application) in synced:
+                wiped.append(_Pair(placed, placed))
+        return wiped
 
     def verdicts(self, pairs: Sequence[_Pair]) -> list[Verdict]:
         reviews = {}

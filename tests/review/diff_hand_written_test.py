@@ -92,3 +92,14 @@ def test_takeover_compares_objects_only_in_the_cluster_of_the_old_application(fl
         ("PersistentVolumeClaim", "taken over, unchanged"),
     ]
     assert effects(report, "west") == [("ConfigMap", "created"), ("PersistentVolumeClaim", "created")]
+
+
+def test_unchanged_claim_with_force_and_replace_is_lost_when_its_own_application_syncs(fleet):
+    annotations = {"argocd.argoproj.io/sync-options": "Force=true,Replace=true"}
+    claim = {**CLAIM, "metadata": {**CLAIM["metadata"], "name": "forced", "annotations": annotations}}
+    fleet.write({"shop/objects.yaml": [claim]})
+    fleet.commit()
+    fleet.set_objects(payments=[manifest("ConfigMap", "other", namespace="payments")])
+    assert not risks(fleet.report(code=0))
+    fleet.write({"shop/objects.yaml": [claim, manifest("ConfigMap", "unrelated")]})
+    assert risks(fleet.report(code=1)) == {"danger data-deleted PersistentVolumeClaim"}

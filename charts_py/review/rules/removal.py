@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.data_holders import holds_data
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
@@ -171,12 +171,17 @@ def namespace_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator
         yield Risk(RiskRule.DATA_DELETED, consequence, "keep the Namespace")
 
 
+def is_wiped_by_sync(manifest: Manifest | None) -> bool:
+    """Return whether every sync of its Application deletes the object's data, even if it is unchanged."""
+    return manifest is not None and argo.is_recreated(None, manifest) and holds_data(manifest)
+
+
 def recreated(review: ObjectReview) -> Iterator[Risk]:
     if review.updated and argo.is_recreated(review.old, review.new) and _data_loss(review):
         consequence = "Argo CD deletes and recreates it, so its volumes are deleted"
         fix = "remove the hook annotation or Force=true, from Git and with kubectl from the live object"
         yield Risk(RiskRule.DATA_DELETED, consequence, fix)
-    elif argo.is_recreated(None, review.new) and holds_data(review.new or {}):
+    elif is_wiped_by_sync(review.new):
         consequence = "every later sync of its Application deletes and recreates it, with its data"
         yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "remove the hook annotation or Force=true")
 
