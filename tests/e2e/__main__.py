@@ -33,6 +33,7 @@ from tests.e2e.region_scenario import Suite, run_host_mode, run_regions, run_rev
 from tests.e2e.region_tree import RegionTree, read_regions
 from tests.e2e.security_scenario import run_security
 from tests.e2e.strategy_scenario import run_strategies
+from tests.e2e.team_settings_scenario import run_team_settings
 from tests.e2e.teams_scenario import run_teams
 from tests.e2e.update_scenario import run_updates
 from tests.e2e.vms_scenario import run_vms
@@ -50,6 +51,7 @@ SCENARIOS: Final = {
     "vms": (run_vms,),
     "strategies": (run_strategies,),
     "teams": (run_teams,),
+    "team-settings": (run_team_settings,),
     "federation": (run_federation,),
     "argo": (run_argo,),
     "app": (run_app,),
@@ -62,7 +64,7 @@ SCENARIOS: Final = {
 """Scenarios by `--only` value."""
 ON_REQUEST: Final = ("bad-days", "review")
 """The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
-WITH_OWN_FLEETS: Final = ("history", "upgrade", "migration", "bad-days")
+WITH_OWN_FLEETS: Final = ("teams", "team-settings", "history", "upgrade", "migration", "bad-days")
 """The scenarios that do not use this repository's fleet."""
 
 

@@ -200,8 +200,9 @@ def test_forgetting_a_removed_team_is_no_danger(fleet):
     fleet.commit()
     fleet.commit("--forget-removed")
     assert not [path for path in fleet.generated_files() if "tools" in path]
-    report = novacron_output(fleet, "diff", "HEAD^", "--fail-on", "warning")
+    report = novacron_output(fleet, "diff", "HEAD^", "--fail-on", "danger")
     assert "novacron-lab-app-tools-rollout: pruned" in report
+    assert "record-dropped" in report
 
 
 def test_chart_name_that_is_not_a_dns_label_gets_a_distinct_valid_one():
