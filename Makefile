@@ -161,7 +161,7 @@ e2e-platform: $(ENV) ## Test a production region with its real add-ons, as root 
 	$(BIN)/python -m images build
 	$(BIN)/python -m tests.platform $(E2E_OPTIONS)
 
-RELEASE ?= 17b25c95
+RELEASE ?= 709c6304
 RELEASE_DIR := .novacron/releases/$(RELEASE)
 
 .PHONY: e2e-upgrade
