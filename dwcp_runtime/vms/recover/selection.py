@@ -123,7 +123,8 @@ def resolve_conflicts(selections: Sequence[Selection]) -> list[Selection]:
 
 def _conflict(vm: BootOrderVm, others: Sequence[BootOrderVm]) -> str | None:
     for other in others:
-        if other.called == vm.called and (other.age or 0) < (vm.age or 0):
+        is_newer = (other.age or 0, other.name) < (vm.age or 0, vm.name)
+        if other.called == vm.called and is_newer:
             return (
                 f"{other.name} has the same name on its host, and a newer recovery point. If you need both "
                 "VMs, start this one afterwards on another host"

@@ -50,11 +50,11 @@ def find_replacement(store_dir: Path, handle: str, all_metadata: MetadataByHandl
     points = _current_points(store_dir, handle) if namesakes else []
     if not points:
         return None
-    replacements = filter(None, (_compare(store_dir, points[-1], other) for other in namesakes))
+    replacements = filter(None, (_compare(store_dir, points[-1], other, own.owner) for other in namesakes))
     return max(replacements, key=lambda each: each.is_certain, default=None)
 
 
-def _compare(store_dir: Path, last: StoredPoint, other: str) -> Replacement | None:
+def _compare(store_dir: Path, last: StoredPoint, other: str, owner: str | None) -> Replacement | None:
     """Return the VM `other` if it came after the recovery point `last`."""
     points = _current_points(store_dir, other)
     if not points:
@@ -63,8 +63,10 @@ def _compare(store_dir: Path, last: StoredPoint, other: str) -> Replacement | No
         return Replacement(handle=other, is_certain=False) if is_later else None
     if points[-1].record.host != last.record.host:
         return None
-    # Plain QEMU can run two VMs with one name. Their recovery points then alternate.
-    rival = points[0] if last.record.hypervisor == "qemu" else points[-1]
+    # Plain QEMU can run two VMs with one name, and unauthenticated hosts can have one host name. The recovery
+    # points of the two VMs then alternate.
+    both_may_run = last.record.hypervisor == "qemu" or owner is None
+    rival = points[0] if both_may_run else points[-1]
     is_later_by_store = rival.sealed.arrived > last.sealed.arrived
     is_later_by_host = rival.record.instant > last.record.instant
     if is_later_by_store or is_later_by_host:

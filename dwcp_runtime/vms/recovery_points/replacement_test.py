@@ -13,8 +13,8 @@ UUIDS = {OLD: "1" * 32, NEW: "2" * 32}
 YEAR = timedelta(days=365)
 
 
-def arrive(store, vm, minute, *, store_error=timedelta(), host_error=timedelta(), **fields):
-    handle = store.expect("web", uuid=UUIDS[vm])
+def arrive(store, vm, minute, *, store_error=timedelta(), host_error=timedelta(), owner=None, **fields):
+    handle = store.expect("web", uuid=UUIDS[vm], owner=owner)
     now = FIRST - 10 * YEAR + timedelta(minutes=minute)
     fields = {"hypervisor": "libvirt", "instant": now + host_error, **fields}
     seal(store.directory, handle, *store.stage(minute, handle, **fields), now=now + store_error)
@@ -34,7 +34,7 @@ def test_rebuilt_vm_supersedes_the_deleted_one(store, hypervisor):
 
 def test_original_that_is_restored_supersedes_its_replacement(store):
     for minute, vm in enumerate([OLD, NEW, OLD]):
-        arrive(store, vm, minute)
+        arrive(store, vm, minute, owner=owner_of("kvm-1", (), ()))
     assert replacements(store) == [None, Replacement(handle=OLD, is_certain=True)]
 
 
@@ -65,7 +65,10 @@ def test_host_cannot_supersede_the_vm_of_another_owner_by_claiming_its_host_name
     assert replacements(store) == [None, None]
 
 
-def test_two_running_qemu_vms_with_one_name_are_both_current(store):
+@pytest.mark.parametrize(
+    "source", [{"hypervisor": "qemu", "owner": owner_of("kvm-1", (), ())}, {"owner": None}]
+)
+def test_two_running_vms_with_one_name_and_host_name_are_both_current(store, source):
     for minute, vm in enumerate([OLD, NEW, OLD, NEW]):
-        arrive(store, vm, minute, hypervisor="qemu")
+        arrive(store, vm, minute, **source)
     assert replacements(store) == [None, None]
