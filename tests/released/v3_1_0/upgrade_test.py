@@ -2,45 +2,16 @@
 
 import json
 import shutil
-from dataclasses import dataclass
 
 import pytest
 import yaml
 
 from charts_py.causes.app_sources import find_source_files, parse_sources
-from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.read import read_fleet
 from charts_py.output.generator_version import VERSION_FILE, newer_version
 from tests.released.data import unpack
-from tests.repository import Repository, git
-
-ACCESS_KINDS = {
-    "AppProject",
-    "AuthorizationPolicy",
-    "ClusterRole",
-    "ClusterRoleBinding",
-    "NetworkPolicy",
-    "PeerAuthentication",
-    "Role",
-    "RoleBinding",
-    "Service",
-}
-
-
-@dataclass(frozen=True)
-class Upgrade:
-    repository: Repository
-    before: dict[str, bytes]
-    after: dict[str, bytes]
-    verdicts: list[dict]
-
-    def dangers(self, identity):
-        """Return the IDs of the dangers that `novacron diff` reports for an object."""
-        rules = set()
-        for verdict in self.verdicts:
-            if verdict["object"] == str(identity):
-                rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
-        return rules
+from tests.released.upgrade import assert_no_unreported_access, objects, run_upgrade
+from tests.repository import Repository
 
 
 @pytest.fixture
@@ -50,26 +21,7 @@ def released(tmp_path):
 
 @pytest.fixture(scope="module")
 def upgrade(tmp_path_factory):
-    repository = Repository(root=unpack("v3_1_0/repository", tmp_path_factory.mktemp("upgrade")))
-    git(repository.root, "init")
-    git(repository.root, "add", ".")
-    git(repository.root, "commit", "-m", "Synthesize with 3.1.0")
-    before = repository.generated_files()
-    synth = repository.novacron("synth")
-    assert synth.returncode == 0, synth.stdout + synth.stderr
-    diff = repository.novacron("diff", "HEAD", "--json")
-    assert diff.returncode == 0, diff.stdout + diff.stderr
-    return Upgrade(repository, before, repository.generated_files(), json.loads(diff.stdout)["verdicts"])
-
-
-def objects(files):
-    """Return the manifests by their file and identity."""
-    manifests = {}
-    for path, content in files.items():
-        if path.endswith(".yaml"):
-            for manifest in yaml.load_all(content, yaml.CSafeLoader):
-                manifests[path, ObjectId.of(manifest)] = manifest
-    return manifests
+    return run_upgrade("v3_1_0/repository", tmp_path_factory.mktemp("upgrade"))
 
 
 def app_sources(root):
@@ -104,7 +56,7 @@ def test_images_directory_without_yaml_files_is_still_ignored(released):
 def test_upgrade_keeps_every_file_and_object(upgrade):
     assert upgrade.before.keys() - upgrade.after.keys() == set()
     assert objects(upgrade.before).keys() - objects(upgrade.after).keys() == set()
-    assert {verdict["effect"] for verdict in upgrade.verdicts} == {"patched in place"}
+    assert upgrade.effects == {"patched in place"}
 
 
 @pytest.mark.slow
@@ -115,14 +67,7 @@ def test_upgrade_keeps_every_line_that_created_an_object(upgrade, released):
 
 @pytest.mark.slow
 def test_upgrade_changes_no_access_without_a_reported_danger(upgrade):
-    before, after = objects(upgrade.before), objects(upgrade.after)
-    assert {identity.kind for _, identity in before} >= ACCESS_KINDS
-    for (path, identity), manifest in after.items():
-        old = before.get((path, identity), {})
-        if identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
-            assert upgrade.dangers(identity), f"{identity} changes, but the diff reports no danger"
-        if json.dumps(manifest).count('"privileged"') > json.dumps(old).count('"privileged"'):
-            assert "weaker-pod-security" in upgrade.dangers(identity), identity
+    assert_no_unreported_access(upgrade)
 
 
 @pytest.mark.slow
@@ -134,7 +79,8 @@ def test_upgraded_repository_is_up_to_date(upgrade):
 @pytest.mark.slow
 def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
     repository = Repository(root=shutil.copytree(upgrade.repository.root, tmp_path / "copy", symlinks=True))
-    assert repository.novacron("diff", "HEAD", "--fail-on", "danger").returncode == 1
+    gate = ("diff", "HEAD", "--synth-check", "success", "--fail-on")
+    assert repository.novacron(*gate, "danger").returncode == 1
     waivers = [
         {"rule": risk["rule"], "object": verdict["object"], "reason": "reviewed", "expires": "2999-01-01"}
         for verdict in upgrade.verdicts
@@ -144,5 +90,5 @@ def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
     fleet = yaml.safe_load(fleet_file.read_text())
     fleet_file.write_text(yaml.safe_dump(fleet | {"waivers": [*fleet.get("waivers", ()), *waivers]}))
     repository.synth()
-    diff = repository.novacron("diff", "HEAD", "--fail-on", "warning")
+    diff = repository.novacron(*gate, "warning")
     assert diff.returncode == 0, diff.stdout + diff.stderr

@@ -1,0 +1,82 @@
+"""Upgrade a fleet repository of an earlier release with the current `novacron synth`."""
+
+import json
+from dataclasses import dataclass
+
+import yaml
+
+from charts_py.contract.manifest import ObjectId
+from tests.released.data import unpack
+from tests.repository import Repository, git
+
+ACCESS_KINDS = {
+    "AppProject",
+    "AuthorizationPolicy",
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "NetworkPolicy",
+    "PeerAuthentication",
+    "Role",
+    "RoleBinding",
+    "Service",
+}
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    repository: Repository
+    before: dict[str, bytes]
+    after: dict[str, bytes]
+    verdicts: list[dict]
+
+    @property
+    def effects(self):
+        """The effects on all objects except the admission policy that version 3.3.0 adds for Argo CD."""
+        effects = set()
+        for verdict in self.verdicts:
+            is_policy = verdict["object"].startswith("ValidatingAdmissionPolicy")
+            if not (is_policy and verdict["effect"] == "created"):
+                effects.add(verdict["effect"])
+        return effects
+
+    def dangers(self, identity):
+        """Return the IDs of the dangers that `novacron diff` reports for an object."""
+        rules = set()
+        for verdict in self.verdicts:
+            if verdict["object"] == str(identity):
+                rules.update(risk["rule"] for risk in verdict["risks"] if risk["severity"] == "danger")
+        return rules
+
+
+def run_upgrade(archive, directory):
+    repository = Repository(root=unpack(archive, directory))
+    git(repository.root, "init")
+    git(repository.root, "add", ".")
+    git(repository.root, "commit", "-m", "Synthesize with the earlier release")
+    before = repository.generated_files()
+    synth = repository.novacron("synth")
+    assert synth.returncode == 0, synth.stdout + synth.stderr
+    diff = repository.novacron("diff", "HEAD", "--json")
+    assert diff.returncode == 0, diff.stdout + diff.stderr
+    return Upgrade(repository, before, repository.generated_files(), json.loads(diff.stdout)["verdicts"])
+
+
+def objects(files):
+    """Return the manifests by their file and identity."""
+    manifests = {}
+    for path, content in files.items():
+        if path.endswith(".yaml"):
+            for manifest in yaml.load_all(content, yaml.CSafeLoader):
+                manifests[path, ObjectId.of(manifest)] = manifest
+    return manifests
+
+
+def assert_no_unreported_access(upgrade):
+    before, after = objects(upgrade.before), objects(upgrade.after)
+    assert {identity.kind for _, identity in before} >= ACCESS_KINDS
+    for (path, identity), manifest in after.items():
+        old = before.get((path, identity), {})
+        if identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
+            assert upgrade.dangers(identity), f"{identity} changes, but the diff reports no danger"
+        if json.dumps(manifest).count('"privileged"') > json.dumps(old).count('"privileged"'):
+            assert "weaker-pod-security" in upgrade.dangers(identity), identity
