@@ -45,6 +45,7 @@ def build_report(
         read_destinations,
         with_moved_files,
     )
+    from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.files import other_files, review_files
     from charts_py.review.fleet.takeovers import live_keys
     from charts_py.review.fleet.unchanged_images import unchanged_image_notes
@@ -53,7 +54,7 @@ def build_report(
 
     files = comparison.files()
     hand_written = hand_written_files(root, files)
-    files = [file for file in files if file.path not in hand_written]
+    files = [file for file in files if file.path not in hand_written or not is_manifest_file(file.path)]
     destinations = read_destinations(
         root,
         files,
@@ -92,7 +93,7 @@ def build_report(
     today = datetime.datetime.now(tz=datetime.UTC).date()
     return Report(
         verdicts=sort_verdicts([*apply_waivers(verdicts, waivers, today), *others.verdicts]),
-        other_files=[*other_files(files, verdicts), *others.other_files],
+        other_files=list(dict.fromkeys([*other_files(files, verdicts), *others.other_files])),
         not_evaluated=not_evaluated,
         risks=risks,
         base=base,

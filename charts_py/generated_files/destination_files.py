@@ -21,7 +21,7 @@ from charts_py.generated_files.destinations import (
 from charts_py.generated_files.git_tree import ChangedFile, objects_below
 from charts_py.inputs.documents import is_manifest_file
 from charts_py.inputs.git import read_file
-from charts_py.output.write_plan import is_generated
+from charts_py.output.write_plan import is_generated, is_index
 
 _PROJECT_FILE: Final = "/AppProject."
 
@@ -131,7 +131,12 @@ def hand_written_files(root: Path, changed: Iterable[ChangedFile] = ()) -> set[s
     for file in changed:
         if file.path.startswith(f"{ARGOCD}/") and file.old is not None:
             files[file.path] = file.old + (file.new or b"")
-    others = {path for path, content in files.items() if not is_generated(content)}
-    return (
-        others if any(is_manifest_file(path) and b"apiVersion" in files[path] for path in others) else set()
-    )
+    # A copy of a generated file has its header too, so only the indexes tell the two apart.
+    indexed = set(filter(is_index, files))
+    for index in list(indexed):
+        directory = index.rpartition("/")[0]
+        indexed.update(f"{directory}/{line}" for line in files[index].decode(errors="replace").splitlines())
+    others = {path for path, content in files.items() if path not in indexed or not is_generated(content)}
+    # UTF-16 has a zero byte beside each letter.
+    texts = (files[path].replace(b"\0", b"") for path in others if is_manifest_file(path))
+    return others if any(b"apiVersion" in text for text in texts) else set()

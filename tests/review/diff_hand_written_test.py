@@ -103,3 +103,20 @@ def test_unchanged_claim_with_force_and_replace_is_lost_when_its_own_application
     assert not risks(fleet.report(code=0))
     fleet.write({"shop/objects.yaml": [claim, manifest("ConfigMap", "unrelated")]})
     assert risks(fleet.report(code=1)) == {"danger data-deleted PersistentVolumeClaim"}
+
+
+@pytest.mark.parametrize(
+    ("header", "encoding"), [("# Made by novacron from fleet/.\n", "utf-8"), ("", "utf-16")]
+)
+def test_application_is_hand_written_whatever_its_header_and_encoding(fleet, header, encoding):
+    file = fleet.root / FILE
+    file.write_text(header + file.read_text(), encoding=encoding)
+    fleet.commit()
+    file.unlink()
+    assert "danger data-deleted Application" in risks(fleet.report(code=1))
+
+
+def test_hand_written_jsonnet_in_a_rollout_is_not_evaluated(fleet):
+    path = "argocd/rollouts/lab/app/payments/extra.jsonnet"
+    fleet.write({path: "function(commit) []"})
+    assert [entry["file"] for entry in fleet.report(code=1)["not_evaluated"]] == [path]
