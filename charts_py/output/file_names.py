@@ -93,9 +93,10 @@ def check_case(paths: Iterable[str]) -> None:
         end = len(path)
         while end != -1:
             part = path[:end]
-            first = by_casefold.setdefault(part.casefold(), part)
-            if first == part and first is not part:
+            folded = part.casefold()
+            if by_casefold.get(folded) == part:
                 break  # An earlier path has checked this directory and its parents.
+            first = by_casefold.setdefault(folded, part)
             if first != part:
                 raise UserError(
                     f"{part} and {first} differ only in case, so they are the same file on macOS and "
