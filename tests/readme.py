@@ -20,8 +20,8 @@ from pathlib import Path
 from tests.docs.doc_examples import Example, every_example
 from tests.repository import GIT_ENVIRONMENT, ROOT, clone, git
 
-NOT_TYPED = "make lab"
-"""It needs root and runs until it is interrupted. `make e2e-pods` tests the same region."""
+NEEDS_HELM = "--directory examples/helm"
+"""Identifies the example that a new computer cannot run. `tests/rendered/guide_test.py` runs it."""
 
 SYSTEM_PATH = "/usr/bin:/bin"
 """The distribution's own programs: its Python, and no Go from an upstream archive."""
@@ -41,7 +41,7 @@ def readme_examples() -> list[Example]:
         path, source = block.groups()
         save = f"mkdir -p {Path(path).parent}\nprintf %s {shlex.quote(source)} > {path}\n"
         by_position[block.start()] = Example(text=save)
-    return [example for _, example in sorted(by_position.items()) if example.text.strip() != NOT_TYPED]
+    return [example for _, example in sorted(by_position.items()) if NEEDS_HELM not in example.text]
 
 
 def new_clone(home: Path) -> Path:

@@ -16,10 +16,11 @@ WORKFLOW, PRE_COMMIT_CONFIG = re.findall(r"^```yaml\n(.*?)^```$", GUIDE, re.MULT
 PROGRAMS = Path(sys.executable).parent
 
 
-@pytest.mark.slow
+@pytest.mark.long(seconds=3)
+@pytest.mark.usefixtures("tools")
 def test_readme_example_prints_what_the_readme_shows(repository):
     (example,) = [example for example in every_example("README.md") if "--directory" in example.text]
-    shutil.copytree(ROOT / "examples/rendered", repository.root / "examples/rendered")
+    shutil.copytree(ROOT / "examples/helm", repository.root / "examples/helm")
     repository.commit({})
     (repository.root / ".venv").symlink_to(PROGRAMS.parent)
     result = run_program("bash", "-ec", example.text, cwd=repository.root)
