@@ -37,14 +37,16 @@ def without_helm_delete_hook(manifest: Manifest) -> Manifest | None:
 
 def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> None:
     """Raise UserError if an Application with a delete hook is replaced in a cluster that stays in use."""
-    directories = {layer.directory for layer in layers}
+    instances = {layer.directory: layer.instance for layer in layers}
     clusters = {(layer.instance, layer.destination) for layer in layers}
     # A region's own Argo CD is known by the region's name, which a rename moves to `cluster`.
-    instances = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
+    renamed = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
     replaced = set()
     for directory, application in committed.deployed.applications.items():
-        stays_in_use = application.cluster in clusters or application.instance in instances
-        if stays_in_use and directory not in directories:
+        stays_in_use = (
+            directory in instances or application.cluster in clusters or application.instance in renamed
+        )
+        if stays_in_use and instances.get(directory) != application.instance:
             replaced.add(directory)
     if not replaced:
         return

@@ -183,6 +183,13 @@ def test_rename_is_refused_until_the_removal_of_a_delete_hook_is_merged(fleet, m
     novacron_output(fleet, "synth", "--check")
 
 
+def test_change_of_mode_is_refused_while_an_application_has_a_delete_hook(fleet):
+    fleet.set_directory("shop", config_map("default"), hook("uninstall", labels.HOOK, "PostDelete"))
+    fleet.commit()
+    set_regions(fleet, "one", mode="per-cluster")
+    assert "ConfigMap default/uninstall" in novacron(fleet, "synth").stderr
+
+
 def test_data_holder_that_is_a_hook_is_rejected_with_a_patch_that_fixes_it(fleet):
     fleet.set_directory("shop", with_annotation(claim("default"), labels.HELM_HOOK, "pre-install"))
     output = novacron_output(fleet, "synth", code=1)
