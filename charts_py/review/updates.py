@@ -232,10 +232,8 @@ def _job_allows(review: ObjectReview, change: Change) -> bool:
     old_parallelism, new_parallelism = review.old_and_new("spec.parallelism")
     if text(review.new, "spec", "completionMode") == "Indexed":
         return bool(change.new == (1 if new_parallelism is None else new_parallelism))
-    # Without `parallelism`, the default is 1.
-    if change.op == "add":
-        return change.new == 1 and old_parallelism is None
-    return change.op == "remove" and change.old == 1 and new_parallelism is None
+    # A Job that was created without `parallelism` has the default of 1.
+    return change.op == "add" and change.new == 1 and old_parallelism is None
 
 
 def _pod_allows(review: ObjectReview, change: Change) -> bool:

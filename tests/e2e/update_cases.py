@@ -111,6 +111,7 @@ _REFUSED: Final = {
     "IngressClass": ["spec.controller: example.com/b"],
     "Job": [
         "spec.completions: 1 => spec.completions: 3",
+        "spec.completions: 1 => spec.completions: null",
         "spec.parallelism: 2 => spec.completions: 1",
         "spec.completions: 1 => spec.completionMode: Indexed",
         "spec.managedBy: example.com/a",
@@ -218,7 +219,6 @@ _ACCEPTED: Final = {
     "Job": [
         "spec.parallelism: 2",
         "spec.completions: 1",
-        "spec.completions: 1 => spec.completions: null",
         f"{_INDEXED} => spec.completions: 3, spec.parallelism: 3",
         "spec.suspend: true => spec.template.spec.nodeSelector.a: b",
         "spec.suspend: true => spec.template.spec.containers.0.resources.requests.cpu: 1",

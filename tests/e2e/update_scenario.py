@@ -51,11 +51,11 @@ def check_updates(cluster: ControlPlane, report: Report) -> None:
 
 def _collections(cluster: ControlPlane) -> dict[str, str]:
     """Return the URL path of each kind that can be updated."""
-    groups = cluster.request("/apis")["groups"]
+    groups = json.loads(cluster.kubectl("get", "--raw", "/apis"))["groups"]
     roots = ["/api/v1", *(f"/apis/{group['preferredVersion']['groupVersion']}" for group in groups)]
     paths = {}
     for root in roots:
-        for resource in cluster.request(root)["resources"]:
+        for resource in json.loads(cluster.kubectl("get", "--raw", root))["resources"]:
             if "patch" in resource["verbs"] and "/" not in resource["name"]:
                 scope = f"/namespaces/{NAMESPACE}" if resource["namespaced"] else ""
                 paths[resource["kind"]] = f"{root}{scope}/{resource['name']}"
