@@ -28,7 +28,7 @@ _PLUGIN_FILE_FIELDS: Final = (
     "path|env|valuesfile|targetfilepath paths|files|envs|additionalvaluesfiles[] replacements[].path"
 )
 """The fields in which the configuration of a built-in transformer or generator names files."""
-_CHART_FIELDS: Final = "helmglobals charthome name repo version releasename kind"
+_CHART_FIELDS: Final = "helmglobals charthome name repo version releasename nametemplate kind"
 _FIELD_NAMES: Final = frozenset(
     re.findall(
         r"\w+", f"{_RESOURCE_FIELDS} {_PLUGIN_FIELDS} {_FILE_FIELDS} {_PLUGIN_FILE_FIELDS} {_CHART_FIELDS}"

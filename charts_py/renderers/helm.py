@@ -11,7 +11,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mappings, text, texts
 from charts_py.renderers.cache import Cache
-from charts_py.renderers.errors import BrokenSourceError
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.source import Source
 from charts_py.renderers.tree import Tree
 
@@ -108,10 +108,17 @@ def inline_values(source: Source) -> bytes:
     return text(source.options, "values").encode()
 
 
+def check_name_template(template: str) -> None:
+    """Refuse a DNS lookup. Helm disables the function in a chart, but not in a release name."""
+    if "getHostByName" in template:
+        raise NotRenderedError("The release name needs a DNS lookup.", "Use a fixed release name.")
+
+
 def template_flags(source: Source) -> list[str]:
     """Return the flags that name no file."""
     options, request = source.options, source.request
     release = text(options, "releaseName") or request.application.split("_", 1)[-1]
+    check_name_template(release)
     flags = [f"--name-template={release}", *source.cluster_flags("--")]
     if namespace := text(options, "namespace") or request.namespace:
         flags.append(f"--namespace={namespace}")

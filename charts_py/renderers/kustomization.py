@@ -18,6 +18,7 @@ from charts_py.renderers import kustomize
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.chart import without_external_schemas
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.helm import check_name_template
 from charts_py.renderers.objects import read_mapping
 from charts_py.renderers.source import Source
 from charts_py.renderers.tree import Tree, check_size, unpack_chart, write_files
@@ -127,6 +128,9 @@ class Staging:
         self.uses_helm = True
         if text(chart, "releasename").startswith("-"):  # Kustomize would pass it to Helm as a flag.
             raise BrokenSourceError("A chart's releaseName starts with a hyphen.", "Rename the release.")
+        if ".." in text(chart, "name"):  # Kustomize would write a temporary file outside its directory.
+            raise NotRenderedError("A chart's name contains `..`.", "Set helmGlobals.chartHome instead.")
+        check_name_template(text(chart, "nametemplate"))
         directory = tree.require_inside(directory)
         files = tree.read_directory(directory)
         if not files and text(chart, "repo"):

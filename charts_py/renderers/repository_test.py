@@ -229,10 +229,18 @@ def test_an_exec_function_does_not_run_even_if_argo_cd_enables_it(tools, open_re
 
 
 @runs_tools
-def test_a_release_name_cannot_pass_a_flag_to_helm(tools, open_repository):
-    files = {"app/kustomization.yaml": "helmCharts: [{name: web, releaseName: --debug}]"}
+@pytest.mark.parametrize(
+    ("entry", "message"),
+    [
+        ("{name: web, releaseName: --debug}", "starts with a hyphen"),
+        ("{name: ../charts/web, releaseName: a}", "contains `..`"),
+        ("{name: web, nameTemplate: '{{/* getHostByName */}}a'}", "needs a DNS lookup"),
+    ],
+)
+def test_an_unsafe_name_in_helm_charts_is_refused(tools, open_repository, entry, message):
+    files = {"app/kustomization.yaml": f"helmCharts: [{entry}]"}
     repository = open_repository({**files, **chart("app/charts/web")})
-    assert "starts with a hyphen" in failure(repository, request(build_options="--enable-helm")).reason
+    assert message in failure(repository, request(build_options="--enable-helm")).reason
 
 
 @runs_tools

@@ -9,7 +9,7 @@ import trustme
 from tests.fakes.source_repositories import chart
 from tests.fakes.source_server import serve_sources
 from tests.harness.toolchain import BINARIES
-from tests.review.small_fleet import FLEET, SmallFleet, risks
+from tests.review.small_fleet import FLEET, WEST, SmallFleet, risks
 
 pytestmark = pytest.mark.long(seconds=5)
 
@@ -88,6 +88,15 @@ def test_an_upgrade_shows_the_objects_of_the_chart_once_it_is_in_the_cache(fleet
     assert service["clusters"] == ["lab/east", "lab/west"]
     assert "addOns.certManager.version" in service["causes"][0]
     assert fleet.report(code=1) == report
+
+
+def test_a_new_region_repeats_only_the_charts_that_differ_from_the_other_regions(fleet):
+    north = "  - {name: north}\n  - {name: south, addOns: {certManager: {version: 1.21.2}}}\n"
+    fleet.change(FLEET, WEST, WEST + north)
+    fleet.set_objects()
+    report = fleet.report("--fetch", code=0)
+    (service,) = (each for each in report["verdicts"] if each["object"] == "Service cert-manager/webhook")
+    assert (service["effect"], service["clusters"]) == ("created", ["lab/south"])
 
 
 def test_a_cached_chart_that_fails_to_render_fails_the_gate(fleet):

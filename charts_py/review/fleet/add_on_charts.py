@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -15,11 +15,14 @@ from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
+from charts_py.contract.repository import ARGOCD
+from charts_py.contract.risks import RiskRule
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.fleet.raw_file import RawFleetFile
 from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.git_tree import ChangedFile
+from charts_py.inputs.git import read_file
 from charts_py.renderers.cache import Cache, Once
 from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.random_values import mask_random
@@ -48,8 +51,7 @@ class ChartChange:
 
     @property
     def region(self) -> tuple[str, str]:
-        application_labels = mapping(self.new, "metadata", "labels")
-        return text(application_labels, labels.ENVIRONMENT), text(application_labels, labels.REGION)
+        return _region_of(self.new)
 
 
 @dataclass
@@ -61,7 +63,7 @@ class ChartReport:
     """How to get the objects of the other charts."""
 
 
-def _chart_changes(files: Iterable[ChangedFile]) -> list[ChartChange]:
+def _chart_changes(files: Sequence[ChangedFile], root: Path) -> list[ChartChange]:
     """Return the changes that affect a chart's objects. Deleting an Application leaves them in place."""
     old: _Objects = {}
     new: dict[ObjectId, tuple[str, Manifest]] = {}
@@ -71,7 +73,22 @@ def _chart_changes(files: Iterable[ChangedFile]) -> list[ChartChange]:
             for identity, manifest in (argocd_objects(file.path, file.new) or {}).items():
                 new[identity] = file.path, manifest
     changes = [ChartChange(path, old.get(identity), manifest) for identity, (path, manifest) in new.items()]
-    return [each for each in changes if all(each.region) and _chart_of(each.old) != _chart_of(each.new)]
+    changes = [each for each in changes if all(each.region) and _chart_of(each.old) != _chart_of(each.new)]
+    if all(each.old for each in changes):
+        return changes
+    # A new region often gets a chart exactly as its environment already has it, which needs no second review.
+    paths = [path.relative_to(root).as_posix() for path in (root / ARGOCD).rglob("*.*")]
+    before = {path: read_file(root / path) for path in paths} | {file.path: file.old for file in files}
+    existing = []
+    for path, content in before.items():
+        objects = argocd_objects(path, content) if is_argocd_file(path) else None
+        existing += [(_region_of(each)[0], _chart_of(each)) for each in (objects or {}).values()]
+    return [each for each in changes if each.old or (each.region[0], _chart_of(each.new)) not in existing]
+
+
+def _region_of(application: Manifest) -> tuple[str, str]:
+    application_labels = mapping(application, "metadata", "labels")
+    return text(application_labels, labels.ENVIRONMENT), text(application_labels, labels.REGION)
 
 
 def _chart_of(application: Manifest | None) -> tuple[Any, str] | None:
@@ -80,7 +97,7 @@ def _chart_of(application: Manifest | None) -> tuple[Any, str] | None:
 
 
 def review_charts(
-    files: Iterable[ChangedFile],
+    files: Sequence[ChangedFile],
     verdicts: Sequence[Verdict],
     root: Path,
     cache: Cache,
@@ -96,7 +113,7 @@ def review_charts(
         fleet_file: Returns an environment's fleet file.
     """
     report, pairs = ChartReport(), VersionPairs()
-    changes = _chart_changes(files)
+    changes = _chart_changes(files, root)
     if not changes:
         return report
     rendered: Once[_Objects] = Once()
@@ -138,7 +155,9 @@ def review_charts(
                 causes[review.cluster, review.object] = own_causes
     for verdict in judge_objects(reviews):
         all_causes = [cause for cluster in verdict.clusters for cause in causes[cluster, verdict.object]]
-        report.verdicts.append(replace(verdict, causes=tuple(dict.fromkeys(all_causes))))
+        # The chart creates these Secrets, so they are not in the repository.
+        risks = tuple(risk for risk in verdict.risks if risk.rule is not RiskRule.SECRET_IN_GIT)
+        report.verdicts.append(replace(verdict, risks=risks, causes=tuple(dict.fromkeys(all_causes))))
     for advice, charts in unavailable.items():
         names = join_truncated(sorted(set(charts)), 10)
         report.notes.append(f"The report omits the objects inside these charts: {names}. {advice}")
