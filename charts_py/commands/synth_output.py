@@ -7,6 +7,7 @@ from dataclasses import asdict
 from typing import Any
 
 from charts_py.commands import exit_codes
+from charts_py.contract.program.wording import pluralize
 from charts_py.synth.model import Request, SynthResult
 from charts_py.validation.finding import Finding
 
@@ -36,10 +37,10 @@ def format_text(outcome: SynthResult, request: Request) -> str:
 
 def summary(outcome: SynthResult, request: Request) -> str:
     if outcome.blocked:
-        count = _pluralize(len(outcome.findings), "finding")
+        count = pluralize(len(outcome.findings), "finding")
         return f"Validation failed with {count}. No manifests were written."
     if outcome.differences:
-        count = _pluralize(len(outcome.differences), "difference")
+        count = pluralize(len(outcome.differences), "difference")
         return f"The generated manifests are out of date ({count}). Run: novacron synth"
     changed = {"created": outcome.created, "updated": outcome.updated, "deleted": outcome.deleted}
     changes = (
@@ -47,15 +48,11 @@ def summary(outcome: SynthResult, request: Request) -> str:
     )
     verb = "Validated" if request.check_only else "Generated and validated"
     # Each region is one unit, and argocd/ is another.
-    scope = request.environment or _pluralize(outcome.units - 1, "region")
-    text = f"{verb} {_pluralize(outcome.objects, 'manifest')} for {scope} ({changes})."
+    scope = request.environment or pluralize(outcome.units - 1, "region")
+    text = f"{verb} {pluralize(outcome.objects, 'manifest')} for {scope} ({changes})."
     if not outcome.objects:
         text += " Add manifests under fleet/manifests/, or an app with `novacron init --app`."
     return text
-
-
-def _pluralize(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 _NEXT_LINE = "\n    "
@@ -96,7 +93,7 @@ def _group_lines(group: list[Finding]) -> list[str]:
     field = f" at {first.field}" if first.field else ""
     clusters = _join_truncated(list(dict.fromkeys(finding.cluster for finding in group)), ", ")
     others = len({finding.object for finding in group}) - 1
-    subject = f"{first.object} and {_pluralize(others, 'other object')}" if others else first.object
+    subject = f"{first.object} and {pluralize(others, 'other object')}" if others else first.object
     lines = [f"{first.rule}: {subject}{field} ({clusters})", first.message]
     causes = list(map(str, dict.fromkeys(finding.cause for finding in group if finding.cause)))
     if causes:
