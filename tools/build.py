@@ -163,6 +163,7 @@ TOOLS_BY_NAME = {
         _tool("barman-cloud", "barman-cloud", f"{_CLOUDNATIVE_PG}/plugin-barman-cloud", main="/cmd/manager"),
         _tool("jaeger", "jaeger", "github.com/jaegertracing/jaeger"),
         _tool("helm", "helm", "helm.sh/helm/v3"),
+        _tool("kustomize", "kustomize", "sigs.k8s.io/kustomize/kustomize/v5", main=""),
         _tool("karmada-controller-manager", "karmada", _KARMADA, main="/cmd/controller-manager"),
         _tool("karmada-scheduler", "karmada", _KARMADA, main="/cmd/scheduler"),
         _tool("karmada-webhook", "karmada", _KARMADA, main="/cmd/webhook"),
@@ -184,7 +185,10 @@ GROUPS = {
     "bench-acp": ("etcd", "etcdutl", "etcd-benchmark", "http-load"),
     "bench-api": ("http-load",),
     "consensus": ("etcd", "etcdutl", "porcupine", "elections"),
-    "e2e": (*_CONTROL_PLANE, "etcd", "kwok", "redis-server", "argocd", "rollouts-controller", "helm"),
+    "e2e": (
+        *(*_CONTROL_PLANE, "etcd", "kwok", "redis-server"),
+        *("argocd", "rollouts-controller", "helm", "kustomize"),
+    ),
     "delivery": ("kubectl", "redis-server", "argocd"),
     "monitoring": (
         "prometheus-kubernetes",
@@ -198,7 +202,7 @@ GROUPS = {
     ),
     "publishing": ("registry", "cosign"),
     "long-tests": (
-        *("promtool", "prometheus", "kubectl", "kube-apiserver", "helm"),
+        *("promtool", "prometheus", "kubectl", "kube-apiserver", "helm", "kustomize", "registry"),
         *("istioctl", "pilot-discovery", "pilot-agent", "velero-uploader"),
     ),
     "recovery": (

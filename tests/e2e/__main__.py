@@ -64,6 +64,8 @@ SCENARIOS: Final = {
 """Scenarios by `--only` value."""
 ON_REQUEST: Final = ("bad-days", "review")
 """The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
+SPECIAL_TOOLS: Final = {"rollouts-controller": "strategies", "kustomize": "render"}
+"""The tools that only one scenario needs."""
 WITH_OWN_FLEETS: Final = ("teams", "team-settings", "history", "upgrade", "migration", "bad-days")
 """The scenarios that do not use this repository's fleet."""
 
@@ -91,7 +93,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
-            unused = () if options.only in (None, "strategies") else ("rollouts-controller",)
+            unused = [tool for tool, name in SPECIAL_TOOLS.items() if options.only not in (None, name)]
             toolchain = find_toolchain("e2e", unused=unused)
             needs_trees = options.only not in WITH_OWN_FLEETS or os.environ.get("KUBECONFIG")
             selected = _selected_trees(options, Path(directory)) if needs_trees else []
