@@ -1,7 +1,6 @@
 import json
 import random
 import re
-import subprocess
 
 import pytest
 
@@ -9,8 +8,7 @@ from charts_py.contract.manifest import MAX_DEPTH
 from charts_py.inputs import yaml_loader
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import MAX_FILE_BYTES, load_documents, load_manifests, load_value
-from charts_py.output.canonical import format_string
-from tests.repository import ROOT
+from tests.fakes.kubectl_yaml import random_words, read_with_kubectl
 
 SCALARS = (
     *(
@@ -57,23 +55,6 @@ def random_files(count):
         yield "\n".join(shape.format(*rng.choices(SCALARS, k=2)) for shape in shapes) + rng.choice(("", "\n"))
 
 
-def random_words(count):
-    rng = random.Random(2)
-    parts = (*"0011789__..+-eExXoObBfa:", "00", "9" * 9, "7" * 10, "2020-01-01", "inf")
-    return ["".join(rng.choices(parts, k=rng.randint(1, 6))) for _ in range(count)]
-
-
-def read_with_kubectl(files):
-    """Return the documents of each file as `sigs.k8s.io/yaml` reads them, or None if it refuses the file."""
-    tool = ROOT / ".novacron/bin/yaml-to-json"
-    process = subprocess.run([tool], input=json.dumps(files), capture_output=True, text=True, check=True)
-    return json.loads(process.stdout, parse_int=lambda text: int(text) if is_int64(text) else float(text))
-
-
-def is_int64(text):
-    return -(2**63) <= int(text) < 2**63
-
-
 def read(text):
     documents = load_documents(text)
     return None if any(each.error for each in documents) else [each.value for each in documents]
@@ -100,14 +81,6 @@ def test_words_that_resemble_numbers_are_read_as_kubectl_reads_them():
     words = random_words(10_000)
     assert differences_from_kubectl([f"a: {word}\n" for word in words]) == []
     assert differences_from_kubectl([f"{word}: a\n" for word in words if "inf" not in word]) == []
-
-
-@pytest.mark.validator
-def test_kubectl_reads_every_written_string_back_unchanged():
-    words = [*random_words(20_000), "0_x1", "9e_8", "0b-1"]
-    files = [f"{format_string(word)}: {format_string(word)}\n" for word in words]
-    pairs = zip(words, read_with_kubectl(files), strict=True)
-    assert [word for word, documents in pairs if documents != [{word: word}]] == []
 
 
 @pytest.mark.parametrize(
