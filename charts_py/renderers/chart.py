@@ -38,12 +38,12 @@ def chart_files(tree: Tree, path: str, cache: Cache) -> dict[str, bytes]:
     vendored = {file: _subchart_name(file, files[file]) for file in files if _SUBCHART.fullmatch(file)}
     if all(text(dependency, "name") in vendored.values() for dependency in dependencies):
         return files
-    files = {
-        file: content for file, content in files.items() if not (file in vendored and file[-4:] == ".tgz")
-    }
+    for file in vendored:
+        if file.endswith(".tgz"):
+            del files[file]
     for dependency in _locked(tree, path, dependencies):
         name, version, repository = (str(dependency.get(key) or "") for key in _DEPENDENCY_FIELDS[:3])
-        archive = f"charts/{name}-{version}.tgz".replace("/", "-").replace("-", "/", 1)
+        archive = "charts/" + f"{name}-{version}.tgz".replace("/", "-")
         if repository.startswith("file://"):
             directory = tree.require_inside(posixpath.join(path, repository.removeprefix("file://")))
             files[archive] = _pack(tree.read_directory(directory))

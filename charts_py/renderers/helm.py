@@ -101,11 +101,19 @@ def file_parameters(source: Source, tree_of_ref: TreeOfRef) -> dict[str, ValueFi
     return {text(each, "name"): locate(source, text(each, "path"), tree_of_ref) for each in parameters}
 
 
-def inline_values(source: Source) -> bytes:
-    """Return `valuesObject`, which replaces `values`."""
+def file_flags(source: Source, tree_of_ref: TreeOfRef, cache: Cache) -> Iterator[tuple[str, str, bytes]]:
+    """Yield each flag that ends with a path, and the name and the content of that file."""
+    for file in value_files(source, tree_of_ref):
+        yield "--values=", file.path, file.read(cache)
+    values = text(source.options, "values")
     if source.options.get("valuesObject") is not None:
-        return json.dumps(source.options["valuesObject"], ensure_ascii=False).encode()
-    return text(source.options, "values").encode()
+        values = json.dumps(source.options["valuesObject"], ensure_ascii=False)
+    if values:
+        yield "--values=", "inline-values", values.encode()
+    for name, file in file_parameters(source, tree_of_ref).items():
+        if "," in name or "=" in name:  # Helm would read the rest of the name as another path.
+            raise BrokenSourceError(f"{name} is not a valid name of a file parameter.", "Rename it.")
+        yield f"--set-file={name}=", file.path, file.read(cache)
 
 
 def check_name_template(template: str) -> None:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import posixpath
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import parse_qs
@@ -91,18 +93,7 @@ class Staging:
             files.update(self._chart_files(tree, directory, chart))
         for path in references.kustomizations if references.remotes else ():
             real = tree.resolve(path)
-            directory = posixpath.dirname(path)
-
-            def localize(url: str, is_base: bool, directory: str = directory) -> str:
-                if is_base and _GIT_MARKER.search(url) and not _FILE_SUFFIX.search(url):
-                    return os.path.relpath(self._add_base(url), root / directory)
-                # Kustomize reads only files that are below the kustomization.
-                name = (
-                    f".remote-{len(files)}/{posixpath.basename(url.partition('?')[0]).strip('.') or 'file'}"
-                )
-                files[posixpath.join(directory, name)] = self.cache.file(url)
-                return name
-
+            localize = partial(self._localize, root / posixpath.dirname(path))
             settings = read_mapping(files[real], path)
             files[real] = _serialize(_replace_remotes(settings, references.remotes, localize, ""))
         write_files(root, files)
@@ -111,6 +102,16 @@ class Staging:
             if not os.path.lexists(root / link):
                 (root / link).parent.mkdir(parents=True, exist_ok=True)
                 (root / link).symlink_to(root / tree.require_inside(link))
+
+    def _localize(self, directory: Path, url: str, may_be_base: bool) -> str:
+        """Copy a remote base or file, and return its path relative to the directory of a kustomization."""
+        if may_be_base and _GIT_MARKER.search(url) and not _FILE_SUFFIX.search(url):
+            return os.path.relpath(self._add_base(url), directory)
+        # Kustomize reads only files that are below the kustomization, and uses their names as keys.
+        name = posixpath.basename(url.partition("?")[0]).strip(".") or "file"
+        path = f".remote-{hashlib.sha256(url.encode()).hexdigest()}/{name}"
+        write_files(directory, {path: self.cache.file(url)})
+        return path
 
     def _add_base(self, url: str) -> Path:
         if url not in self._remote_bases:

@@ -28,8 +28,6 @@ class RenderedObject:
 @dataclass(frozen=True, kw_only=True)
 class Rendering:
     objects: tuple[RenderedObject, ...]
-    value_files: tuple[str, ...] = ()
-    """The Helm values files in the repository, from the lowest precedence to the highest."""
     may_be_random: bool = False
     """Whether a second rendering can differ."""
 

@@ -177,24 +177,16 @@ class Repository:
         copy, is_random = self._chart_copies.get(
             (source.tree, source.path), partial(self._copy_chart, source)
         )
-        tree_of_ref = partial(self._tree_of_ref, source.request)
-        value_files = helm.value_files(source, tree_of_ref)
-        contents = [("--values=", file.path, file.read(self._cache)) for file in value_files]
-        if inline := helm.inline_values(source):
-            contents.append(("--values=", "inline-values", inline))
-        for name, file in helm.file_parameters(source, tree_of_ref).items():
-            if "," in name or "=" in name:  # Helm would read the rest of the name as another path.
-                raise BrokenSourceError(f"{name} is not a valid name of a file parameter.", "Rename it.")
-            contents.append((f"--set-file={name}=", file.path, file.read(self._cache)))
         flags = helm.template_flags(source)
-        files = {"flags": " ".join(flags).encode()}
-        for index, (flag, path, content) in enumerate(contents):
+        is_random = is_random or chart.may_be_random({"flags": " ".join(flags).encode()})
+        files: dict[str, bytes] = {}
+        tree_of_ref = partial(self._tree_of_ref, source.request)
+        for flag, path, content in helm.file_flags(source, tree_of_ref, self._cache):
             # Helm names the file in its errors, and splits the flag at commas.
-            name = f"{index}-{re.sub(r'[^A-Za-z0-9.-]', '_', posixpath.basename(path))[-100:]}"
+            name = f"{len(files)}-{re.sub(r'[^A-Za-z0-9.-]', '_', posixpath.basename(path))[-100:]}"
             files[name] = content
             flags.append(f"{flag}{directory}/{name}")
         is_random = is_random or chart.may_be_random(files)
-        del files["flags"]
         write_files(directory, files)
         output = run_offline([tool, "template", str(copy), *flags], self._workspace, self._workspace)
 
@@ -202,11 +194,7 @@ class Repository:
             path = posixpath.normpath(posixpath.join(source.path, template))
             return path if source.tree is self.tree and self.tree.is_file(path) else ""
 
-        return Rendering(
-            objects=parse_output(output, origin_of),
-            value_files=tuple(file.path for file in value_files if file.tree is self.tree),
-            may_be_random=is_random,
-        )
+        return Rendering(objects=parse_output(output, origin_of), may_be_random=is_random)
 
     def _copy_chart(self, source: Source) -> tuple[Path, bool]:
         """Return a copy of a chart that all its Applications share, and whether its output can vary."""
@@ -262,18 +250,11 @@ def _refuse_committed_cache(root: Path, cache: Path) -> None:
     """Refuse a cache inside the checkout if a commit supplies its files or redirects it."""
     if not (root / ".git").exists():
         return
-    inside = [
-        path for path in (cache, *cache.parents) if path.parent.resolve().is_relative_to(root.resolve())
-    ]
-    for path in inside:
-        if path == cache or path.is_symlink():
-            tracked = (
-                run_git(path.parent, "--literal-pathspecs", "ls-files", "--", path.name).stdout
-                if path.parent.is_dir()
-                else b""
+    for path in (cache, *filter(Path.is_symlink, cache.parents)):
+        if not path.parent.is_dir() or not path.parent.resolve().is_relative_to(root.resolve()):
+            continue
+        if run_git(path.parent, "--literal-pathspecs", "ls-files", "--", path.name).stdout:
+            raise UserError(
+                f"{path}: Git tracks files in the cache directory, so its entries cannot be trusted; "
+                "remove them from Git, or set NOVACRON_CACHE_DIR to a directory outside the repository"
             )
-            if tracked:
-                raise UserError(
-                    f"{path}: Git tracks files in the cache directory, so its entries cannot be trusted; "
-                    "remove them from Git, or set NOVACRON_CACHE_DIR to a directory outside the repository"
-                )

@@ -139,7 +139,7 @@ def test_a_chart_is_rendered_at_the_commit_with_the_origin_of_each_object(tools,
     (rendered,) = rendering.objects
     assert rendered.manifest["metadata"] == {"name": "shop-app", "namespace": "sales"}
     assert json.loads(rendered.manifest["data"]["values"]) == {"replicas": 2, "debug": True}
-    assert (rendered.origin, rendering.value_files) == ("app/templates/values.yaml", ("prod.yaml",))
+    assert rendered.origin == "app/templates/values.yaml"
     assert not rendering.may_be_random
 
 
