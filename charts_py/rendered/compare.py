@@ -79,6 +79,8 @@ def compare_directory(
         report_notes = list(notes.change_notes(placement, selection, changed_objects, full=full))
     covered = {entry.file for entry in not_evaluated}
     for placed in (placed for pair in pairs for placed in pair if placed is not None):
+        if placed.generated is not None:
+            covered |= placed.generated.generator_files
         if placed.target is not None and placed.document.written is None:
             covered |= placed.target.inputs & changed_paths
         else:

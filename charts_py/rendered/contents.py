@@ -20,9 +20,10 @@ from charts_py.rendered.snapshot import Snapshot, ancestors, is_below
 _BUILD_OPTIONS: Final = "kustomize.buildOptions"
 _BUILD_OPTIONS_IN_TEXT: Final = re.compile(r"""kustomize\.buildOptions["']?[:=] *["']?([^"'\n]*)""")
 _ARGOCD_CONTENT: Final = (
-    r"""kind["']?: *["']?(Application|ApplicationSet|AppProject)([^A-Za-z]|$)"""
-    r"""|secret-type["']?: *["']?cluster|repoURL"""
+    r"""(^[- ]{0,2}|["{,] ?)kind["']?: *["']?(Application|ApplicationSet|AppProject)([^A-Za-z]|$)"""
+    r"""|secret-type["']?: *["']?cluster|repoURL["']?: *[^ ]"""
 )
+"""It does not match Argo CD's CRDs, because rendering them for every change would take seconds."""
 _CHART_FILE: Final = re.compile(r"(charts|crds|templates)/.*|Chart\.\w+|values[^/]*")
 
 

@@ -99,6 +99,11 @@ class Revision:
             path for path in paths if path != "." and path not in self.directories and path not in self.paths
         ]
 
+    @property
+    def generator_files(self) -> set[str]:
+        """The files from which ApplicationSets read parameters."""
+        return set().union(*{application.generator_files for application in self.applications})
+
     def loose_paths(self) -> list[str]:
         """Return the YAML and JSON files that no target reads."""
         return [

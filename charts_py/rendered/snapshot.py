@@ -105,7 +105,7 @@ class Snapshot:
             matches = {
                 name.removeprefix(f"{self.commit}:") for name in os.fsdecode(output).split("\0") if name
             }
-        expression = re.compile(pattern.encode())
+        expression = re.compile(pattern.encode(), re.MULTILINE)
         return matches | {
             path for path in self._ignored_paths if expression.search(self._read_file(path) or b"")
         }

@@ -87,7 +87,7 @@ def unevaluated_files(placement: Placement, changed_paths: frozenset[str]) -> It
         path for path in changed_paths if contents.in_scope(path) and not contents.settings.excludes(path)
     }
     paths.discard(settings.FILE)
-    unclaimed = paths - before.claimed - after.claimed
+    unclaimed = paths - before.claimed - after.claimed - before.generator_files - after.generator_files
     for revision, other in ((before, after), (after, before)):
         yield from _application_sets(revision, other, paths)
         yield from _files_of_hidden_applications(revision, unclaimed)
