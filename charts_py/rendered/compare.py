@@ -9,9 +9,11 @@ from typing import NamedTuple
 
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.risks import RiskRule
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.rendered import notes, settings, waivers
 from charts_py.rendered.causes import Causes
+from charts_py.rendered.levels import secret_level
 from charts_py.rendered.placement import PlacedObject, Placement
 from charts_py.rendered.removal import ORPHANED, Removals
 from charts_py.rendered.revision import Revision, read_revisions
@@ -175,11 +177,26 @@ class _Comparison:
             causes.setdefault((placed.cluster, placed.identity), []).extend(
                 self._causes.of_change(pair.old, pair.new, review.changes)
             )
+        with_committed_secrets = {
+            (pair.new.cluster, pair.new.identity)
+            for pair in pairs
+            if pair.new and self._has_committed_secrets(pair.new)
+        }
         verdicts = []
         for verdict in judge_objects(reviews.values()):
             lines = [line for cluster in verdict.clusters for line in causes[cluster, verdict.object]]
-            verdicts.append(replace(verdict, causes=tuple(dict.fromkeys(lines))))
+            risks = verdict.risks
+            if not any((cluster, verdict.object) in with_committed_secrets for cluster in verdict.clusters):
+                risks = tuple(risk for risk in risks if risk.rule is not RiskRule.SECRET_IN_GIT)
+            verdicts.append(replace(verdict, risks=risks, causes=tuple(dict.fromkeys(lines))))
         return verdicts
+
+    def _has_committed_secrets(self, placed: PlacedObject) -> bool:
+        """Return whether an object can have secrets from Git. A chart can generate them instead."""
+        if placed.identity.kind != "Secret" or placed.document.written is not None:
+            return True
+        sources = list(map(self._placement.revisions[-1].contents.content, placed.source_paths))
+        return any(secret_level(field, placed, sources) != "ignore" for field in ("data", "stringData"))
 
     def _locate(self, pair: _Pair) -> ObjectReview:
         """Build the review of an object from its old and new location, without its content."""

@@ -48,7 +48,7 @@ _MIN_SEARCHED_LENGTH: Final = 6
 def level_of(finding: Finding, placed: PlacedObject, source_files: Iterable[bytes]) -> Level:
     """Return the severity. `source_files` are the files that the object is rendered from."""
     if finding.rule == credentials.secret_in_plain_text.id:
-        return _secret_level(finding.field, placed, source_files)
+        return secret_level(finding.field, placed, source_files)
     if finding.rule not in _REFUSED:
         return "warning"
     is_repeated_entry = finding.rule == uniqueness.list_entry_repeated.id
@@ -57,7 +57,8 @@ def level_of(finding: Finding, placed: PlacedObject, source_files: Iterable[byte
     return "error"
 
 
-def _secret_level(field: str, placed: PlacedObject, source_files: Iterable[bytes]) -> Level:
+def secret_level(field: str, placed: PlacedObject, source_files: Iterable[bytes]) -> Level:
+    """Return the severity of the values in a Secret's `data` or `stringData`."""
     values = credentials.plain_values(placed.manifest, field)
     if placed.document.written is None:
         # A chart can generate a value or compose it from settings, and then it is not in Git.

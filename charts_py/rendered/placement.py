@@ -51,6 +51,14 @@ class PlacedObject:
         return self.target.application if self.target is not None else None
 
     @property
+    def source_paths(self) -> frozenset[str]:
+        """The files from which it is rendered. Its Application can hold Helm values."""
+        if self.target is None:
+            return frozenset()
+        definitions = [each.definition for each in self.target.lineage[:1]]
+        return self.target.inputs.union(*({each.path, *each.inputs} for each in definitions))
+
+    @property
     def is_applied_client_side(self) -> bool:
         """Whether Argo CD uses client-side apply, with which the API server drops unknown fields."""
         if self.application is None:

@@ -316,8 +316,7 @@ class _Checker:
         return self.diagnostic(finding, other)
 
     def diagnostic(self, finding: Finding, placed: PlacedObject) -> Diagnostic:
-        inputs = placed.target.inputs if placed.target is not None else ()
-        level = levels.level_of(finding, placed, map(self._revision.contents.content, inputs))
+        level = levels.level_of(finding, placed, map(self._revision.contents.content, placed.source_paths))
         message, field = finding.message, finding.field
         if finding.rule == RULE_MISSING:
             level, message = self._missing_schema(placed)

@@ -206,3 +206,14 @@ def test_validate_checks_rendered_objects_and_names_their_source(repository):
         ("schema", "out/chart/templates/web.yaml", 1),
         ("schema", "out/shop/web.yaml", 6),
     ]
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"), [({}, set()), ({"password": "hunter2-x"}, {"secret-in-git"})]
+)
+def test_secret_of_a_chart_is_a_danger_only_if_its_value_is_in_git(repository, values, expected):
+    template = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\n"
+    template += "data:\n  password: {{ .Values.password | default (randAlpha 20) | b64enc }}\n"
+    before = {**CHART, "apps/shop.yaml": application("out/chart", helm={"valuesObject": values})}
+    report = repository.diff(before, {"out/chart/templates/secret.yaml": template})
+    assert (effects(report), dangers(report)) == ({("Secret shop/s", CREATED, "eu")}, expected)
