@@ -31,7 +31,8 @@ def reset(clusters: Clusters) -> None:
         return not remaining
 
     wait_until("the Applications are deleted", delete_applications, seconds=_SECONDS)
-    hub.kubectl("delete", "appprojects", "--all", "-n", argo.NAMESPACE)
+    installed = "appprojects,validatingadmissionpolicybindings,validatingadmissionpolicies"
+    hub.kubectl("delete", installed, "--all", "-n", argo.NAMESPACE)
     delete_made_up_objects(clusters.region_planes.values())
     # A sync that was still running may have created an Application again.
     wait_until("the Applications are deleted", delete_applications, seconds=_SECONDS)
