@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from typing import Final
+from urllib.error import HTTPError
 
 from tests.e2e import argo
 from tests.e2e.control_plane import ControlPlane
@@ -44,9 +46,10 @@ def delete_made_up_objects(planes: Collection[ControlPlane]) -> None:
         for job in plane.request("/apis/batch/v1/jobs")["items"]:
             if job["metadata"].get("finalizers"):
                 path = "/apis/batch/v1/namespaces/{namespace}/jobs/{name}".format(**job["metadata"])
-                plane.request(path, _NO_FINALIZERS)
+                with suppress(HTTPError):
+                    plane.request(path, _NO_FINALIZERS)
         options = ("--all-namespaces", "--wait=false", "--output=name", f"--selector={FLEET_LABEL}")
-        return not plane.kubectl("delete", _KINDS, *options).strip()
+        return "/" not in plane.kubectl("delete", _KINDS, *options)  # it prints each object as KIND/NAME
 
     def are_empty() -> bool:
         results = [delete(plane) for plane in planes]

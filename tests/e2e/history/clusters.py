@@ -123,7 +123,7 @@ def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], s
     argo.start_argo(
         suite.supervisor,
         clusters.hub.kubectl,
-        _load_crds(suite, _ARGO_CRDS),
+        _load_argo_crds(suite),
         argo.standard_settings(suite.toolchain.go),
         name=f"{name}-argo",
         variables={
@@ -155,6 +155,17 @@ def start_simulated_nodes(suite: Suite, clusters: Clusters, tree: Mapping[Key, O
         ]
         apply.apply_crds(plane.kubectl, crds)
         start_nodes(suite.supervisor, plane, nodes(name, [f"{name}-a"])[:2])
+
+
+def _load_argo_crds(suite: Suite) -> list[Object]:
+    """Return Argo CD's CRDs with only the `list` generator. The others take the API server seconds to load."""
+    crds = _load_crds(suite, _ARGO_CRDS)
+    for crd in crds:
+        if crd["spec"]["names"]["kind"] == "ApplicationSet":
+            spec = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+            generator = spec["properties"]["generators"]["items"]
+            generator["properties"] = {"list": generator["properties"]["list"]}
+    return crds
 
 
 def _load_crds(suite: Suite, kinds_by_group: Mapping[str, Collection[str]]) -> list[Object]:

@@ -126,7 +126,8 @@ class Sync:
     def _is_affected(self, application: Object) -> bool:
         source, project = application["spec"]["source"], application["spec"]["project"]
         is_rollout = value_at(source, "directory", "jsonnet", "tlas")
-        if self.changed_paths is None or is_rollout or len(source["targetRevision"]) == len(self.revision):
+        is_pinned = len(source.get("targetRevision", "")) == len(self.revision)
+        if self.changed_paths is None or is_rollout or is_pinned:
             return True
         directory = f"{source.get('path')}/"
         return any(
