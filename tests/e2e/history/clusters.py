@@ -158,7 +158,7 @@ def start_simulated_nodes(suite: Suite, clusters: Clusters, tree: Mapping[Key, O
 
 
 def _load_argo_crds(suite: Suite) -> list[Object]:
-    """Return Argo CD's CRDs with only the `list` generator. The others take the API server seconds to load."""
+    """Return Argo CD's CRDs with only the `list` generator. The others slow down the API server."""
     crds = _load_crds(suite, _ARGO_CRDS)
     for crd in crds:
         if crd["spec"]["names"]["kind"] == "ApplicationSet":

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from tests.e2e import argo
@@ -25,6 +26,8 @@ from tests.e2e.history.watch import Recorder
 from tests.e2e.kubectl import Object
 from tests.harness.report import CheckError
 from tests.repository import git
+
+_STALL_SECONDS: Final = 45
 
 
 @dataclass(kw_only=True)
@@ -147,6 +150,7 @@ class Deployment:
             revision=self.clusters.git.head,
             changed_paths=None if self.refresh_all else self._pending.changed_paths,
             attend=partial(self._attend, confirms=confirms, releases=releases),
+            stall_seconds=_STALL_SECONDS,
         )
 
     def _attend(self, application: Object, *, confirms: bool, releases: bool) -> None:

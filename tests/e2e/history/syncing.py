@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import datetime
+import math
 import random
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final
@@ -19,8 +20,7 @@ from tests.harness.wait import WaitTimeoutError, wait_until
 _REFRESH: Final = "argocd.argoproj.io/refresh"
 _LONG_AGO: Final = "2020-01-01T00:00:00Z"
 
-_SYNC_SECONDS: Final = 150
-_SETTLE_SECONDS: Final = 90
+_SYNC_SECONDS: Final = 180
 _HEAD_START_SECONDS: Final = 15
 """An Application may be unable to finish before the others have started, so its head start is limited."""
 _REST_SECONDS: Final = 30
@@ -41,13 +41,17 @@ class Sync:
         changed_paths: The files that have changed since the last complete sync. To save time, only the
             Applications that depend on them are refreshed. With None, all are.
         attend: Called with each Application at every poll. It can act on the Application, or raise an error.
+        stall_seconds: Fail early if neither an Application nor a problem changes for this long.
     """
 
     clusters: Clusters
     revision: str
     changed_paths: Collection[str] | None = None
     attend: Callable[[Object], None] = lambda application: None
+    stall_seconds: float = math.inf
     _refreshed: set[str] = field(default_factory=set)
+    _last_state: object = None
+    _changed_at: float = 0
 
     def run(self, rng: random.Random, problems: Callable[[], list[str]], *, parents_first: bool) -> None:
         """Refresh the Applications in a random order, and wait until they are Synced and no problem is left.
@@ -68,33 +72,35 @@ class Sync:
             unfinished = [argo.describe(app, name) for name, app in self._advance(None).items()]
             return "\n".join([*problems(), *unfinished])
 
-        def is_synced() -> bool:
-            return not self._advance(None)
+        def is_done() -> bool:
+            unfinished = self._advance(None)
+            # An Application can create another one, so a problem may still disappear after all are Synced.
+            remaining = _progress(unfinished) or problems()
+            if remaining and self._seconds_unchanged(remaining) > self.stall_seconds:
+                raise WaitTimeoutError(f"no progress for {self.stall_seconds:.0f} s\n{state()}")
+            return not remaining
 
-        # An Application can create another one, so a problem may still disappear after all are Synced.
-        for description, probe, seconds in (
-            ("all Applications are Synced", is_synced, _SYNC_SECONDS),
-            ("the clusters are as expected", lambda: is_synced() and not problems(), _SETTLE_SECONDS),
-        ):
-            wait_until(description, probe, seconds=seconds, details=state, interval=_POLL_SECONDS)
+        description = "all Applications are Synced, and the clusters are as expected"
+        wait_until(description, is_done, seconds=_SYNC_SECONDS, details=state, interval=_POLL_SECONDS)
 
     def rest(self) -> None:
         """Refresh the Applications, and wait until Argo CD has synced as much as it can.
 
         An Application that keeps failing may never come to rest, so running out of time is not an error.
         """
-        last_progress, changed_at = None, time.monotonic()
 
         def is_at_rest() -> bool:
-            nonlocal last_progress, changed_at
             unfinished = self._advance(None, hurries=False)
-            progress = {name: _progress(application) for name, application in unfinished.items()}
-            if progress != last_progress or not all(map(_is_waiting, unfinished.values())):
-                last_progress, changed_at = progress, time.monotonic()
-            return time.monotonic() - changed_at > _QUIET_SECONDS
+            is_quiet = self._seconds_unchanged(_progress(unfinished)) > _QUIET_SECONDS
+            return is_quiet and all(map(_is_waiting, unfinished.values()))
 
         with suppress(WaitTimeoutError):
             wait_until("Argo CD is at rest", is_at_rest, seconds=_REST_SECONDS, interval=_POLL_SECONDS)
+
+    def _seconds_unchanged(self, state: object) -> float:
+        if state != self._last_state:
+            self._last_state, self._changed_at = state, time.monotonic()
+        return time.monotonic() - self._changed_at
 
     def _give_head_start(self, names: Collection[str]) -> None:
         def has_tried() -> bool:
@@ -193,9 +199,13 @@ def _is_waiting(application: Object) -> bool:
     return "waiting for" in _message(application) or "Retrying attempt" in _message(application)
 
 
-def _progress(application: Object) -> tuple[object, ...]:
-    sync = value_at(application, "status", "sync") or {}
-    return application["spec"], sync.get("status"), sync.get("revision"), _message(application)
+def _progress(applications: Mapping[str, Object]) -> dict[str, object]:
+    """Return the fields of each Application that change while Argo CD makes progress."""
+    progress: dict[str, object] = {}
+    for name, application in applications.items():
+        sync = value_at(application, "status", "sync") or {}
+        progress[name] = application["spec"], sync.get("status"), sync.get("revision"), _message(application)
+    return progress
 
 
 def _manages_argo_objects(application: Object) -> bool:
