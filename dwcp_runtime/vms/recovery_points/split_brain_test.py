@@ -125,7 +125,8 @@ class Simulation:
     def send(self, vm, site, side):
         """Send the disks of a recovery point, which replace those of any incomplete one.
 
-        The host's clock can show any time, including one that it has shown before.
+        If the clocks jump, the host's can show any time, including one that it has shown before. Otherwise it
+        runs fast, so that it never postpones the expiry of a daily recovery point.
         """
         store, host = self.stores[site], vm.hosts[side % len(vm.hosts)]
         owner = owner_of(host, HOSTS, [HOSTS[:2]])
@@ -135,6 +136,8 @@ class Simulation:
         instant = NOW + timedelta(days=self.random.randrange(-900, 900), milliseconds=len(self.sent))
         if self.sent and self.random.random() < 0.1:
             instant = self.random.choice(self.sent).record.instant
+        if not self.clocks_jump:
+            instant = NOW + timedelta(days=100 * len(self.sent))
         hypervisor = self.random.choice(["qemu", "libvirt"])
         failover_ids = vm.sides[side]
         content = f"{host} {side} {len(self.sent)}"
