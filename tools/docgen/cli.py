@@ -22,7 +22,8 @@ from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
 NovaCron installs three commands. This page has the same content as their `--help`. Every command also accepts
-`--help` and `--version`. Options and exit codes that several commands share are described once.
+`--help` and `--version`. Options and exit codes that several commands share are described once. Every
+`novacron` command has all shared exit codes, and its section lists those with a more specific meaning.
 """
 
 _OPTION: Final = re.compile(r"(`[^`]+`)|(?<![\w-])(--[a-z][a-z0-9-]*[a-z0-9])")
@@ -73,25 +74,45 @@ def command(parser: argparse.ArgumentParser, program: str) -> Iterator[str]:
         yield markdown.table(("Shared option", "Description"), shared.options)
     if shared.exit_codes:
         yield markdown.table(("Shared exit code", "Meaning"), shared.exit_codes)
-    for name, subparser in commands:
-        yield from _command_section(subparser, name, shared)
+    for position, (name, subparser) in enumerate(commands):
+        yield from _command_section(subparser, name, shared, dict(commands[:position]))
 
 
-def _command_section(parser: argparse.ArgumentParser, name: str, shared: _Shared) -> Iterator[str]:
-    anchor = name.partition(" ")[0]
-    arguments, codes = _argument_rows(parser, name), _exit_codes(parser)
+def _command_section(
+    parser: argparse.ArgumentParser, name: str, shared: _Shared, earlier: dict[str, argparse.ArgumentParser]
+) -> Iterator[str]:
+    anchor, parent = name.partition(" ")[0], name.rpartition(" ")[0]
+    arguments = _argument_rows(parser, name)
+    parent_arguments = _argument_rows(earlier[parent], parent) if parent in earlier else []
+    inherited = [row for row in arguments if row in parent_arguments and row not in shared.options]
+    own_arguments = [row for row in arguments if row not in (*shared.options, *inherited)]
     yield f"### `{name}`"
-    yield from _usage_blocks(parser, name, [row for row in arguments if row not in shared.options])
+    yield from _usage_blocks(parser, name, own_arguments)
+    if inherited:
+        yield f"Options as for {_link(parent)}: {', '.join(label for label, _ in inherited)}."
     if labels := [label for label, text in arguments if (label, text) in shared.options]:
         yield f"[Shared options](#{anchor}): {', '.join(labels)}."
+    if any(subparser.epilog == parser.epilog for _, _, subparser in _subcommands(parser)):
+        return  # The subcommand's section has the same examples and exit codes.
     yield from _examples(parser)
-    if own_codes := [row for row in codes if row not in shared.exit_codes]:
+    yield from _exit_code_blocks(parser, name, shared, earlier)
+
+
+def _exit_code_blocks(
+    parser: argparse.ArgumentParser, name: str, shared: _Shared, earlier: dict[str, argparse.ArgumentParser]
+) -> Iterator[str]:
+    anchor, parent = name.partition(" ")[0], name.rpartition(" ")[0]
+    codes = _exit_codes(parser)
+    own_codes = [row for row in codes if row not in shared.exit_codes]
+    siblings = [other for other in earlier if other.rpartition(" ")[0] == parent]
+    original = next((other for other in siblings if _exit_codes(earlier[other]) == codes), None)
+    if own_codes and original:
+        yield f"The exit codes are those of {_link(original)}."
+        return
+    if own_codes:
         yield markdown.table(("Exit code", "Meaning"), own_codes)
-    if f"see {anchor} --help" in (parser.epilog or ""):
-        numbers = [code for code, _ in shared.exit_codes if code not in dict(own_codes)]
-    else:
-        numbers = [code for code, meaning in codes if (code, meaning) in shared.exit_codes]
-    if numbers:
+    numbers = [code for code, meaning in codes if (code, meaning) in shared.exit_codes]
+    if numbers and f"see {anchor} --help" not in (parser.epilog or ""):
         yield f"[Shared exit codes](#{anchor}): {', '.join(numbers)}."
 
 

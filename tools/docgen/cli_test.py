@@ -34,3 +34,19 @@ def test_option_is_shared_only_by_the_commands_in_which_it_means_the_same():
     assert "| `--json` | Print JSON. |" in program
     assert ["[Shared options](#tool): `--json`." in section for section in sections] == [True] * 3 + [False]
     assert "| `--json` | Read JSON. |" in sections[-1]
+
+
+def test_subcommand_refers_to_identical_options_and_exit_codes():
+    parser = CommandParser(prog="tool", description="A tool.")
+    serve = parser.add_subparsers().add_parser("serve", help="serve", example="tool serve")
+    serve.add_argument("--data", help="the data")
+    commands = serve.add_subparsers()
+    for name, meaning in (("save", "the data"), ("load", "the snapshot")):
+        exit_codes = [ExitCode(4, "disk full")]
+        subparser = commands.add_parser(name, help=name, example=f"tool serve {name}", exit_codes=exit_codes)
+        subparser.add_argument("--data", help=meaning)
+    _, _, save, load = "\n".join(command(parser, "tool")).split("### ")
+    assert "Options as for [`tool serve`](#tool-serve): `--data DATA`." in save
+    assert "| 4 | Disk full. |" in save
+    assert "| `--data DATA` | The snapshot. |" in load
+    assert "The exit codes are those of [`tool serve save`](#tool-serve-save)." in load

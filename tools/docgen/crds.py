@@ -10,7 +10,7 @@ from charts_py.contract.region import RegionSettings
 from charts_py.contract.schema.setting import declared_rules
 from charts_py.resources.operator.crds import CRDS, Crd, crd_manifest
 from tools.docgen import markdown
-from tools.docgen.settings import HEAD, Setting, settings, type_name
+from tools.docgen.settings import HEAD, settings, type_name, without_repeated_keys
 
 _INTRODUCTION: Final = f"""
 NovaCron defines these custom resources in `{names.API_VERSION}`. All of them are namespaced. With GitOps,
@@ -22,11 +22,12 @@ yourself only to [deploy without Git](../guides/without-git.md).
 
 
 def page() -> str:
-    sections = (block for definition in CRDS for block in _section(definition))
+    status_objects: dict[str, Mapping[str, Any]] = {}
+    sections = (block for definition in CRDS for block in _section(definition, status_objects))
     return markdown.page("CRD reference", "charts_py/resources/operator/crds.py", _INTRODUCTION, *sections)
 
 
-def _section(definition: Crd) -> Iterator[str]:
+def _section(definition: Crd, status_objects: dict[str, Mapping[str, Any]]) -> Iterator[str]:
     (version,) = crd_manifest(definition)["spec"]["versions"]
     schema = version["schema"]["openAPIV3Schema"]["properties"]
     yield f"## {definition.kind}"
@@ -35,28 +36,42 @@ def _section(definition: Crd) -> Iterator[str]:
     if scale := version["subresources"].get("scale"):
         yield f"`kubectl scale` sets `{scale['specReplicasPath'].lstrip('.')}`."
     yield f"### {definition.kind} spec"
-    yield markdown.table(("Field", *HEAD[1:]), (each.row for each in _spec(definition.spec)))
+    yield from _spec(definition.spec)
     if rules := declared_rules(definition.spec):
         yield "The API server also validates the spec as a whole, and rejects it with one of these messages:"
         yield "\n".join(f"- {markdown.text(rule.message)}" for rule in rules)
     yield f"### {definition.kind} status"
-    yield markdown.table(("Field", "Type", "Description"), _status(schema["status"]))
+    rows = _status(schema["status"], definition.kind, status_objects)
+    yield markdown.table(("Field", "Type", "Description"), rows)
 
 
-def _spec(cls: type[Any]) -> Iterator[Setting]:
-    """Yield the fields of a spec. An object that the fleet file also has becomes a link to it."""
-    shared = set(settings(RegionSettings)) if issubclass(cls, RegionSettings) else set()
-    parents = {setting.top_level_key for setting in shared if setting.path != setting.top_level_key}
-    for setting in settings(cls):
-        if setting.path in parents:
-            link = f"See [`{setting.path}`](fleet-file.md#{setting.path.lower()}) in the fleet file."
-            yield setting._replace(description=f"{setting.description} {link}")
-        elif setting.top_level_key not in parents:
-            yield setting
+def _spec(cls: type[Any]) -> Iterator[str]:
+    """Yield the fields of a spec. A field that the fleet file also has becomes a link to it."""
+    fleet_keys = list(settings(RegionSettings))
+    fields = list(settings(cls))
+    if issubclass(cls, RegionSettings):
+        shared = dict.fromkeys(key.top_level_key for key in fleet_keys)
+        keys = ", ".join(f"`{key}`" for key in shared)
+        yield f"The spec has these [fleet file settings](fleet-file.md#region-settings): {keys}."
+        yield "It also has the following fields:"
+        fields = [field for field in fields if field.top_level_key not in shared]
+    rows = (field.row for field in without_repeated_keys(fields, fleet_keys))
+    yield markdown.table(("Field", *HEAD[1:]), rows)
 
 
-def _status(schema: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, ...]]:
+def _status(
+    schema: Mapping[str, Any], kind: str, listed: dict[str, Mapping[str, Any]], prefix: str = ""
+) -> Iterator[tuple[str, ...]]:
+    """Yield the fields of a status. `listed` collects the objects that the page has, by their link."""
     for key, field in schema.get("properties", {}).items():
-        yield f"`{prefix}{key}`", type_name(field), markdown.text(field.get("description", ""))
+        description = markdown.text(field.get("description", ""))
+        original = next((link for link, other in listed.items() if other == field), None)
+        if original:
+            yield f"`{prefix}{key}`", type_name(field), f"{description} Same fields as {original}."
+            continue
+        yield f"`{prefix}{key}`", type_name(field), description
+        if "properties" in field:
+            listed[f"[`{prefix}{key}` of {kind}](#{kind.lower()}-status)"] = field
         if key != "conditions":  # These have the standard fields of metav1.Condition.
-            yield from _status(field.get("items", field), f"{prefix}{key}{'[]' * ('items' in field)}.")
+            child_prefix = f"{prefix}{key}{'[]' * ('items' in field)}."
+            yield from _status(field.get("items", field), kind, listed, child_prefix)

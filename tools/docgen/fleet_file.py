@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.settings.environment import FleetFile
 from tools.docgen import markdown
-from tools.docgen.settings import HEAD, Setting, settings
+from tools.docgen.settings import HEAD, Setting, settings, without_repeated_keys
 
 _INTRODUCTION: Final = """
 A fleet file, `fleet/ENVIRONMENT.yaml`, describes one environment and its regions. This page lists every key
@@ -34,15 +34,17 @@ def page() -> str:
     per_region = list(settings(FleetSettings))
     listed_below = {f"{parent}.{key.path}" for parent in ("defaults", "regions[]") for key in per_region}
     top_level = [key for key in settings(FleetFile) if key.path not in listed_below]
+    rows = list(without_repeated_keys([*top_level, *per_region]))
+    first_region_row = rows.index(per_region[0])
     return markdown.page(
         "Fleet file reference",
         "the settings classes in charts_py/contract/",
         _INTRODUCTION,
         "## Top-level keys",
-        *_sections(top_level),
+        *_sections(rows[:first_region_row]),
         "## Region settings",
         _REGION_SETTINGS,
-        *_sections(per_region),
+        *_sections(rows[first_region_row:]),
     )
 
 
@@ -53,22 +55,4 @@ def _sections(keys: Iterable[Setting]) -> Iterator[str]:
     for group in groups:
         if len(group) > 1:
             yield f"### `{group[0].path}`"
-            yield markdown.table(HEAD, (setting.row for setting in _without_repeated_keys(group)))
-
-
-def _without_repeated_keys(section: list[Setting]) -> Iterator[Setting]:
-    """Replace an object's keys with a reference if an earlier object has the same keys and defaults."""
-    first_with_keys: dict[tuple[Setting, ...], str] = {}
-    replaced: list[str] = []
-    for setting in section:
-        if setting.path.startswith(tuple(replaced)):
-            continue
-        prefix = f"{setting.path}."
-        children = [child for child in section if child.path.startswith(prefix)]
-        keys = tuple(child._replace(path=child.path.removeprefix(prefix)) for child in children)
-        first = first_with_keys.setdefault(keys, setting.path)
-        if len(keys) > 1 and first != setting.path:
-            replaced.append(prefix)
-            yield setting._replace(description=f"{setting.description} Same keys as `{first}`.")
-        else:
-            yield setting
+            yield markdown.table(HEAD, (setting.row for setting in group))

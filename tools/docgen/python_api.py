@@ -14,12 +14,13 @@ from typing import Any, Final
 
 from charts_py.contract.region import FleetRegion, Region
 from charts_py.contract.schema.json_schema import field_types
-from charts_py.contract.schema.setting import setting_info, setting_keys
+from charts_py.contract.schema.setting import setting_info
 from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
-Import every name from the module in its section heading. Other modules are internal. For a walkthrough of
-`charts_py`, see [Custom cdk8s constructs](../guides/custom-constructs.md).
+Import every name from the module in its section heading. Other modules are internal. A subclass that shows
+no signature has the constructor of its base class. For a walkthrough of `charts_py`, see
+[Custom cdk8s constructs](../guides/custom-constructs.md).
 """
 
 _SETTINGS: Final = "The [fleet file reference](fleet-file.md) describes the fields."
@@ -107,28 +108,35 @@ def _assignments(body: list[ast.stmt]) -> dict[str, tuple[ast.stmt, str]]:
 def _class(cls: type) -> Iterator[str]:
     definition = _definition(cls)
     functions = [each for each in definition.body if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef)]
-    if initializer := next(
+    initializer = next(
         (each for each in cls.__mro__ if "__init__" in vars(each) and _is_project_class(each)), None
-    ):
+    )
+    base = next((each for each in cls.__mro__[1:] if _is_public(each)), None)
+    inherits_initializer = initializer and base and issubclass(base, initializer)
+    if initializer and not inherits_initializer:
         initializers = (
             each for each in _definition(initializer).body if getattr(each, "name", "") == "__init__"
         )
         if (function := next(initializers, None)) and not issubclass(cls, BaseException):
             yield markdown.code_block("python", [_signature(cls.__name__, function)])
     yield from _docstring(ast.get_docstring(definition))
-    if base := next((each for each in cls.__mro__[1:] if _is_public(each)), None):
+    if base:
         yield f"Extends {_link(base)}."
     rows = [
-        (
-            f"`{name}`",
-            _annotation(statement.annotation),
-            markdown.text(doc) or _type_link(statement.annotation),
-        )
+        (f"`{name}`", _annotation(statement.annotation), markdown.text(doc))
         for name, (statement, doc) in _assignments(definition.body).items()
         if isinstance(statement, ast.AnnAssign) and not name.startswith("_") and not name.isupper()
     ]
     if cls is Region:
         rows = list(_region_rows())
+        fleet_keys = ", ".join(f"{name} ({type_name})" for name, type_name, doc in rows if not doc)
+        yield f"These attributes hold [fleet keys](fleet-file.md), with names in snake case: {fleet_keys}."
+        rows = [(name, type_name, doc) for name, type_name, doc in rows if doc]
+    if base and base.__name__ == "RegionChart":
+        components = ", ".join(f"{name} ({_type_link(type_name)})" for name, type_name, _ in rows)
+        yield f"Its components are attributes: {components}."
+        rows = []
+    rows = [(name, type_name, doc or f"See {_type_link(type_name)}.") for name, type_name, doc in rows]
     public = [each for each in functions if not each.name.startswith("_") and ast.get_docstring(each)]
     methods = [each for each in public if "property" not in map(ast.unparse, each.decorator_list)]
     rows += [
@@ -151,10 +159,9 @@ def _region_rows() -> Iterator[tuple[str, str, str]]:
         type_name = hint.__name__ if inspect.isclass(hint) and not hasattr(hint, "__origin__") else str(hint)
         type_name = re.sub(r"charts_py\.contract\.(?!region)[\w.]*\.", "settings.", type_name)
         type_name = re.sub(r"(charts_py\.contract\.region|collections\.abc|typing)\.", "", type_name)
-        key = dict(setting_keys(Region))[name]
         is_key = name in field_types(FleetRegion) or name == "environment"
         is_settings = dataclasses.is_dataclass(hint)
-        description = f"The fleet key `{key}`." if is_key else markdown.text(docs[name])
+        description = "" if is_key else markdown.text(docs[name])
         yield f"`{name}`", f"`{'settings.' if is_settings else ''}{type_name}`", description
 
 
@@ -171,10 +178,10 @@ def _link(cls: type) -> str:
     return f"`{cls.__module__}.{cls.__name__}`".replace("builtins.", "")
 
 
-def _type_link(annotation: ast.expr) -> str:
-    """Describe an undocumented attribute by linking to its type, if that is a public class."""
-    name = ast.unparse(annotation).rpartition(".")[2]
-    return f"See [{name}](#{name.lower()})." if name in importlib.import_module("charts_py").__all__ else ""
+def _type_link(code: str) -> str:
+    """Link a type to its section, if it is a public class."""
+    name = code.strip("`")
+    return f"[{name}](#{name.lower()})" if name in importlib.import_module("charts_py").__all__ else code
 
 
 def _annotation(node: ast.expr | None) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import json
 import typing
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract.schema.json_schema import field_types, json_schema, strip_optional
@@ -61,6 +61,55 @@ def settings(cls: type[Any], prefix: str = "", inherited: Any = None) -> Iterato
             annotation, path = typing.get_args(annotation)[0], f"{path}[]"
         if isinstance(annotation, type) and dataclasses.is_dataclass(annotation):
             yield from settings(annotation, f"{path}.", default if isinstance(default, annotation) else None)
+
+
+def without_repeated_keys(keys: Sequence[Setting], documented: Sequence[Setting] = ()) -> Iterator[Setting]:
+    """Replace an object's keys with a reference if an earlier object has the same keys.
+
+    The reference lists the object's defaults if they differ.
+
+    Args:
+        keys: The rows of one page or table.
+        documented: The rows of the fleet file reference, if `keys` belong to another page.
+    """
+    originals: dict[tuple[Setting, ...], tuple[str, list[Setting]]] = {}
+    for setting in documented:
+        children = _children(setting, documented)
+        link = f"[`{setting.path}`](fleet-file.md#{setting.top_level_key.lower()}) in the fleet file"
+        originals.setdefault(_without_defaults(children), (link, children))
+    replaced: list[str] = []
+    for setting in keys:
+        if setting.path.startswith(tuple(replaced)):
+            continue
+        children = _children(setting, keys)
+        shape = _without_defaults(children)
+        if len(children) > 1 and shape in originals:
+            name, original = originals[shape]
+            replaced.append(f"{setting.path}.")
+            reference = f"Same keys as {name}{_other_defaults(children, original)}."
+            yield setting._replace(description=f"{setting.description} {reference}")
+        else:
+            originals[shape] = f"`{setting.path}`", children
+            yield setting
+
+
+def _children(parent: Setting, keys: Iterable[Setting]) -> list[Setting]:
+    """Return the keys below an object, with paths relative to it."""
+    prefix = f"{parent.path}."
+    return [key._replace(path=key.path.removeprefix(prefix)) for key in keys if key.path.startswith(prefix)]
+
+
+def _without_defaults(keys: Iterable[Setting]) -> tuple[Setting, ...]:
+    return tuple(key._replace(default="") for key in keys)
+
+
+def _other_defaults(keys: list[Setting], original: list[Setting]) -> str:
+    """List every literal default too, so that the reader does not have to combine two rows."""
+    if keys == original:
+        return ""
+    listed = [key for key in keys if key not in original or key.default.startswith("`")]
+    defaults = ", ".join(f"`{key.path}`: {key.default}" for key in listed)
+    return f", with its own defaults ({defaults})"
 
 
 def _default(value: Any, explanation: str | None) -> str:
