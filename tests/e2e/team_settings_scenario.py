@@ -74,7 +74,7 @@ def _start(suite: Suite, report: Report) -> TeamsContext:
     context = start_teams(suite, report, "team-settings")
     _configure(context, {"one": "one"})
     _set_values(context, "1")
-    context.fleet.set_directory("shop/one", claim("default"))
+    context.fleet.set_directory("shop", _AGGREGATED_ROLE, config_map("default", "shop"), claim("default"))
     revision = context.push()
     for path in ("argocd/install", "argocd/novacron-core.yaml", "argocd/novacron-app.yaml"):
         context.apply(path)
@@ -93,7 +93,7 @@ def _check_confirmation(context: TeamsContext) -> None:
     ahead = datetime.now(UTC) + timedelta(seconds=40)
     annotation = f"{labels.DELETION_APPROVED}={ahead.isoformat(timespec='seconds')}"
     context.argo.kubectl("annotate", "-n", argo.NAMESPACE, "applications.argoproj.io", _SHOP, annotation)
-    context.fleet.set_directory("shop/one")
+    _set_values(context, "1")
     revision = context.push()
     for message in ("an earlier confirmation would also approve", "pruning confirmation"):
         _wait_for_state(context, _SHOP, message)
