@@ -89,8 +89,8 @@ def _command_section(
     yield f"### `{name}`"
     yield from _usage_blocks(parser, name, own_arguments)
     if inherited:
-        yield f"Options as for {_link(parent)}: {', '.join(label for label, _ in inherited)}."
-    if labels := [label for label, text in arguments if (label, text) in shared.options]:
+        yield f"Options as for {_link(parent)}: {', '.join(_flags(label) for label, _ in inherited)}."
+    if labels := [_flags(label) for label, text in arguments if (label, text) in shared.options]:
         yield f"[Shared options](#{anchor}): {', '.join(labels)}."
     if any(subparser.epilog == parser.epilog for _, _, subparser in _subcommands(parser)):
         return  # The subcommand's section has the same examples and exit codes.
@@ -208,6 +208,11 @@ def _label(action: argparse.Action) -> str:
         return f"`{_metavar(action)}`"
     *others, last = action.option_strings
     return ", ".join(f"`{each}`" for each in (*others, f"{last} {_value(action)}".strip()))
+
+
+def _flags(label: str) -> str:
+    """Return an option's label without its value, which the option's own row shows."""
+    return ", ".join(f"`{flag}`" for flag in re.findall(r"`(-[\w-]+)", label)) or label
 
 
 def _metavar(action: argparse.Action) -> str:

@@ -46,7 +46,7 @@ def test_subcommand_refers_to_identical_options_and_exit_codes():
         subparser = commands.add_parser(name, help=name, example=f"tool serve {name}", exit_codes=exit_codes)
         subparser.add_argument("--data", help=meaning)
     _, _, save, load = "\n".join(command(parser, "tool")).split("### ")
-    assert "Options as for [`tool serve`](#tool-serve): `--data DATA`." in save
+    assert "Options as for [`tool serve`](#tool-serve): `--data`." in save
     assert "| 4 | Disk full. |" in save
     assert "| `--data DATA` | The snapshot. |" in load
     assert "The exit codes are those of [`tool serve save`](#tool-serve-save)." in load

@@ -8,22 +8,23 @@ import importlib
 import inspect
 import re
 import textwrap
+import typing
 from collections.abc import Iterator
 from functools import cache
 from typing import Any, Final
 
 from charts_py.contract.region import FleetRegion, Region
-from charts_py.contract.schema.json_schema import field_types
-from charts_py.contract.schema.setting import setting_info
+from charts_py.contract.schema.json_schema import field_types, strip_optional
+from charts_py.contract.schema.setting import setting_info, setting_keys
 from tools.docgen import markdown
 
 _INTRODUCTION: Final = """
-Import every name from the module in its section heading. Other modules are internal. A subclass that shows
-no signature has the constructor of its base class. For a walkthrough of `charts_py`, see
+Import every name from the module in its section heading. Other modules are internal. A built-in component
+such as `Api` is constructed as `Api(scope, id, *, region)`. Any other subclass that shows no signature has
+the constructor of its base class. For a walkthrough of `charts_py`, see
 [Custom cdk8s constructs](../guides/custom-constructs.md).
 """
 
-_SETTINGS: Final = "The [fleet file reference](fleet-file.md) describes the fields."
 _SECTION: Final = re.compile(r"^(Args|Attributes|Returns|Yields|Raises|Examples?):\n((?:(?: .*)?\n)*)", re.M)
 _PACKAGES: Final = ("charts_py", "dwcp_runtime")
 
@@ -37,12 +38,32 @@ def page() -> str:
         *_module("charts_py"),
         "## charts_py.settings",
         *_docstring(settings.__doc__),
-        _SETTINGS,
-        markdown.table(
-            ("Class", "Fields"), (_settings_row(getattr(settings, each)) for each in settings.__all__)
-        ),
+        *_settings_classes([getattr(settings, name) for name in settings.__all__]),
         *_module("dwcp_runtime.consensus_client"),
     )
+
+
+def _settings_classes(classes: list[type]) -> Iterator[str]:
+    """Name a fleet key for each class that has one, and list the fields of the other classes."""
+    keys: dict[type, str] = {}
+    for cls, key in _fleet_keys(FleetRegion):
+        keys.setdefault(cls, key)
+    named = ", ".join(f"`{cls.__name__}` (`{keys[cls]}`)" for cls in classes if cls in keys)
+    yield f"The [fleet file reference](fleet-file.md) describes each class under its key: {named}."
+    yield "The other classes have these fields:"
+    yield markdown.table(("Class", "Fields"), (_settings_row(cls) for cls in classes if cls not in keys))
+
+
+def _fleet_keys(cls: type, prefix: str = "") -> Iterator[tuple[type, str]]:
+    """Yield each settings class below `cls` with its dotted key, depth first."""
+    for name, key in setting_keys(cls):
+        annotation, _ = strip_optional(field_types(cls)[name])
+        path = prefix + key
+        if typing.get_origin(annotation) is tuple:
+            annotation, path = typing.get_args(annotation)[0], f"{path}[]"
+        if isinstance(annotation, type) and dataclasses.is_dataclass(annotation):
+            yield annotation, path
+            yield from _fleet_keys(annotation, f"{path}.")
 
 
 def _settings_row(cls: type) -> tuple[str, str]:
@@ -108,18 +129,11 @@ def _assignments(body: list[ast.stmt]) -> dict[str, tuple[ast.stmt, str]]:
 def _class(cls: type) -> Iterator[str]:
     definition = _definition(cls)
     functions = [each for each in definition.body if isinstance(each, ast.FunctionDef | ast.AsyncFunctionDef)]
-    initializer = next(
-        (each for each in cls.__mro__ if "__init__" in vars(each) and _is_project_class(each)), None
-    )
-    base = next((each for each in cls.__mro__[1:] if _is_public(each)), None)
-    inherits_initializer = initializer and base and issubclass(base, initializer)
-    if initializer and not inherits_initializer:
-        initializers = (
-            each for each in _definition(initializer).body if getattr(each, "name", "") == "__init__"
-        )
-        if (function := next(initializers, None)) and not issubclass(cls, BaseException):
-            yield markdown.code_block("python", [_signature(cls.__name__, function)])
+    initializer = next((each for each in functions if each.name == "__init__"), None)
+    if initializer and not issubclass(cls, BaseException):
+        yield markdown.code_block("python", [_signature(cls.__name__, initializer)])
     yield from _docstring(ast.get_docstring(definition))
+    base = next((each for each in cls.__mro__[1:] if _is_public(each)), None)
     if base:
         yield f"Extends {_link(base)}."
     rows = [
