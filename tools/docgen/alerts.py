@@ -11,12 +11,12 @@ _INTRODUCTION: Final = """
 With `monitoring.prometheus: true`, NovaCron generates a PrometheusRule with the alerts that apply to each
 region. Every alert has the labels `severity`, `environment` and `region`, which you can use in Alertmanager
 routes. Each name below links to the alert's [runbook](../README.md#runbooks). **For** is how long the
-[expression](#alert-expressions) must be true before the alert fires.
+expression must be true before the alert fires. The PromQL expressions are in the region's PrometheusRule, in
+`generated/ENVIRONMENT/REGION/monitoring/monitoring/`.
 """
 
 
 def page() -> str:
-    expressions = "\n\n".join(f"# {alert.name}\n{alert.expression}" for alert in ALERTS)
     return markdown.page(
         "Alerts",
         "charts_py/resources/monitoring/alerts.py",
@@ -25,8 +25,6 @@ def page() -> str:
         _table("critical"),
         "## Warning alerts",
         _table("warning"),
-        "## Alert expressions",
-        markdown.code_block("promql", [expressions]),
     )
 
 
