@@ -21,18 +21,17 @@ from charts_py.synth.removals import listed
 _HELM_DELETE_HOOKS: Final = frozenset(["pre-delete", "post-delete"])
 
 
-def without_helm_delete_hook(manifest: Manifest) -> Manifest | None:
-    """Return the object without Helm's delete hook types, or None if it has no other type.
+def is_helm_delete_hook(manifest: Manifest) -> bool:
+    """Return whether the object is only a delete hook of Helm, without Argo CD's own hook annotation."""
+    hooks = argo.annotation_values(manifest, labels.HELM_HOOK) - {""}
+    return bool(hooks) and hooks <= _HELM_DELETE_HOOKS and not argo.annotation_values(manifest, labels.HOOK)
 
-    An object that also has Argo CD's own hook annotation is kept, and only that annotation counts.
-    """
+
+def without_helm_delete_types(manifest: Manifest) -> Manifest:
     hooks = argo.annotation_values(manifest, labels.HELM_HOOK)
     if hooks.isdisjoint(_HELM_DELETE_HOOKS):
         return manifest
-    others = sorted(hooks - _HELM_DELETE_HOOKS - {""})
-    if not others and not argo.annotation_values(manifest, labels.HOOK):
-        return None
-    return with_annotation(manifest, labels.HELM_HOOK, ",".join(others))
+    return with_annotation(manifest, labels.HELM_HOOK, ",".join(sorted(hooks - _HELM_DELETE_HOOKS)))
 
 
 def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime
 import operator
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -84,14 +84,11 @@ def build_tree(
         own_layers = region_layers(environment, layer_objects, committed.deployed)
         refuse_unknown_layers(environment, own_layers)
         layers += own_layers
-        for layer in own_layers:
-            for finding in synced_objects.placement_findings(layer, environment.argocd):
-                sources = [each for each in built[finding.cluster].sources if each.object == finding.object]
-                findings_by_cluster[finding.cluster].append(with_app_cause(finding, sources))
-        for region in environment.regions if environment.argocd.mode != "none" else ():
-            for version in committed.replaced:
-                refuse_stranded_objects(region, built[region.path].objects, version)
+        for finding in synced_objects.placement_findings(own_layers, environment.argocd):
+            findings_by_cluster[finding.cluster].append(_with_cause(finding, [built[finding.cluster]]))
     for version in committed.replaced:
+        for region in (region for region in regions if region.synced_by_argocd):
+            refuse_stranded_objects(region, built[region.path].objects, version)
         refuse_delete_hooks(layers, version)
     removals = find_removals(layers, files, committed)
     for path, content in removals.files.items():
@@ -109,11 +106,7 @@ def build_tree(
     steps = [build_argocd, lambda: _argocd_findings(session, environments, layer_objects, files)]
     processes = min(len(steps), region_processes(len(regions)))
     findings_by_cluster[ARGOCD], rule_findings = parallel_map(operator.call, steps, processes=processes)
-    for finding in rule_findings:
-        sources = [
-            each for build in built.values() for each in build.sources if each.object == finding.object
-        ]
-        findings_by_cluster[ARGOCD].append(with_app_cause(finding, sources))
+    findings_by_cluster[ARGOCD] += [_with_cause(finding, built.values()) for finding in rule_findings]
     session.units = units
     progress.advance(ARGOCD)
     unwaived = waivers.unwaived_findings(environments, findings_by_cluster, today)
@@ -123,6 +116,11 @@ def build_tree(
         warnings=[finding for finding in unwaived if finding.severity == "warning"],
         charts={path: set(result.charts.values()) for path, result in built.items()},
     )
+
+
+def _with_cause(finding: Finding, builds: Iterable[BuildResult]) -> Finding:
+    sources = [source for build in builds for source in build.sources if source.object == finding.object]
+    return with_app_cause(finding, sources)
 
 
 def _layer_objects(regions: Sequence[Region], built: Mapping[str, BuildResult]) -> LayerObjects:

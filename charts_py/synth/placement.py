@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from charts_py.causes.attribution import PlacedObject
@@ -19,7 +19,7 @@ from charts_py.output.file_names import directory_name
 from charts_py.resources.additions import USER_COMPONENT, is_omitted, with_additions
 from charts_py.resources.argocd.layers import application_layer
 from charts_py.resources.region_layers import LAYERS
-from charts_py.synth.delete_hooks import without_helm_delete_hook
+from charts_py.synth.delete_hooks import is_helm_delete_hook, without_helm_delete_types
 from charts_py.validation.schemas.check import SchemaCheck
 
 APP_DIRECTORY: Final = "app"
@@ -76,9 +76,9 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
                 directory = _directory(path, in_core=path in core_paths)
                 placed.append(PlacedObject(directory, manifest, path, None))
     if region.synced_by_argocd:
-        synced = [(each, without_helm_delete_hook(each.manifest)) for each in placed]
-        omitted.update(ObjectId.of(each.manifest) for each, kept in synced if kept is None)
-        placed = [_with_tracked_crd(region, _with_manifest(each, kept)) for each, kept in synced if kept]
+        omitted.update(ObjectId.of(each.manifest) for each in placed if is_helm_delete_hook(each.manifest))
+        synced = [each for each in placed if not is_helm_delete_hook(each.manifest)]
+        placed = [_with_tracked_crd(region, _converted(each, without_helm_delete_types)) for each in synced]
     return Placement(placed, frozenset(omitted))
 
 
@@ -196,15 +196,6 @@ def _directory(path: str, *, in_core: bool) -> str:
     return f"{parent}/{directory_name(chart)}"
 
 
-def _with_manifest(item: PlacedObject, manifest: Manifest) -> PlacedObject:
-    """Replace the manifest, without making the change look like one by the user's app."""
-    if manifest is item.manifest:
-        return item
-    return item._replace(
-        manifest=manifest, original=manifest if item.manifest is item.original else item.original
-    )
-
-
 def _with_tracked_crd(region: Region, item: PlacedObject) -> PlacedObject:
     """Add Argo CD's tracking annotation to a user's CRD. Argo CD omits it, and so never prunes a CRD."""
     is_users = item.original is None or item.directory.endswith(f"/{USER_COMPONENT}")
@@ -215,9 +206,11 @@ def _with_tracked_crd(region: Region, item: PlacedObject) -> PlacedObject:
         region.environment, region.name, application_layer(region, item.directory)
     )
     tracking_id = f"{application}:{identity.group}/{identity.kind}:/{identity.name}"
-    manifest = with_annotation(item.manifest, labels.TRACKING_ID, tracking_id)
-    if item.original is None:
-        return item._replace(manifest=manifest)
-    is_unmodified = item.manifest is item.original
-    original = manifest if is_unmodified else with_annotation(item.original, labels.TRACKING_ID, tracking_id)
+    return _converted(item, lambda manifest: with_annotation(manifest, labels.TRACKING_ID, tracking_id))
+
+
+def _converted(item: PlacedObject, convert: Callable[[Manifest], Manifest]) -> PlacedObject:
+    """Convert the manifest and its original, so that the change does not look like one by the user's app."""
+    manifest = convert(item.manifest)
+    original = manifest if item.manifest is item.original else item.original and convert(item.original)
     return item._replace(manifest=manifest, original=original)

@@ -128,8 +128,26 @@ def region_application(argocd: ArgoCd, layer: RegionLayer, namespace: str) -> Ma
 
 def application_set(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> Manifest:
     """Return the hub's ApplicationSet that creates one Application for each region of a layer."""
-    environment, layer = layers[0].region.environment, layers[0].name
-    return _application_set(argocd, environment, layer, _parallel_spec(argocd, layers, namespace))
+    environment, name = layers[0].region.environment, layers[0].name
+    elements = [{"region": layer.region.name, "cluster": layer.destination.value} for layer in layers]
+    destination = Destination.named("{{.cluster}}")
+    template = {
+        "metadata": {
+            "name": names.region_application(environment, "{{.region}}", name),
+            "labels": _labels(environment, name, "{{.region}}"),
+            "annotations": REGION_ANNOTATIONS,
+        },
+        "spec": _region_spec(argocd, "{{.region}}", destination, namespace, layers),
+    }
+    body = {
+        "generators": [{"list": {"elements": elements}}],
+        "template": patches.merged(template, layers[0].settings.application),
+        # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
+        "syncPolicy": {"preserveResourcesOnDeletion": True},
+        # The controller removes every other annotation that the template does not have.
+        "preservedFields": {"annotations": [labels.DELETION_APPROVED]},
+    }
+    return _application_set(argocd, environment, name, body)
 
 
 def rollout_application_set(argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Manifest:
@@ -160,20 +178,10 @@ def chart_rollout_application(argocd: ArgoCd, environment: str, layer: str) -> M
     """Return the Application that rolls out a chart to the regions of an environment."""
     source = argocd_rollout.source(argocd, _rollout_path(argocd, environment, layer))
     source["directory"]["include"] = "*.jsonnet"
-    parent = _parent_application(
-        argocd, environment, layer, names.rollout_application(environment, layer), source
-    )
-    metadata = parent["metadata"]
-    application = argocd_object(
-        argocd,
-        "Application",
-        metadata["name"],
-        parent["spec"],
-        labels=metadata["labels"],
-        annotations=_ROLLOUT_ANNOTATIONS,
-    )
-    application["metadata"]["finalizers"] = metadata["finalizers"]
-    return application
+    name = names.rollout_application(environment, layer)
+    parent = _parent_spec(argocd, environment, layer, name, source)["template"]
+    application = argocd_object(argocd, "Application", name, parent["spec"], annotations=_ROLLOUT_ANNOTATIONS)
+    return patches.merged(application, {"metadata": parent["metadata"]})
 
 
 def rolls_out(argocd: ArgoCd, regions: Sized) -> bool:
@@ -187,28 +195,6 @@ def _application_set(argocd: ArgoCd, environment: str, layer: str, body: dict[st
     return argocd_object(argocd, "ApplicationSet", name, spec, labels=_labels(environment, layer))
 
 
-def _parallel_spec(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> dict[str, Any]:
-    environment, name = layers[0].region.environment, layers[0].name
-    elements = [{"region": layer.region.name, "cluster": layer.destination.value} for layer in layers]
-    destination = Destination.named("{{.cluster}}")
-    template = {
-        "metadata": {
-            "name": names.region_application(environment, "{{.region}}", name),
-            "labels": _labels(environment, name, "{{.region}}"),
-            "annotations": REGION_ANNOTATIONS,
-        },
-        "spec": _region_spec(argocd, "{{.region}}", destination, namespace, layers),
-    }
-    return {
-        "generators": [{"list": {"elements": elements}}],
-        "template": patches.merged(template, layers[0].settings.application),
-        # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
-        "syncPolicy": {"preserveResourcesOnDeletion": True},
-        # The controller removes every other annotation that the template does not have.
-        "preservedFields": {"annotations": [labels.DELETION_APPROVED]},
-    }
-
-
 def _rollout_path(argocd: ArgoCd, environment: str, layer: str) -> str:
     return argocd.path(f"{ARGOCD}/{argocd_rollout.directory(environment, layer)}")
 
@@ -216,30 +202,23 @@ def _rollout_path(argocd: ArgoCd, environment: str, layer: str) -> str:
 def _parent_spec(
     argocd: ArgoCd, environment: str, layer: str, name: str, source: dict[str, Any]
 ) -> dict[str, Any]:
+    """Return the generator and the template of an Application that creates other Applications."""
+    metadata = {
+        "name": name,
+        "labels": _labels(environment, layer),
+        "annotations": SERVER_SIDE_DIFF,
+        # Deletion cascades to the regions' Applications. Those have no finalizer, so the workloads stay.
+        "finalizers": [RESOURCES_FINALIZER],
+    }
+    spec = {
+        "project": argocd.project or names.rollout_project(layer.partition("/")[0]),
+        "source": source,
+        "destination": Destination.in_cluster().manifest(argocd.namespace),
+        "syncPolicy": SYNC_POLICY,
+    }
     return {
         "generators": [{"list": {"elements": [{"path": _rollout_path(argocd, environment, layer)}]}}],
-        "template": _parent_application(argocd, environment, layer, name, source),
-    }
-
-
-def _parent_application(
-    argocd: ArgoCd, environment: str, layer: str, name: str, source: dict[str, Any]
-) -> dict[str, Any]:
-    """Return the metadata and spec of an Application that creates other Applications."""
-    return {
-        "metadata": {
-            "name": name,
-            "labels": _labels(environment, layer),
-            "annotations": SERVER_SIDE_DIFF,
-            # Deletion cascades to the regions' Applications. Those have no finalizer, so the workloads stay.
-            "finalizers": [RESOURCES_FINALIZER],
-        },
-        "spec": {
-            "project": argocd.project or names.rollout_project(layer.partition("/")[0]),
-            "source": source,
-            "destination": Destination.in_cluster().manifest(argocd.namespace),
-            "syncPolicy": SYNC_POLICY,
-        },
+        "template": {"metadata": metadata, "spec": spec},
     }
 
 

@@ -57,15 +57,15 @@ def _remedy(manifest: Manifest) -> str:
     )
 
 
-def placement_findings(layer: RegionLayer, argocd: ArgoCd) -> list[Finding]:
-    """Return the findings for the objects that a layer syncs to the wrong namespace or cluster."""
-    result = []
-    for identity in layer.objects:
-        if message := _undeclared_message(layer, identity):
-            result.append(Finding(NAMESPACE_NOT_DECLARED, layer.region.path, identity, "metadata", message))
-        if message := _unread_message(layer, identity, argocd):
-            result.append(Finding(APPLICATION_UNREAD, layer.region.path, identity, "metadata", message))
-    return assign_severity(result, layer.region.checks, layer.objects)
+def placement_findings(layers: Sequence[RegionLayer], argocd: ArgoCd) -> Iterator[Finding]:
+    """Yield the findings for the objects that the layers sync to the wrong namespace or cluster."""
+    for layer in layers:
+        for identity in layer.objects:
+            if message := _undeclared_message(layer, identity):
+                yield Finding(NAMESPACE_NOT_DECLARED, layer.region.path, identity, "metadata", message)
+            if message := _unread_message(layer, identity, argocd):
+                finding = Finding(APPLICATION_UNREAD, layer.region.path, identity, "metadata", message)
+                yield from assign_severity([finding], layer.region.checks, [identity])
 
 
 def _undeclared_message(layer: RegionLayer, identity: ObjectId) -> str:
