@@ -121,7 +121,7 @@ def _read_output(process: subprocess.Popen[bytes], name: str, timeout: float) ->
 
 def error_message(stderr: bytes) -> str:
     """Return a tool's error output as one short sentence, without credentials or control codes."""
-    lines = stderr[: 2**16].decode(errors="replace").splitlines()
+    lines = stderr[: 2**16].partition(b"\nUsage:")[0].decode(errors="replace").splitlines()
     relevant = [line for line in lines if not line.startswith(("# Warning", "Use --debug"))]
     message = without_credentials(" ".join(" ".join(relevant).split())).removeprefix("Error: ")
     if len(message) > _MAX_MESSAGE_LENGTH:  # The cause is usually at the end.

@@ -37,6 +37,7 @@ def failure(repository, source):
         ({"app/Kustomization": ""}, {"directory": {"include": "*.yaml"}}, SourceType.DIRECTORY),
         ({"app/web.yaml": ""}, {"helm": {"valueFiles": []}}, SourceType.DIRECTORY),
         ({"app/web.yaml": ""}, {"kustomize": {"forceCommonLabels": True}}, SourceType.DIRECTORY),
+        ({"app": PurePath("web"), "web/Chart.yaml": ""}, {}, SourceType.DIRECTORY),
         ({"app/Chart.yaml": ""}, {"plugin": {}}, SourceType.PLUGIN),
         ({"app/Chart.yaml": "", "app/.argocd-source.yaml": "directory: {}"}, {}, SourceType.DIRECTORY),
     ],

@@ -114,6 +114,8 @@ def detect(request: Request, tree: Tree, path: str) -> Source:
         raise BrokenSourceError(
             f"The source has settings for both {types[0]} and {types[1]}.", "Remove one of the two blocks."
         )
+    if tree.is_link(path):  # Argo CD does not look into a linked directory to detect its type.
+        types.append(SourceType.DIRECTORY)
     if any(tree.is_file(posixpath.join(path, name)) for name in FILE_NAMES):
         types.append(SourceType.KUSTOMIZE)
     if tree.is_file(posixpath.join(path, "Chart.yaml")):

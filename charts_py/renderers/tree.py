@@ -77,6 +77,10 @@ class Tree:
             )
         return real
 
+    def is_link(self, path: str) -> bool:
+        parent, name = posixpath.split(path)
+        return posixpath.normpath(posixpath.join(self.resolve(parent), name)) in self._links
+
     def is_file(self, path: str) -> bool:
         return self.resolve(path) in self.paths
 
