@@ -248,6 +248,8 @@ class Revision:
             if definition.identity.kind == "ApplicationSet":
                 try:
                     manifests = expand_application_set(definition.manifest, self, self.clusters)
+                    if not all(text(manifest, "metadata", "name") for manifest in manifests):
+                        raise UnsupportedApplicationSetError("its template gives an Application no name")
                 except UnsupportedApplicationSetError as error:
                     self.unreadable_sets[definition] = error
             files = frozenset(self._generator_files)

@@ -1,5 +1,9 @@
 """A change that NovaCron cannot evaluate fails the gate, and the settings file cannot hide one."""
 
+import contextlib
+import copy
+import random
+
 import pytest
 import yaml
 
@@ -91,6 +95,12 @@ def waiver(rule, name, expires="2999-01-01"):
             {"apps/all.yaml": application_set(PULL_REQUESTS, application())},
             ("apps/all.yaml", "all"),
             id="generator that needs a service",
+        ),
+        pytest.param(
+            {},
+            {"apps/all.yaml": application_set({"list": {"elements": [{}]}}, application(name=1))},
+            ("apps/all.yaml", "all"),
+            id="generated Application without a name",
         ),
         pytest.param(
             {"apps/all.yaml": application_set(PRODUCTION, with_values(values="$values/out/{{name}}/a.yaml"))},
@@ -246,3 +256,39 @@ def test_mistake_in_the_settings_is_refused_with_its_line(repository):
 def test_validating_nothing_is_an_error(repository):
     with pytest.raises(UserError, match=r"no objects that can be validated\n.*No Application"):
         repository.validate({"out/chart/Chart.yaml": "name: chart"})
+
+
+def _places(value):
+    """Yield each container in a value with one of its keys."""
+    for key in value if isinstance(value, dict) else range(len(value)):
+        yield value, key
+        if isinstance(value[key], dict | list):
+            yield from _places(value[key])
+
+
+@pytest.mark.slow
+def test_malformed_definitions_never_end_in_a_traceback(repository):
+    git_generator = {"git": {"repoURL": URL, "directories": [{"path": "out/*"}], "values": {"a": "b"}}}
+    merge = {
+        "merge": {
+            "mergeKeys": ["name"],
+            "generators": [{"clusters": {}}, {"list": {"elements": [{"name": "a"}]}}],
+        }
+    }
+    generator = {"matrix": {"generators": [git_generator, merge]}}
+    definitions = [
+        with_values(),
+        application(name="plain", directory={"recurse": True, "include": "*"}),
+        application_set(
+            generator, application("{{path}}", name="{{name}}"), templatePatch="spec: {info: []}"
+        ),
+    ]
+    repository.commit({**SHOP, "out/apps.yaml": definitions})
+    rng = random.Random(1)
+    for _ in range(30):
+        damaged = copy.deepcopy(definitions)
+        container, key = rng.choice(list(_places(damaged)))
+        container[key] = rng.choice([None, 1, "", "{{", "../..", [], [1], {}, {"a": None}])
+        repository.write({"out/apps.yaml": damaged})
+        with contextlib.suppress(UserError):
+            assert repository.gate() in (0, 1)
