@@ -24,7 +24,7 @@ _ARGOCD_CONTENT: Final = (
     r"""|secret-type["']?: *["']?cluster|repoURL["']?: *[^ ]"""
 )
 """It does not match Argo CD's CRDs, because rendering them for every change would take seconds."""
-_CHART_FILE: Final = re.compile(r"(charts|crds|templates)/.*|Chart\.\w+|values[^/]*")
+_CHART_FILE: Final = re.compile(r"(charts|crds|files|templates)/.*|(Chart|requirements)\.\w+|values[^/]*")
 
 
 class Contents:

@@ -139,7 +139,13 @@ class Placement:
                 is_inside = target.directory != "." and revision.contents.in_scope(target.directory)
                 if is_inside or mapping(target.request.settings, "directory").get("recurse") is True:
                     directories.add(target.directory)
-        paths = [path for path in revision.loose_paths() if innermost(path, directories)]
+        # A root Application is often applied by hand from the directory that it syncs.
+        definition_files = {definition.path for definition in revision.definitions}
+        paths = [
+            path
+            for path in revision.loose_paths()
+            if innermost(path, directories) and path not in definition_files
+        ]
         paths += revision.retired.intersection(revision.contents.manifest_paths) - revision.claimed
         return [
             path

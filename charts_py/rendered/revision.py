@@ -355,7 +355,11 @@ def _retire(revision: Revision, other: Revision) -> bool:
         each.path for each in revision.definitions if each.identity in synced and each.source is None
     )
     retired = (retired & revision.roots) - other.roots - revision.retired
-    if retired:
+    is_changed = bool(retired)
+    while retired:
+        former_roots = revision.roots
         revision.retired |= retired
         revision.discover()
-    return bool(retired)
+        # What only a retired file deployed is not deployed either.
+        retired = revision.roots - former_roots - other.roots - revision.retired
+    return is_changed

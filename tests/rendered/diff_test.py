@@ -220,6 +220,29 @@ def test_sync_options_decide_whether_a_new_strategy_is_refused(repository, optio
     assert repository.diff(before, {"out/shop/web.yaml": web})["verdicts"][0]["effect"] == effect
 
 
+def test_root_application_that_its_own_directory_omits_is_compared(repository):
+    def root(**policy):
+        return application(
+            "out", name="root", policy=policy, directory={"recurse": True, "exclude": "root.yaml"}
+        )
+
+    report = repository.diff({**SHOP, "out/root.yaml": root()}, {"out/root.yaml": root(automated={})})
+    assert effects(report) == {("Application.argoproj.io argocd/root", PATCHED, "in-cluster")}
+
+
+def test_enabling_an_application_whose_files_also_move_prunes_nothing(repository):
+    root = application("apps", name="root", cluster="in-cluster")
+    before = {
+        "out/old/data.yaml": volume(),
+        "apps/root.yaml": root,
+        "disabled/shop.yaml": application("out/old"),
+    }
+    changes = {"out/old/data.yaml": None, "out/shop/data.yaml": volume(), "disabled/shop.yaml": None}
+    assert effects(repository.diff(before, {**changes, "apps/shop.yaml": application()})) == {
+        (VOLUME, CREATED, "eu")
+    }
+
+
 def test_applications_of_one_name_in_two_namespaces_keep_their_own_policies(repository):
     other = application("out/other", policy={})
     other["metadata"]["namespace"] = "team"

@@ -80,8 +80,8 @@ def waiver(rule, name, expires="2999-01-01"):
         ),
         pytest.param(
             {"out/chart/Chart.yaml": "name: chart"},
-            {"out/chart/values.yaml": "a: 1"},
-            ("out/chart/values.yaml", ""),
+            {"out/chart/requirements.yaml": "dependencies: []"},
+            ("out/chart/requirements.yaml", ""),
             id="chart without an Application",
         ),
         pytest.param(
