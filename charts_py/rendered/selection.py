@@ -6,12 +6,12 @@ from collections.abc import Hashable, Sequence
 from itertools import chain
 from typing import Final
 
-from charts_py.contract.grouping import group_by
 from charts_py.rendered.applications import Application
 from charts_py.rendered.placement import PlacedObject
 from charts_py.rendered.revision import Revision
 from charts_py.rendered.targets import Target
 from charts_py.rendered.unevaluated import changed_template_kinds, not_rendered, revision_changes
+from charts_py.renderers.errors import NotRenderedError
 from charts_py.review.model import NotEvaluated
 
 
@@ -23,13 +23,17 @@ class Selection:
         self._revisions: Final = revisions
         old_sets, new_sets = ({each.identity for each in revision.unreadable_sets} for revision in revisions)
         self._half_known_sets = old_sets ^ new_sets
-        self._unknown_owners: set[tuple[str, str]] = set()
+        self._errors: dict[tuple[str, str] | None, NotRenderedError] = {}
+        """Why a target of an owner could not be rendered."""
         self._unknown_inputs: set[str] = set()
         self.not_evaluated: Final[list[NotEvaluated]] = []
         self.broken_at_base: Final[set[str]] = set()
         """The files of the targets that Argo CD could not render before the change either."""
         relevant = self._relevant_targets()
-        self._targets_by_owner = group_by(chain(*relevant.values()), lambda target: target.owner)
+        self._inputs: dict[str, frozenset[str]] = {}
+        """The inputs of each request in both revisions."""
+        for target in chain(*relevant.values()):
+            self._inputs[target.request_key] = target.inputs.union(self._inputs.get(target.request_key, ()))
         old_signatures, new_signatures = (set(map(_signature, targets)) for targets in relevant.values())
         self._unchanged = old_signatures & new_signatures
         affected_owners = {each.owner for each in chain(*relevant.values()) if self._is_affected(each)}
@@ -42,15 +46,22 @@ class Selection:
         self.not_evaluated.extend(revision_changes(relevant))
         old_known, new_known = (self._known_requests(*entry) for entry in relevant.items())
         comparable = old_known & new_known
-        self.targets: Final = {
-            revision: [each for each in targets if each.request_key in comparable or self._is_certain(each)]
-            for revision, targets in relevant.items()
-        }
+        common_owners = set.intersection(*({each.owner for each in targets} for targets in relevant.values()))
+        self.targets: Final[dict[Revision, list[Target]]] = {revision: [] for revision in revisions}
+        for revision, targets in relevant.items():
+            for target in targets:
+                # An object may have moved to an Application's unknown source from another of its sources.
+                has_unknown_sibling = target.owner in self._errors and target.owner in common_owners
+                is_uncertain = target.application is not None and self.is_uncertain(target.application)
+                if target.request_key in comparable or not (has_unknown_sibling or is_uncertain):
+                    self.targets[revision].append(target)
+                else:
+                    self._report_omission(target)
 
     def is_uncertain(self, application: Application) -> bool:
         """Return whether an Application comes from something that one of the revisions could not evaluate."""
         for definition in (each.definition for each in (application, *application.ancestors)):
-            if definition.source in self._unknown_owners or definition.identity in self._half_known_sets:
+            if definition.source in self._errors or definition.identity in self._half_known_sets:
                 return True
             if self._may_be_template(definition.path, definition.identity.kind):
                 return True
@@ -91,20 +102,22 @@ class Selection:
         if is_base and output.error.is_broken:
             self.broken_at_base.add(target.directory or revision.file_of(target))
             return
-        self._unknown_owners.add(target.owner)
+        self._errors[target.owner] = output.error
         self._unknown_inputs |= target.inputs
-        inputs = (each.inputs for each in self._targets_by_owner[target.owner])
-        files = self.changed_paths & target.inputs or self.changed_paths.intersection(chain(*inputs))
+        files = self.changed_paths & self._inputs[target.request_key]
         for file in files or [revision.file_of(target)]:
             self.not_evaluated.append(not_rendered(file, target, output.error))
 
     def _known_requests(self, revision: Revision, targets: Sequence[Target]) -> set[str]:
         return {each.request_key for each in targets if revision.reader.output(each).error is None}
 
-    def _is_certain(self, target: Target) -> bool:
-        if target.owner in self._unknown_owners:
-            return False
-        return target.application is None or not self.is_uncertain(target.application)
+    def _report_omission(self, target: Target) -> None:
+        owners = (target.owner, *(each.definition.source for each in target.lineage))
+        error = next(filter(None, map(self._errors.get, owners)), None)
+        if error is not None:
+            self.not_evaluated.extend(
+                not_rendered(file, target, error) for file in self.changed_paths & target.inputs
+            )
 
 
 def _signature(target: Target) -> Hashable:

@@ -149,6 +149,19 @@ def test_change_that_cannot_be_evaluated_is_named_fails_the_gate_and_predicts_no
     assert repository.gate() == 1
 
 
+@pytest.mark.parametrize("is_new", [True, False])
+def test_readable_source_beside_an_unknown_one_is_reported_or_named(repository, is_new):
+    shop = with_values("2.0.0")
+    shop["spec"]["sources"].append({"repoURL": URL, "path": "out/more"})
+    before = {**SHOP, "out/values.yaml": "a: 1", **({} if is_new else {"apps/db.yaml": with_values()})}
+    report = repository.diff(before, {"apps/db.yaml": shop, "out/more/data.yaml": volume()})
+    assert effects(report) == ({(VOLUME, "created", "eu")} if is_new else set())
+    assert (("out/more/data.yaml", "shop") in not_evaluated(report), report["other_files"]) == (
+        not is_new,
+        [],
+    )
+
+
 def test_unchanged_source_that_cannot_be_rendered_does_not_fail_the_gate(repository):
     others = [with_values(name="db"), application_set(PULL_REQUESTS, application("out/previews"))]
     before = {**SHOP, **APPLICATION, "out/apps.yaml": others, "out/values.yaml": "a: 1"}
