@@ -13,6 +13,7 @@ from typing import Final
 
 from tests.e2e.all_manifests_scenario import run_all_manifests
 from tests.e2e.app_scenario import run_app
+from tests.e2e.application_set_scenario import run_application_sets
 from tests.e2e.argo_fleet import runnable_fleet
 from tests.e2e.argo_scenario import run_argo
 from tests.e2e.control_plane import start_etcd
@@ -54,6 +55,7 @@ SCENARIOS: Final = {
     "team-settings": (run_team_settings,),
     "federation": (run_federation,),
     "argo": (run_argo,),
+    "application-sets": (run_application_sets,),
     "app": (run_app,),
     "history": (run_history,),
     "upgrade": (run_upgrade,),
@@ -66,7 +68,15 @@ ON_REQUEST: Final = ("bad-days", "review")
 """The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
 SPECIAL_TOOLS: Final = {"rollouts-controller": "strategies", "kustomize": "render"}
 """The tools that only one scenario needs."""
-WITH_OWN_FLEETS: Final = ("teams", "team-settings", "history", "upgrade", "migration", "bad-days")
+WITH_OWN_FLEETS: Final = (
+    "application-sets",
+    "teams",
+    "team-settings",
+    "history",
+    "upgrade",
+    "migration",
+    "bad-days",
+)
 """The scenarios that do not use this repository's fleet."""
 
 
