@@ -214,7 +214,7 @@ bench-synth: $(ENV) ## Benchmark the generator against helm, kustomize and cdk8s
 
 .PHONY: bench-review
 bench-review: $(ENV) ## Benchmark novacron diff against git diff, dyff and release 3.1.0 on large fleets
-	$(BIN)/python tools/build.py dyff
+	$(BIN)/python tools/build.py dyff helm kustomize
 	$(BIN)/python -m bench.review --write $(BENCH_OPTIONS)
 
 .PHONY: bench-dwcp
