@@ -66,8 +66,8 @@ SCENARIOS: Final = {
 """Scenarios by `--only` value."""
 ON_REQUEST: Final = ("bad-days", "review")
 """The scenarios that run only with `--only`, because `history` and `regions` cover most of them."""
-SPECIAL_TOOLS: Final = {"rollouts-controller": "strategies", "kustomize": "render"}
-"""The tools that only one scenario needs."""
+SPECIAL_TOOLS: Final = {"rollouts-controller": ("strategies",), "kustomize": ("render", "migration")}
+"""The tools that only these scenarios need."""
 WITH_OWN_FLEETS: Final = (
     "application-sets",
     "teams",
@@ -103,7 +103,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="novacron-fleet-") as directory:
         try:
-            unused = [tool for tool, name in SPECIAL_TOOLS.items() if options.only not in (None, name)]
+            unused = [tool for tool, names in SPECIAL_TOOLS.items() if options.only not in (None, *names)]
             toolchain = find_toolchain("e2e", unused=unused)
             needs_trees = options.only not in WITH_OWN_FLEETS or os.environ.get("KUBECONFIG")
             selected = _selected_trees(options, Path(directory)) if needs_trees else []

@@ -28,6 +28,8 @@ _SOURCES: Final = Path(__file__).with_name("migration")
 _TEAMS: Final = ("shop", "wiki")
 _KINDS: Final = "deployments,pods,persistentvolumeclaims,services,configmaps,secrets"
 _KUSTOMIZATION: Final = "fleet/manifests/production/shop/kustomization.yaml"
+_SYNC_OPTIONS: Final = ["RespectIgnoreDifferences=true"]
+"""Without this option, every sync of the old Application replaces the generated password."""
 _APP: Final = "fleet/app/main.py"
 
 
@@ -117,7 +119,9 @@ class _Migration:
         self._settle("root", *self._generated_names)
         for team in _TEAMS:
             # This is the request that `argocd app sync` makes.
-            argo.patch_application(self.clusters.hub, team, {"operation": {"sync": {}}})
+            argo.patch_application(
+                self.clusters.hub, team, {"operation": {"sync": {"syncOptions": _SYNC_OPTIONS}}}
+            )
         self._settle(*_TEAMS)
         self._check_tracked_by(_TEAMS)
         self._check_untouched()
@@ -155,11 +159,12 @@ class _Migration:
             "source": {"repoURL": self.clusters.git.url, "targetRevision": "main", "path": path},
             "destination": {"name": self.clusters.hub_name, "namespace": namespace},
             "ignoreDifferences": [{"kind": "Secret", "jsonPointers": ["/data"]}],
+            "syncPolicy": {"syncOptions": _SYNC_OPTIONS},
         }
         application = _argo_object("Application", name, spec)
         if is_armed:
             application["metadata"]["finalizers"] = [RESOURCES_FINALIZER]
-            spec["syncPolicy"] = {"automated": {"prune": True, "selfHeal": True}}
+            spec["syncPolicy"]["automated"] = {"prune": True, "selfHeal": True}
         return application
 
     def _write_applications(self, *, is_armed: bool) -> None:
