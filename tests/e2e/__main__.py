@@ -32,6 +32,7 @@ from tests.e2e.operator_scenario import run_operator
 from tests.e2e.region_rename_scenario import run_region_rename
 from tests.e2e.region_scenario import Suite, run_host_mode, run_regions, run_review
 from tests.e2e.region_tree import RegionTree, read_regions
+from tests.e2e.render_scenario import run_render_parity
 from tests.e2e.security_scenario import run_security
 from tests.e2e.strategy_scenario import run_strategies
 from tests.e2e.team_settings_scenario import run_team_settings
@@ -57,6 +58,7 @@ SCENARIOS: Final = {
     "argo": (run_argo,),
     "application-sets": (run_application_sets,),
     "app": (run_app,),
+    "render": (run_render_parity,),
     "history": (run_history,),
     "upgrade": (run_upgrade,),
     "migration": (run_migration,),
@@ -69,6 +71,7 @@ ON_REQUEST: Final = ("bad-days", "review")
 SPECIAL_TOOLS: Final = {"rollouts-controller": ("strategies",), "kustomize": ("render", "migration")}
 """The tools that only these scenarios need."""
 WITH_OWN_FLEETS: Final = (
+    "render",
     "application-sets",
     "teams",
     "team-settings",
