@@ -275,8 +275,9 @@ def test_every_rule_has_an_example():
     covered |= {"access-left", "crd-field-too-early", "image-not-promoted", "old-config-in-use"}
     covered |= {"dns-owner-changed", "hook-needs-later-object", "image-tag-lost", "kind-ignored"}
     covered.add("sync-not-started")
-    # These depend on the Applications or the sources, and have their tests in tests/review/.
+    # These depend on the Applications or the sources, and have their tests in tests/.
     covered |= {"application-emptied", "delete-hook-runs", "manifests-outdated", "record-dropped"}
+    covered |= {"not-evaluated", "review-settings-changed"}
     assert covered == {rule.id for rule in RiskRule}
 
 

@@ -112,4 +112,5 @@ async def test_vm_with_unreadable_identity_is_reported_and_starts_once(api, stor
     sync(1, UUID.replace("1", "9"))
     assert await boot_order() == ["web-1", "web-1@99999999"]
     sync(2, UUID)
-    assert await boot_order() == ["web-1@11111111", "web-1@99999999"]
+    # With its identity restored, it is the newest VM of that name on its host.
+    assert await boot_order() == ["web-1@11111111"]

@@ -12,7 +12,7 @@ from charts_py.cli import main
 from charts_py.contract.program import cpus
 from charts_py.contract.version import VERSION
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
-from charts_py.review import review
+from charts_py.review.fleet.files import review_files
 from tests.fakes.reviewed_change import manifest, verdicts, workload
 from tests.repository import git
 
@@ -72,10 +72,10 @@ def changed_regions(count):
     return files
 
 
-@pytest.mark.parametrize("step", ["redacted", "node_access", "entry_points"])
+@pytest.mark.parametrize("step", ["redact", "node_access", "entry_points"])
 def test_change_that_is_equal_in_all_regions_is_examined_once(step, tmp_path):
     one, many = (
-        count_calls(review.review_files, changed_regions(count), WorkingTree(tmp_path), name=step)
+        count_calls(review_files, changed_regions(count), WorkingTree(tmp_path), name=step)
         for count in (1, 20)
     )
     assert one == many > 0

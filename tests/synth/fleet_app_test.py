@@ -151,6 +151,8 @@ def test_values_of_an_included_file_and_of_a_fleet_manifest_survive(quick):
          spec: {project: a, destination: {}, source: {repoURL: a, helm: {valuesObject:
            {most: 9223372036854775807, none: null, empty: [], constructor: 1, __proto__: 2}}}}}
         """
+    checks = "checks: {rules: {argo-application-not-read: ignore}}"
+    quick.change("fleet/lab.yaml", "defaults:", f"defaults:\n  {checks}")
     (quick.root / "fleet/manifests/lab").mkdir(parents=True)
     (quick.root / "fleet/manifests/lab/a.yaml").write_text(text.replace("NAME", "a"))
     (quick.root / "fleet/app/b.yaml").write_text(text.replace("NAME", "b"))

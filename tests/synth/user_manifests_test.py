@@ -127,7 +127,9 @@ def test_null_is_kept_in_helm_values_and_dropped_from_typed_fields(project: Proj
     project.write("fleet/manifests/lab/shop/grafana.yaml", APPLICATION)
     values = {"securityContext": {"runAsUser": None}}
     add_ons = {"metricsServer": {"values": {"metrics-server": values}}}
-    project.synth(f"{HUB}defaults: {json.dumps({'labels': {'team': 'platform'}, 'addOns': add_ons})}")
+    checks = {"rules": {"argo-application-not-read": "ignore"}}
+    defaults = {"labels": {"team": "platform"}, "addOns": add_ons, "checks": checks}
+    project.synth(f"{HUB}defaults: {json.dumps(defaults)}")
     spec = project.generated("Application.argoproj.io_shop_grafana.yaml")["spec"]
     assert spec["source"]["helm"]["valuesObject"] == {**values, "probe": None}
     assert spec["destination"] == {"name": "in-cluster"}
@@ -161,6 +163,7 @@ def test_credentials_are_reported_without_being_written_or_printed(project: Proj
         code=1,
     )
     assert {(each["rule"], each["cause"]["path"]) for each in outcome["findings"]} == {
+        ("argo-application-not-read", "metadata"),
         ("argo-credential-in-plain-text", "argocd.repoURL"),
         ("argo-credential-in-plain-text", "defaults.addOns"),
         ("credential-in-helm-values", "spec.source.helm.valuesObject.apiKey"),

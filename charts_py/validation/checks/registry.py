@@ -101,7 +101,7 @@ RULE_DOCS: Final = {
     _COUNT_MISMATCH: "Every object is written to exactly one file.",
     NOT_DETERMINISTIC: "The app in fleet/app/ produces the same objects every time it runs.",
     MANIFEST_INVALID: "Every manifest file that novacron validate reads can be parsed and repeats no key.",
-    SOURCE_NOT_RENDERED: "novacron validate can render every source, so that it sees all objects.",
+    SOURCE_NOT_RENDERED: "Every source can be rendered, so that novacron validate sees all objects.",
     APPLICATION_REPEATED: "No ApplicationSet generates two Applications with the same name.",
     APPLICATION_NAMESPACE: "Every Application's namespace is among its project's sourceNamespaces.",
     RULE: "Every object conforms to the schema of its kind.",

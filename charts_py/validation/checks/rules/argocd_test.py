@@ -145,7 +145,7 @@ def test_consistent_hub_has_no_findings(files):
             "production",
             GENERATORS,
         ),
-        ("argo-application-set-unreadable", SET, "spec.templatePatch", "spec: {}", "production", GENERATORS),
+        ("argo-application-set-unreadable", SET, "spec.templatePatch", "{{ now }}", "production", GENERATORS),
     ],
 )
 def test_violation_is_reported_at_the_right_object_and_field(files, case):
