@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import pairwise
 from typing import Final
 
 from tests.e2e.history.model import SEPARATE, Fleet, Pace, PullRequest
@@ -70,12 +71,14 @@ def may_follow(past: Sequence[PullRequest], request: PullRequest) -> bool:
     if request.forgets_removed and unsynced:
         return False
     fleets = (synced, *(earlier.fleet for earlier in unsynced), *request.drafts, new)
-    if _replaces_applications(fleets) and any(map(_has_argo_delete_hook, fleets)):
+    # A replaced Application would run its delete hooks, and would not prune what it had synced.
+    if _replaces_applications(fleets) and (
+        any(map(_has_argo_delete_hook, fleets)) or _removes_objects(fleets)
+    ):
         return False
-    if any(SEPARATE in old.features ^ fleet.features for fleet in (*request.drafts, new)):
-        removes_objects = bool({item.key for item in old.items} - {item.key for item in new.items})
-        if removes_objects or unsynced or request.drafts or request.pace != Pace.SYNCED:
-            return False
+    switches_layout = any(SEPARATE in old.features ^ fleet.features for fleet in (*request.drafts, new))
+    if switches_layout and (unsynced or request.drafts or request.pace != Pace.SYNCED):
+        return False
     if new.regions != old.regions:
         # Change one region at a time. A removed region's cluster is emptied before it can return.
         is_removal = not set(old.clusters) <= set(new.clusters)
@@ -91,6 +94,10 @@ def _replaces_applications(fleets: Sequence[Fleet]) -> bool:
     regions = {region for fleet in fleets for region in fleet.regions}
     is_renamed = len(regions) > len({region.cluster for region in regions})
     return is_renamed or len({SEPARATE in fleet.features for fleet in fleets}) > 1
+
+
+def _removes_objects(fleets: Sequence[Fleet]) -> bool:
+    return any(earlier.without(*later.items).items for earlier, later in pairwise(fleets))
 
 
 def _has_argo_delete_hook(fleet: Fleet) -> bool:
