@@ -129,6 +129,8 @@ def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], s
         variables={
             "ARGOCD_RECONCILIATION_TIMEOUT": "1h",  # the test refreshes the Applications itself
             "ARGOCD_APPLICATION_CONTROLLER_SELF_HEAL_BACKOFF_CAP_SECONDS": "2",
+            "ARGOCD_ENABLE_K8S_EVENT": "none",
+            "GOGC": "400",  # less garbage collection leaves more CPU for the syncs
             "ARGOCD_SYNC_WAVE_DELAY": "1" if has_west else "0",  # the order of regions needs a delay
         },
     )

@@ -18,6 +18,7 @@ from tests.e2e.kubectl import Object
 from tests.harness.wait import WaitTimeoutError, wait_until
 
 _REFRESH: Final = "argocd.argoproj.io/refresh"
+_COMMIT_LENGTH: Final = 40
 _LONG_AGO: Final = "2020-01-01T00:00:00Z"
 
 _SYNC_SECONDS: Final = 180
@@ -26,7 +27,7 @@ _HEAD_START_SECONDS: Final = 15
 _REST_SECONDS: Final = 30
 _QUIET_SECONDS: Final = 3
 """Argo CD is at rest if no Application has changed for this long."""
-_POLL_SECONDS: Final = 0.4
+_POLL_SECONDS: Final = 0.7
 _BACKOFF_SECONDS: Final = 2
 _REFRESH_SECONDS: Final = 4
 _EARLY_RETRIES: Final = 6
@@ -117,7 +118,7 @@ class Sync:
             self.attend(application)
             if names is not None and name not in names:
                 continue
-            if name not in self._refreshed and self._is_affected(application):
+            if name not in self._refreshed and self._is_affected(application) and not _is_pinned(application):
                 self._refreshed.add(name)
                 self._refresh(name)
             elif self._is_synced(application):
@@ -132,8 +133,7 @@ class Sync:
     def _is_affected(self, application: Object) -> bool:
         source, project = application["spec"]["source"], application["spec"]["project"]
         is_rollout = value_at(source, "directory", "jsonnet", "tlas")
-        is_pinned = len(source.get("targetRevision", "")) == len(self.revision)
-        if self.changed_paths is None or is_rollout or is_pinned:
+        if self.changed_paths is None or is_rollout or _is_pinned(application):
             return True
         directory = f"{source.get('path')}/"
         return any(
@@ -154,6 +154,8 @@ class Sync:
 
     def _poll(self, name: str, application: Object) -> None:
         """Refresh an idle Application again, as Argo CD's polling would. Its project may have changed."""
+        if _is_pinned(application) and value_at(application, "status", "sync", "status") == "Synced":
+            return  # it waits for its rollout
         reconciled = value_at(application, "status", "reconciledAt") or _LONG_AGO
         if "operation" not in application and _seconds_since(reconciled) > _REFRESH_SECONDS:
             self._refresh(name)
@@ -178,6 +180,11 @@ class Sync:
 
 def _seconds_since(timestamp: str) -> float:
     return (datetime.datetime.now(datetime.UTC) - datetime.datetime.fromisoformat(timestamp)).total_seconds()
+
+
+def _is_pinned(application: Object) -> bool:
+    """Return whether a rollout sets the commit. Argo CD notices that change without a refresh."""
+    return len(application["spec"]["source"].get("targetRevision", "")) == _COMMIT_LENGTH
 
 
 def _is_retrying(application: Object) -> bool:
