@@ -35,6 +35,7 @@ from charts_py.output.write_plan import (
 
 FILE_MODE = 0o644
 DIRECTORY_MODE = 0o755
+_MAX_HEADER_BYTES = 200
 
 _ADVICE = {
     errno.ENOSPC: "free some disk space",
@@ -238,7 +239,7 @@ def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) 
     """Scan an output directory, which need not exist, without following symbolic links.
 
     `output_dir` is relative to `root`, such as `generated/production/us-east-1`. Only the files that are in
-    `desired` or in the index are read.
+    `desired` or in the index are read completely.
 
     Raises:
         UserError: The directory or one of its parents is a symbolic link or a file, or cannot be read.
@@ -279,6 +280,7 @@ def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) 
             else None
             for path, status in files.items()
         }
+    contents |= {path: _first_line(f"{base}/{path}") for path in files.keys() - relevant}
     return OutputDirState(
         output_dir=output_dir,
         contents=contents,
@@ -287,6 +289,12 @@ def read_output_dir(root: Path, output_dir: str, desired: Collection[str] = ()) 
         special_files=special_files,
         temporary=tuple(temporary),
     )
+
+
+def _first_line(path: str) -> bytes | None:
+    with contextlib.suppress(OSError), Path(path).open("rb") as file:
+        return file.readline(_MAX_HEADER_BYTES)
+    return None
 
 
 def _read(path: str, expected_size: int) -> bytes:

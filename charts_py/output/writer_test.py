@@ -297,3 +297,15 @@ def test_output_dirs_are_recognized_by_index_or_leftovers_of_a_killed_run(tmp_pa
         f"generated/staging/{r}" for r in ("ap", "eu", "us")
     )
     assert find_output_dirs(tmp_path, "generated/production") == ()
+
+
+def test_generated_file_that_a_merge_left_outside_the_index_is_an_error(tmp_path: Path) -> None:
+    stale = tmp_path / "argocd/stale.yaml"
+    stale.parent.mkdir()
+    stale.write_text("# Made by novacron from fleet/.\nkind: ConfigMap\n")
+
+    with pytest.raises(UserError, match=r"argocd/stale\.yaml: has NovaCron's header"):
+        writer.plan_writes(tmp_path, "argocd", {"a.yaml": b"a"})
+
+    stale.write_text("kind: ConfigMap\n# Made by novacron at first.\n")
+    assert writer.plan_writes(tmp_path, "argocd", {"a.yaml": b"a"}).foreign == ("stale.yaml",)
