@@ -93,9 +93,9 @@ def test_delete_hook_needs_a_danger_that_names_it(annotations):
     assert problems([event("Job", "migrate", annotations={"argocd.argoproj.io/hook": "PreSync"})]) == []
 
 
-def monitor_problems(*events):
+def monitor_problems(*events, moved=()):
     monitor = RolloutMonitor()
-    monitor.record_commit("east")
+    monitor.record_commit("east", moved)
     return list(monitor.violations(events))
 
 
@@ -107,10 +107,13 @@ def test_unhealthy_workload_must_not_reach_the_second_region():
     assert monitor_problems(event("Deployment", "web", spec=spec, cluster="west"))
 
 
-def test_object_changes_its_application_at_most_once_for_each_commit():
+def test_object_changes_its_application_once_for_each_commit_and_is_taken_back_once_after_a_move():
     shop, billing = (
         event("Deployment", "web", annotations={"argocd.argoproj.io/tracking-id": f"{owner}:apps/Deployment"})
         for owner in ("shop", "billing")
     )
     assert not monitor_problems(shop, shop, billing, billing)
     assert monitor_problems(shop, billing, shop)
+    moved = [("Deployment", "shop/web")]
+    assert not monitor_problems(shop, billing, shop, billing, moved=moved)
+    assert monitor_problems(shop, billing, shop, billing, shop, moved=moved)

@@ -133,7 +133,8 @@ class Deployment:
             tree |= _in_clusters(sources.add_on_objects(), fleet.clusters)
         self._known |= tree
         self.left |= {key for key in previous_tree.keys() - tree.keys() if _may_stay(previous_tree[key])}
-        self._monitor.record_commit(fleet.clusters[0])
+        moved = fleet.moved_since([self._synced_fleet, *self._pending.fleets][-1])
+        self._monitor.record_commit(fleet.clusters[0], [(item.kind, item.path) for item in moved])
         self._pending.fleets.append(fleet)
         self._pending.trees[self.clusters.git.head] = tree
         self._pending.reviews.append(review)

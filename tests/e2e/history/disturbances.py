@@ -17,16 +17,19 @@ class RolloutMonitor:
     _commits: int = 0
     _first_clusters: set[str] = field(default_factory=set)
     _owners: dict[str, str] = field(default_factory=dict)
+    _moves: Counter[tuple[str, str]] = field(default_factory=Counter)
     _handovers: Counter[str] = field(default_factory=Counter)
 
-    def record_commit(self, first_cluster: str) -> None:
-        """Record a commit that is rolled out to this cluster first."""
+    def record_commit(self, first_cluster: str, moved: Iterable[tuple[str, str]] = ()) -> None:
+        """Record a commit, its first cluster, and the kind and path of each object that it moves."""
+        self._moves.update(moved)
         self._commits += 1
         self._first_clusters.add(first_cluster)
 
     def expire(self) -> None:
         self._commits = 0
         self._first_clusters.clear()
+        self._moves.clear()
         self._handovers.clear()
 
     def violations(self, events: Iterable[Event]) -> Iterator[str]:
@@ -38,7 +41,9 @@ class RolloutMonitor:
             if owner and self._owners.setdefault(event.uid, owner) != owner:
                 self._owners[event.uid] = owner
                 self._handovers[event.uid] += 1
-                if self._handovers[event.uid] > self._commits:
+                # The previous owner can self-heal a moved object once before it notices the commit.
+                allowed = self._commits + 2 * self._moves[event.name.kind, event.name.path]
+                if self._handovers[event.uid] > allowed:
                     yield f"{event.name}: two Applications take it from each other, most recently {owner}"
 
 

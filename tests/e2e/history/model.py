@@ -52,6 +52,10 @@ class Item:
     def key(self) -> tuple[str, str, str]:
         return self.kind, self.namespace, self.name
 
+    @property
+    def path(self) -> str:
+        return f"{self.namespace}/{self.name}".removeprefix("/")
+
 
 @dataclass(frozen=True)
 class Region:
@@ -77,6 +81,11 @@ class Fleet:
     @property
     def is_healthy(self) -> bool:
         return not any(item.broken for item in self.items)
+
+    def moved_since(self, earlier: Fleet) -> list[Item]:
+        """Return the objects that had another owner in the earlier fleet."""
+        owners = {item.key: item.owner for item in earlier.items}
+        return [item for item in self.items if owners.get(item.key, item.owner) != item.owner]
 
     def with_items(self, *items: Item) -> Fleet:
         """Return the fleet with these objects. Each replaces the object that has the same identity."""

@@ -59,7 +59,7 @@ def _having(fleet: Fleet, items: Sequence[Item]) -> Fleet:
 
 
 def _describe(item: Item) -> str:
-    return f"{item.kind} {item.namespace}/{item.name}".replace(" /", " ")
+    return f"{item.kind} {item.path}"
 
 
 def _add(fleet: Fleet, rng: random.Random) -> Proposal:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import sys
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 from unittest import mock
@@ -14,7 +16,7 @@ from tests.e2e.history import sources
 from tests.e2e.history.model import Fleet, PullRequest
 from tests.e2e.kubectl import Object
 from tests.harness.report import StepSkippedError
-from tests.in_process_cli import novacron_output
+from tests.in_process_cli import novacron, novacron_output
 from tests.repository import GIT_ENVIRONMENT, ROOT, Repository, git, program_output, run_program
 
 _TOPIC = "topic"
@@ -52,6 +54,7 @@ class FleetRepository:
             merge = ("git", "merge", "--no-commit", "--no-ff", "--strategy-option=ours", BRANCH)
             run_program(*merge, cwd=self.root, **GIT_ENVIRONMENT)
             self._git("rev-parse", "--verify", "MERGE_HEAD")
+            self._delete_unlisted_files(request.fleet)
         for age in range(request.reverts):
             self._git("revert", "--no-edit", "--mainline=1", f"{BRANCH}~{age}")
         self._commit(request.fleet, str(request), *(["--forget-removed"] if request.forgets_removed else []))
@@ -62,6 +65,14 @@ class FleetRepository:
         if request.drafts or request.reverts or request.forgets_removed:
             self._novacron("synth", "--check")
         return list(report["verdicts"])
+
+    def _delete_unlisted_files(self, fleet: Fleet) -> None:
+        """Delete the obsolete generated files that a merge has left, if `novacron synth` asks for that."""
+        self._write_sources(fleet)
+        with _without_determinism_check():
+            result = novacron(Repository(root=self.root), "synth")
+        for path in re.findall(r"(\S+): has NovaCron's header", result.stderr):
+            (self.root / path).unlink()
 
     def _commit(self, fleet: Fleet, message: str, *synth_options: str) -> None:
         self._write_sources(fleet)
@@ -76,12 +87,16 @@ class FleetRepository:
             (self.root / name).write_text(text)
 
     def _novacron(self, *arguments: str) -> str:
-        # This check would build the app again in a new process, which takes longer than the rest of the run.
-        with mock.patch("charts_py.synth.region_build._nondeterminism_findings", return_value=()):
+        with _without_determinism_check():
             return novacron_output(Repository(root=self.root), *arguments)
 
     def _git(self, *arguments: str) -> None:
         git(self.root, *arguments)
+
+
+def _without_determinism_check() -> AbstractContextManager[object]:
+    """Skip the second build of the app in a new process, which takes longer than the rest of a run."""
+    return mock.patch("charts_py.synth.region_build._nondeterminism_findings", return_value=())
 
 
 def export_release(commit: str, parent: Path) -> Path:

@@ -58,13 +58,9 @@ _WITH_DELETE_HOOKS: Final = (
 
 
 def run_upgrade(suite: Suite, report: Report) -> None:
-    _run_from_3_1(suite, report)
     shared = Fleet(items=_WITH_DELETE_HOOKS)
     separate = replace(shared, features=frozenset([SEPARATE]))
     description = "upgrade: from 3.2.0, {}, nothing is deleted or restarted"
-    with open_testbed(suite, "upgrade-runtime", _WITH_RUNTIME) as testbed:
-        check = partial(_check_unchanged, testbed, shared, _WITH_RUNTIME)
-        report.step(description.format("with the runtime in one region"), check)
     with open_testbed(suite, "upgrade-teams", _WITHOUT_RUNTIME) as testbed:
         for condition, fleet in (
             ("with separate Applications in one region", separate),
@@ -73,6 +69,10 @@ def run_upgrade(suite: Suite, report: Report) -> None:
         ):
             setup = replace(_WITHOUT_RUNTIME, regions=fleet.regions)
             report.step(description.format(condition), partial(_check_unchanged, testbed, fleet, setup))
+    with open_testbed(suite, "upgrade-runtime", _WITH_RUNTIME) as testbed:
+        check = partial(_check_unchanged, testbed, shared, _WITH_RUNTIME)
+        report.step(description.format("with the runtime in one region"), check)
+    _run_from_3_1(suite, report)
 
 
 def _check_unchanged(testbed: Testbed, fleet: Fleet, setup: Setup) -> None:
