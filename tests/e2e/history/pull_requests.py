@@ -69,10 +69,14 @@ class FleetRepository:
     def _delete_unlisted_files(self, fleet: Fleet) -> None:
         """Delete the obsolete generated files that a merge has left, if `novacron synth` asks for that."""
         self._write_sources(fleet)
-        with _without_determinism_check():
-            result = novacron(Repository(root=self.root), "synth")
-        for path in re.findall(r"(\S+): has NovaCron's header", result.stderr):
-            (self.root / path).unlink()
+        while True:  # each run reports one region
+            with _without_determinism_check():
+                result = novacron(Repository(root=self.root), "synth")
+            paths = re.findall(r"(\S+): has NovaCron's header", result.stderr)
+            if not paths:
+                return
+            for path in paths:
+                (self.root / path).unlink()
 
     def _commit(self, fleet: Fleet, message: str, *synth_options: str) -> None:
         self._write_sources(fleet)
