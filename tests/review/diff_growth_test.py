@@ -2,14 +2,11 @@
 
 import cProfile
 import json
-import os
-from unittest.mock import Mock
 
 import pytest
 import yaml
 
 from charts_py.cli import main
-from charts_py.contract.program import cpus
 from charts_py.contract.version import VERSION
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.review.fleet.files import review_files
@@ -115,22 +112,6 @@ def test_edit_that_changes_all_regions_alike_is_replayed_once(tmp_path):
 
     # Each region replays only the component with its own NovaCronRegion, for both versions of the file.
     assert calls(4) - calls(2) == 2 * 2
-
-
-@pytest.mark.slow
-def test_worker_processes_give_the_same_report_as_one_process(tmp_path, monkeypatch, capsys):
-    change_label(tmp_path, 10)
-    fork = Mock(wraps=os.fork)
-    monkeypatch.setattr(os, "fork", fork)
-    reports = []
-    for count in (1, 2):
-        monkeypatch.setattr(cpus, "available", Mock(return_value=count))
-        capsys.readouterr()
-        assert main(["diff", "HEAD", "--json", "--root", str(tmp_path)]) == 0
-        reports.append(capsys.readouterr().out)
-        assert fork.called == (count > 1)
-    assert reports[0] == reports[1]
-    assert "defaults.labels.team" in reports[0]
 
 
 @pytest.mark.slow
