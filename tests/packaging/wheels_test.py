@@ -258,7 +258,7 @@ def test_pre_commit_hook_installs_exactly_the_dependencies_of_the_cli_wheel(cli)
     assert (option, {*map(Requirement, listed)}) == ("--no-deps", required)
 
 
-@pytest.mark.slow
+@pytest.mark.long(seconds=20)
 def test_cli_wheel_reviews_a_fleet_without_cdk8s_and_names_the_extra_for_synth(cli, tmp_path):
     assert "validate" in wait_for_output(cli.command("novacron", "--help"))
     git(tmp_path, "init", "-qb", "main")

@@ -16,7 +16,7 @@ from tests.workflows.runner import FAKE_DOWNLOADS, RUN_URL, Runner
 FLEET = "fleet/staging.yaml"
 SETTINGS = "fleet/manifests/staging/settings.yaml"
 REVIEW = ROOT / ".github/workflows/review.yaml"
-CHECK_FAILED = f"{HEADING}\n\n> [!WARNING]\n> `novacron synth --check` failed"
+CHECK_FAILED = "**Danger** `manifests-outdated`: `novacron synth --check` failed"
 NO_PROGRAMS = {"pip": "true", "novacron": "true"}
 """For tests that only look at which jobs and steps run."""
 
@@ -76,7 +76,7 @@ def test_comment_says_what_to_run_when_the_check_has_failed(fleet, runner):
     jobs = runner.run()
     assert (jobs["manifests"].result, jobs["report"].result) == ("failure", "success")
     for text in (jobs["report"].file("comment"), jobs["report"].file("summary")):
-        assert text.startswith(CHECK_FAILED)
+        assert CHECK_FAILED in text
         assert "Run `novacron synth` and commit the result" in text
         assert "Nothing changes" not in text
 
