@@ -309,3 +309,11 @@ def test_generated_file_that_a_merge_left_outside_the_index_is_an_error(tmp_path
 
     stale.write_text("kind: ConfigMap\n# Made by novacron at first.\n")
     assert writer.plan_writes(tmp_path, "argocd", {"a.yaml": b"a"}).foreign == ("stale.yaml",)
+
+
+def test_generated_file_outside_the_index_is_overwritten_if_it_is_still_generated(tmp_path: Path) -> None:
+    merged = tmp_path / "argocd/a.yaml"
+    merged.parent.mkdir()
+    merged.write_text("# Made by novacron from fleet/.\nkind: ConfigMap\n")
+
+    assert writer.plan_writes(tmp_path, "argocd", {"a.yaml": b"a"}).update == {"a.yaml": b"a"}
