@@ -21,7 +21,7 @@ NAMESPACE_NOT_DECLARED: Final = "argo-namespace-not-declared"
 DOCS: Final = {
     HOOK_HOLDS_DATA: "No object that holds data is a hook, or has the sync options Force and Replace.",
     NAMESPACE_NOT_DECLARED: "A layer that declares its namespaces has no object in another namespace.",
-    APPLICATION_UNREAD: "Every Application of yours is in the cluster and namespace of Argo CD.",
+    APPLICATION_UNREAD: "Each of your own Applications is in the cluster and namespace of Argo CD.",
 }
 
 _RECREATED: Final = (
