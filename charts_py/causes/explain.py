@@ -17,9 +17,9 @@ from charts_py.contract.schema.setting import setting_info, setting_key, to_plai
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_settings
 from charts_py.fleet.merge import merged_settings
-from charts_py.fleet.positions import KeyPath, Mark
 from charts_py.fleet.runtime_rules import INDEPENDENT_KEYS
 from charts_py.fleet.suggestions import closest_match
+from charts_py.inputs.positions import KeyPath, Mark
 
 _SEPARATORS = re.compile(r"[\s./\[\]]+")
 _DERIVED_FIELDS = frozenset(

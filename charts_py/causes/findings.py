@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING, Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.settings.additions import PATCHES
 from charts_py.contract.settings.checks import CHECKS
-from charts_py.fleet.positions import KeyPath, Mark, Node, locate_setting
+from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
+from charts_py.inputs.positions import KeyPath, Mark
 from charts_py.validation.checks.credential_patterns import has_credential
 from charts_py.validation.checks.rules.argocd import ARGOCD_CREDENTIAL
 from charts_py.validation.finding import Cause, Finding
@@ -95,13 +97,9 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
     return ()
 
 
-def setting_cause(file: str, root: Node, region: int, setting_path: KeyPath) -> Cause:
-    """Return the location of a region's setting in a fleet file.
-
-    `region` is the index in the list of regions.
-    """
-    path, mark = locate_setting(root, region, setting_path)
-    return _make_cause(file, path, mark)
+def _setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
+    path = setting_path(file.root, region.position, setting)
+    return _make_cause(file, path, file.root.mark_of(path))
 
 
 def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
@@ -117,8 +115,7 @@ def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
                 origin = file.origins.get(region, {}).get(finding.object)
                 if origin is not None and finding.field != PATCHES:
                     return Cause(file=origin[0], line=origin[1], column=1, path=finding.field)
-                setting_path = setting_for_field(finding.object, finding.field)
-                return setting_cause(file.source.file, file.root, settings.position, setting_path)
+                return _setting_cause(file, settings, setting_for_field(finding.object, finding.field))
             return _waiver_cause(file, finding)
     return None
 
@@ -132,7 +129,7 @@ def _credential_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause |
     # Try the longest name first, so that region `eu` does not match the Applications of region `eu-west`.
     for file, region in sorted(regions, key=lambda each: -len(each[1].path)):
         if finding.object.name.startswith(names.region_application(region.environment, region.name, "")):
-            return setting_cause(file.source.file, file.root, region.position, ("addOns",))
+            return _setting_cause(file, region, ("addOns",))
     return None
 
 
@@ -149,8 +146,8 @@ def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
 
 def _cause_at(file: FleetSource, path: KeyPath) -> Cause:
     entry = file.root.find(path)
-    return _make_cause(file.source.file, path, file.root.mark if entry is None else entry.mark)
+    return _make_cause(file, path, file.root.mark if entry is None else entry.mark)
 
 
-def _make_cause(file: str, path: KeyPath, mark: Mark) -> Cause:
-    return Cause(file=file, line=mark.line, column=mark.column, path=format_path(path))
+def _make_cause(file: FleetSource, path: KeyPath, mark: Mark) -> Cause:
+    return Cause(file=file.source.file, line=mark.line, column=mark.column, path=format_path(path))

@@ -23,8 +23,8 @@ from charts_py.fleet import merge
 from charts_py.fleet.check import FleetSource, coerce_types
 from charts_py.fleet.custom_manifests import attach_custom_manifests
 from charts_py.fleet.fleet_schema import fleet_file_schema
-from charts_py.fleet.positions import KeyPath, Node
 from charts_py.fleet.problem import SourceFile
+from charts_py.inputs.positions import KeyPath, Node
 from charts_py.resources import region_layers
 from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd import argocd

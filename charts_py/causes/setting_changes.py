@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.fleet.positions import KeyPath, Mark, Node
+from charts_py.inputs.positions import KeyPath, Mark, Node
 
 ABSENT: Final = object()
 """The value of a key that is not in the file. It differs from `null`, which removes a default."""

@@ -3,7 +3,7 @@ from pathlib import Path
 import pytest
 
 from charts_py.causes.setting_changes import ABSENT, diff_settings, transplant_setting
-from charts_py.fleet.positions import locate_setting
+from charts_py.fleet.merge import setting_path
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.yaml_reader import read_yaml
 
@@ -89,10 +89,11 @@ regions:
         (1, (), ("regions", 1), (9, 5)),
     ],
 )
-def test_locate_setting_returns_where_it_is_written_or_would_be(
+def test_setting_path_returns_where_it_is_written_or_would_be(
     tmp_path: Path, region: int, setting: tuple[str, ...], path: tuple[str | int, ...], mark: tuple[int, int]
 ) -> None:
     (tmp_path / "lab.yaml").write_text(FLEET)
     (file,) = read_sources(tmp_path)
 
-    assert locate_setting(file.root, region, setting) == (path, mark)
+    assert setting_path(file.root, region, setting) == path
+    assert file.root.mark_of(path) == mark

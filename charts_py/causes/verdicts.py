@@ -21,11 +21,11 @@ from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_setting
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
-from charts_py.fleet.positions import Mark, Node
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_file
+from charts_py.inputs.positions import Mark, Node
 from charts_py.review.change import Change, changes
 from charts_py.review.model import Verdict
 from charts_py.review.redact import redacted

@@ -15,6 +15,7 @@ from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, SEMVER
 from charts_py.contract.schema.setting import matches
+from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.edit import set_values
 from charts_py.fleet.image_files import IMAGE_KEY, IMAGES_DIR, ImageFile, image_file_path, read_image_files
@@ -27,7 +28,7 @@ from charts_py.fleet.image_promotion import (
 )
 from charts_py.fleet.problem import FleetError, format_path
 from charts_py.fleet.read import read_sources
-from charts_py.fleet.release import IMAGES, Release, release_values, running_release
+from charts_py.fleet.release import Release, release_values, running_release
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.review.images import Image
 from charts_py.synth.streams import print_diagnostic, print_output

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, Final
 
+from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.json_schema import json_schema
@@ -23,12 +24,12 @@ from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.layer_rules import layer_findings
 from charts_py.fleet.merge import build_environment, merged_settings
-from charts_py.fleet.positions import KeyPath, Node
 from charts_py.fleet.problem import Problem, SourceFile
 from charts_py.fleet.runtime_rules import runtime_findings
 from charts_py.fleet.schema_problems import describe_node, find_schema_problems
 from charts_py.fleet.settings_rules import BrokenRule, settings_findings
 from charts_py.fleet.yaml_reader import YamlDocument
+from charts_py.inputs.positions import KeyPath, Node
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -40,6 +41,10 @@ class FleetSource:
     environment: Environment
     origins: Mapping[str, Mapping[ObjectId, tuple[str, int]]] = field(default_factory=dict)
     """The file and line of each custom manifest, by region name."""
+
+    def problem(self, path: KeyPath, message: str, *, found: str | None = None) -> Problem:
+        """Return a problem at the value at `path` or, if it is absent, at its closest ancestor."""
+        return self.source.problem(self.root.mark_of(path), path, message, found=found)
 
 
 def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Problem, ...]:
@@ -61,18 +66,18 @@ def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Pro
     for finding in (*runtime_findings(root.value), *layer_findings(root.value)):
         problems.append(source.problem(root.mark_of(finding.path), finding.path, finding.message))
         invalid_paths.add(finding.path)
-    file = _CheckedFile(root=root, invalid_paths=frozenset(invalid_paths))
+    file = _CheckedFile(source=source, root=root, invalid_paths=frozenset(invalid_paths))
     for finding in file_findings(file.valid_data, file.regions, file.waivers, stem):
         if not file.may_be_follow_on_error(finding, ((),)):
-            problems.append(file.problem(finding, source))
-    settings, region_problems = file.region_settings(source)
+            problems.append(file.problem(finding, {}))
+    settings, region_problems = file.region_settings()
     problems += (p for p in region_problems if (p.line, p.column) not in reported_positions)
     if not problems:
         settings_by_region = dict(
             zip((region["name"] for region in file.regions.values()), settings, strict=True)
         )
         cross_region = cross_region_findings(settings_by_region, file.valid_data.get("argocd", {}))
-        problems += [file.problem(finding, source) for finding in cross_region]
+        problems += [file.problem(finding, {}) for finding in cross_region]
     if problems:
         return tuple(_deduplicate(problems))
     return FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
@@ -91,7 +96,8 @@ def _deduplicate(problems: Iterable[Problem]) -> Iterable[Problem]:
 class _CheckedFile:
     """The valid values of a fleet file and their positions, used to check the rules."""
 
-    def __init__(self, *, root: Node, invalid_paths: frozenset[KeyPath]) -> None:
+    def __init__(self, *, source: SourceFile, root: Node, invalid_paths: frozenset[KeyPath]) -> None:
+        self.source = source
         self.root = root
         self.invalid_paths = invalid_paths
         self.invalid_ancestors = {path[:length] for path in invalid_paths for length in range(len(path) + 1)}
@@ -102,26 +108,23 @@ class _CheckedFile:
 
     def _entries(self, key: str) -> dict[int, dict[str, Any]]:
         """Return the mappings in a top-level list by index, without their invalid values."""
-        entry = self.root.find((key,))
-        if entry is None or not isinstance(entry.node.value, list):
-            return {}
         return {
             position: _without_paths(item, self.invalid_paths, (key, position))
-            for position, item in enumerate(entry.node.value)
+            for position, item in enumerate(sequence(self.root.value, key))
             if isinstance(item, dict)
         }
 
-    def problem(self, finding: BrokenRule, source: SourceFile) -> Problem:
+    def problem(self, finding: BrokenRule, merged_data: Mapping[str, Any]) -> Problem:
         """Convert a finding, whose path starts at the top of the file, to a problem."""
-        return source.problem(
+        return self.source.problem(
             self.root.mark_of(finding.path),
             finding.path,
             finding.message,
-            found=self.describe_value(finding.path, {}),
+            found=self.describe_value(finding.path, merged_data),
             nearest=finding.nearest,
         )
 
-    def region_settings(self, source: SourceFile) -> tuple[list[FleetSettings], list[Problem]]:
+    def region_settings(self) -> tuple[list[FleetSettings], list[Problem]]:
         """Return the merged settings of every region, and the problems in them."""
         defaults_findings: set[BrokenRule] | None = None
         all_settings: list[FleetSettings] = []
@@ -140,15 +143,7 @@ class _CheckedFile:
                     path = ("defaults", *finding.path)
                 if path in self.invalid_paths:
                     continue  # The value was dropped because of a problem that is already reported.
-                problems.append(
-                    source.problem(
-                        self.root.mark_of(path),
-                        path,
-                        finding.message,
-                        found=self.describe_value(path, merged_data),
-                        nearest=finding.nearest,
-                    )
-                )
+                problems.append(self.problem(finding._replace(path=path), merged_data))
         return all_settings, problems
 
     def describe_value(self, path: KeyPath, merged_data: Mapping[str, Any]) -> str | None:
@@ -160,9 +155,7 @@ class _CheckedFile:
         if entry is not None:
             return None if isinstance(entry.node.value, dict | list) else describe_node(entry.node)
         settings_path = path[2:] if path[0] == "regions" else path[1:]
-        value: Any = merged_data
-        for step in settings_path:
-            value = value.get(step) if isinstance(value, Mapping) else None
+        value = value_at(merged_data, *map(str, settings_path))
         if value is None or isinstance(value, Mapping | list):
             return None
         in_defaults = self.root.find(("defaults", *settings_path))
@@ -227,7 +220,6 @@ def _innermost_optional_path(schema: dict[str, Any], path: KeyPath) -> KeyPath:
 
 
 def _without_paths(value: Any, excluded: Collection[KeyPath], path: KeyPath = ()) -> Any:
-    """Return `value` without the values at the `excluded` paths."""
     if not excluded:
         return value
     if isinstance(value, Mapping):

@@ -8,7 +8,7 @@ from typing import Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, Problem, file_problem
 from charts_py.inputs.text import MAX_FILE_BYTES, read_limited
 
 CRD: Final = "CustomResourceDefinition"
@@ -28,8 +28,7 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
         try:
             data = read_limited(file)
         except OSError as error:
-            message = f"cannot read the file: {error.strerror}"
-            raise FleetError([Problem(file=file.as_posix(), message=message)]) from error
+            raise FleetError([file_problem(file, f"cannot read the file: {error.strerror}")]) from error
         # Removing zero bytes lets the search also match a file in UTF-16.
         if len(data) <= MAX_FILE_BYTES and CRD.encode() not in data.replace(b"\0", b""):
             continue

@@ -19,7 +19,7 @@ from charts_py.fleet.manifest_directory import (
     list_directory,
 )
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
-from charts_py.fleet.problem import Problem
+from charts_py.fleet.problem import Problem, file_problem
 from charts_py.fleet.raw_file import read_raw_fleet_file
 from charts_py.fleet.suggestions import closest_match
 
@@ -89,12 +89,10 @@ class _ManifestIndex:
             if entry.is_dir() and entry.name not in known:
                 message = "unknown environment, so the directory would be ignored"
                 suggestion = closest_match(entry.name, known)
-                self.problems.append(
-                    Problem(file=entry.as_posix(), message=message, allowed=known, nearest=suggestion)
-                )
+                self.problems.append(file_problem(entry, message, allowed=known, nearest=suggestion))
             elif not entry.is_dir() and not is_documentation(entry):
                 message = "the file belongs to no environment; move it into a subdirectory"
-                self.problems.append(Problem(file=entry.as_posix(), message=message, allowed=known))
+                self.problems.append(file_problem(entry, message, allowed=known))
 
     def region_documents(self, environment: str, region: str) -> dict[ObjectId, ManifestDocument]:
         available = (*self._read(ALL_ENVIRONMENTS), *self._read(environment))

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.fleet.positions import KeyPath, Mark, Node
 from charts_py.fleet.problem import FleetError, Problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.positions import KeyPath, Mark, Node
 from charts_py.inputs.text import detect_encoding
 
 _BOM: Final = "\ufeff"
@@ -54,7 +54,9 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
     lines = [list(line_parts) for line_parts in _LINE.findall(text.removeprefix(_BOM))]
     newline = lines[0][1] or "\n"
     root = document.root
-    edits = [_replacement(root, path, value, lines) for path, value in values.items() if root.find(path)]
+    edits = [
+        _replacement(entry.node, text, lines) for path, text in values.items() if (entry := root.find(path))
+    ]
     new = {path: value for path, value in values.items() if not root.find(path)}
     edits += _insertions(root, new, lines)
     # Values that share a scalar through an alias produce the same edit, which is applied once.
@@ -67,19 +69,20 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
     return edited.encode(encoding)
 
 
-def _replacement(root: Node, path: KeyPath, value: str, lines: list[list[str]]) -> _Edit:
+def _start_of(node: Node, lines: list[list[str]]) -> tuple[Mark, str]:
+    """Return the position of a value after its anchor, and the rest of that line."""
+    line, column = node.mark
+    rest = lines[line - 1][0][column - 1 :]
+    anchor = _ANCHOR.match(rest)
+    return (Mark(line, column + anchor.end()), rest[anchor.end() :]) if anchor else (node.mark, rest)
+
+
+def _replacement(node: Node, value: str, lines: list[list[str]]) -> _Edit:
     """Return the edit that replaces an existing value and keeps its quotes."""
-    entry = root.find(path)
-    assert entry is not None
-    mark = entry.node.mark
-    rest = lines[mark.line - 1][0][mark.column - 1 :]
-    if anchor := _ANCHOR.match(rest):
-        mark, rest = Mark(mark.line, mark.column + anchor.end()), rest[anchor.end() :]
+    mark, rest = _start_of(node, lines)
     if rest[:1] in ("'", '"'):
         return _Edit(line=mark.line, column=mark.column + 1, text=value, removed=rest.find(rest[0], 1) - 1)
-    return _Edit(
-        line=mark.line, column=mark.column, text=format_scalar(value), removed=len(entry.node.raw or "")
-    )
+    return _Edit(line=mark.line, column=mark.column, text=format_scalar(value), removed=len(node.raw or ""))
 
 
 def _insertions(root: Node, new: Mapping[KeyPath, str], lines: list[list[str]]) -> Iterable[_Edit]:
@@ -97,10 +100,7 @@ def _insertions(root: Node, new: Mapping[KeyPath, str], lines: list[list[str]]) 
 def _insertion(root: Node, parent: KeyPath, added: dict[str, Any], lines: list[list[str]]) -> _Edit:
     entry = root.find(parent)
     node = entry.node if entry else root
-    mark = node.mark
-    rest = lines[mark.line - 1][0][mark.column - 1 :]
-    if anchor := _ANCHOR.match(rest):
-        mark, rest = Mark(mark.line, mark.column + anchor.end()), rest[anchor.end() :]
+    mark, rest = _start_of(node, lines)
     if rest.startswith("{"):
         separator = ", " if node.entries else ""
         return _Edit(line=mark.line, column=mark.column + 1, text=_flow_style(added)[1:-1] + separator)
@@ -132,7 +132,7 @@ def _flow_style(value: Any) -> str:
 def format_scalar(value: str) -> str:
     """Return `value`, quoted if YAML would not read it as a string, as with the tag 1.10."""
     document = read_yaml(f"key: {value}".encode(), "")
-    is_string = document.root is not None and not document.problems and document.root.value == {"key": value}
+    is_string = not document.problems and document.mapping == {"key": value}
     return value if is_string else f'"{value}"'
 
 
@@ -158,7 +158,7 @@ def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, 
             mapping = child
         mapping[path[-1]] = value
     after = read_yaml(data, file)
-    if after.root is None or after.problems or after.root.value != expected:
+    if after.problems or after.mapping != expected:
         assignments = ", ".join(f"{format_path(path)}: {value}" for path, value in values.items())
         message = (
             "cannot edit this file automatically because of its YAML layout; set these values manually: "

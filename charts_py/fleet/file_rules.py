@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from datetime import date
 from typing import Any
 
+from charts_py.contract.accessors import value_at
 from charts_py.contract.names import SNAPSHOT_CLASS
 from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.load import load, rule_violations
@@ -15,9 +16,9 @@ from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import SharedName
 from charts_py.fleet.merge import deep_merge
-from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.fleet.suggestions import closest_match
+from charts_py.inputs.positions import KeyPath
 
 
 def file_findings(
@@ -213,20 +214,15 @@ def _argocd_findings(regions: Mapping[str, FleetSettings], argocd: Mapping[str, 
             yield BrokenRule(("regions", position, "federation", "karmada"), message, first)
 
 
-def cluster_name(region: Mapping[str, Any]) -> str | None:
-    """Return the cluster name of an entry of `regions`, or None if it has no valid `cluster` or `name`."""
-    cluster: str | None = region.get("cluster") or region.get("name")
-    return cluster
-
-
 def _duplicate_findings(regions: Mapping[int, Mapping[str, Any]]) -> Iterator[BrokenRule]:
     names: dict[str, int] = {}
     clusters: dict[str, int] = {}
     endpoints: dict[str, int] = {}
     for position, region in regions.items():
         path: KeyPath = ("regions", position)
-        name, cluster = region.get("name"), cluster_name(region)
-        endpoint = (region.get("network") or {}).get("dwcpEndpoint")
+        name = region.get("name")
+        cluster = region.get("cluster") or name
+        endpoint = value_at(region, "network", "dwcpEndpoint")
         if name is not None and names.setdefault(name, position) != position:
             yield BrokenRule((*path, "name"), f"regions[{names[name]}] already has this name")
         elif cluster is not None and clusters.setdefault(cluster, position) != position:

@@ -16,10 +16,10 @@ from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.manifest_directory import list_directory
-from charts_py.fleet.positions import KeyPath, Mark, Node
-from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.fleet.problem import Problem, SourceFile, file_problem, quoted
 from charts_py.fleet.suggestions import closest_match
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
+from charts_py.inputs.positions import KeyPath, Mark, Node
 
 IMAGES_DIR: Final = "images"
 IMAGE_KEY: Final = "image"
@@ -130,7 +130,6 @@ def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> It
 
 
 def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
-    """Return the image files of a fleet, and the problems found."""
     files: list[ImageFile] = []
     problems: list[Problem] = []
     environments = sorted(path.stem for path in fleet.glob(f"*{_SUFFIX}"))
@@ -139,7 +138,7 @@ def read_image_files(fleet: Path) -> tuple[list[ImageFile], list[Problem]]:
             with path.open("rb") as stream:
                 files.append(parse_image_file(path, stream.read(MAX_FILE_BYTES + 1), problems))
         except OSError as error:
-            problems.append(Problem(file=path.as_posix(), message=f"cannot read the file: {error.strerror}"))
+            problems.append(file_problem(path, f"cannot read the file: {error.strerror}"))
     return files, problems
 
 
@@ -151,20 +150,16 @@ def _find_files(directory: Path, environments: Collection[str], problems: list[P
     for team in list_directory(directory, problems) if directory.is_dir() else ():
         if not team.is_dir():
             if team.suffix in (_SUFFIX, ".yml"):
-                problems.append(Problem(file=team.as_posix(), message=misplaced))
+                problems.append(file_problem(team, misplaced))
             continue
         for path in list_directory(team, problems):
             if path.name in file_names and path.is_file() and matches(DNS_LABEL, team.name):
                 yield path
             elif path.name in file_names and path.is_file():
-                problems.append(
-                    Problem(file=team.as_posix(), message="the name is not a valid namespace name")
-                )
+                problems.append(file_problem(team, "the name is not a valid namespace name"))
             elif path.suffix in (_SUFFIX, ".yml") or any(path.glob("**/*.y*ml")):
                 nearest = closest_match(path.name, file_names)
-                problems.append(
-                    Problem(file=path.as_posix(), message=misplaced, allowed=file_names, nearest=nearest)
-                )
+                problems.append(file_problem(path, misplaced, allowed=file_names, nearest=nearest))
 
 
 def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> ImageFile:
@@ -173,7 +168,7 @@ def parse_image_file(path: Path, content: bytes, problems: list[Problem]) -> Ima
     lines = document.source.lines
     if lines and all(line.strip()[:1] in ("", "#") for line in lines):
         message = f"the file lists no image; add an entry of the form {_FORM}, or delete the file"
-        problems.append(Problem(file=path.as_posix(), message=message))
+        problems.append(file_problem(path, message))
         return ImageFile(path=path, entries={})
     problems += document.problems
     entries: dict[str, ImageEntry] = {}

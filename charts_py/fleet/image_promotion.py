@@ -10,9 +10,9 @@ from typing import Final
 
 from charts_py.fleet.edit import format_scalar, set_values
 from charts_py.fleet.image_files import IMAGE_KEY, ImageFile
-from charts_py.fleet.positions import KeyPath
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.positions import KeyPath
 from charts_py.inputs.text import detect_encoding
 
 _VERSION: Final = re.compile(r"v?(\d+(?:\.\d+)+|\d{1,6})(-(?:alpha|beta|rc|pre|dev)|-|$)")
@@ -88,11 +88,11 @@ def _with_new_entries(path: Path, content: bytes, references: dict[str, str]) ->
     for name, reference in references.items():
         text += f"{format_scalar(name)}:{newline}  {IMAGE_KEY}: {reference}{newline}"
     result = text.encode(encoding)
-    root = read_yaml(result, path.as_posix()).root
-    if root is None or any(root.value.get(name) != {IMAGE_KEY: value} for name, value in references.items()):
+    written = read_yaml(result, path.as_posix()).mapping
+    if any(written.get(name) != {IMAGE_KEY: value} for name, value in references.items()):
         entries = ", ".join(f"{name}: {{{IMAGE_KEY}: {value}}}" for name, value in references.items())
         message = (
             f"cannot edit this file automatically because of its YAML layout; add these entries: {entries}"
         )
-        raise FleetError([Problem(file=path.as_posix(), message=message)])
+        raise FleetError([file_problem(path, message)])
     return result

@@ -7,8 +7,8 @@ from fnmatch import fnmatchcase
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, value_at
-from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.settings_rules import BrokenRule
+from charts_py.inputs.positions import KeyPath
 
 _RESERVED_METADATA: Final = ("argocd.argoproj.io/*", "novacron.io/*", "app", "app.kubernetes.io/*")
 _METADATA: Final = {"annotations": dict, "labels": dict}

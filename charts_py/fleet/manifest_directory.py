@@ -14,7 +14,7 @@ from charts_py.contract.schema.setting import matches
 from charts_py.fleet import kustomize
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
 from charts_py.fleet.normalize import normalize_manifest
-from charts_py.fleet.problem import Problem
+from charts_py.fleet.problem import Problem, file_problem
 from charts_py.fleet.suggestions import closest_match
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.inputs.text import read_limited
@@ -68,9 +68,9 @@ def list_directory(directory: Path, problems: list[Problem]) -> list[Path]:
         entries = [entry for entry in sorted(directory.iterdir()) if not entry.name.startswith(".")]
         broken = [entry for entry in entries if not entry.exists()]
     except OSError as error:
-        problems.append(_problem(directory, f"cannot list the directory: {error.strerror}"))
+        problems.append(file_problem(directory, f"cannot list the directory: {error.strerror}"))
         return []
-    problems += (_problem(entry, "broken symlink; restore its target or remove it") for entry in broken)
+    problems += (file_problem(entry, "broken symlink; restore its target or remove it") for entry in broken)
     return [entry for entry in entries if entry not in broken]
 
 
@@ -135,9 +135,7 @@ class DirectoryReader:
             f"an empty {SETTINGS_FILE} in it"
         )
         self.problems.append(
-            Problem(
-                file=directory.as_posix(), message=message, allowed=tuple(self.regions), nearest=suggestion
-            )
+            file_problem(directory, message, allowed=tuple(self.regions), nearest=suggestion)
         )
         return False
 
@@ -169,7 +167,7 @@ class DirectoryReader:
         problems: list[Problem] = []
         documents = _parse_documents(built, file, scope, problems, is_built=True)
         yield from (replace(each, line=1) for each in documents)
-        self.problems.extend(_problem(file, f"in the build output: {each.message}") for each in problems)
+        self.problems.extend(file_problem(file, f"in the build output: {each.message}") for each in problems)
 
     def _read_file(self, file: Path, scope: _Scope) -> Iterator[ManifestDocument]:
         if file.suffix.lower() in SUFFIXES:
@@ -189,7 +187,7 @@ class DirectoryReader:
         return b""
 
     def _report(self, path: Path, message: str) -> None:
-        self.problems.append(_problem(path, message))
+        self.problems.append(file_problem(path, message))
 
 
 def _is_valid_setting(key: str, value: object) -> bool:
@@ -216,7 +214,3 @@ def _parse_documents(
                 namespace=scope.namespace,
                 app=scope.app,
             )
-
-
-def _problem(path: Path, message: str) -> Problem:
-    return Problem(file=path.as_posix(), message=message)

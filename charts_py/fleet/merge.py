@@ -22,6 +22,7 @@ from charts_py.contract.settings.environment import Environment, Waiver
 from charts_py.contract.settings.images import IMAGES, Images
 from charts_py.contract.settings.platform import Copies, FederatedRegion
 from charts_py.contract.version import VERSION
+from charts_py.inputs.positions import KeyPath, Node
 
 REGION_ONLY_KEYS = ("name", "cluster", "version", "images")
 """Keys of a region that `defaults` cannot set."""
@@ -61,6 +62,13 @@ def merged_settings(*layers: Mapping[str, Any]) -> dict[str, Any]:
             result, {key: value for key, value in layer.items() if key not in REGION_ONLY_KEYS}
         )
     return result
+
+
+def setting_path(root: Node, region: int, setting: KeyPath) -> KeyPath:
+    """Return the path of a setting of the region with this index: in `defaults` if only they set it."""
+    region_path, defaults_path = ("regions", region, *setting), ("defaults", *setting)
+    is_inherited = setting and root.find(region_path) is None and root.find(defaults_path) is not None
+    return defaults_path if is_inherited else region_path
 
 
 @cache

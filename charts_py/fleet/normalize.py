@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Final
 
 from charts_py.contract import kinds, labels
+from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 
 _MAPS: Final = ("annotations", "labels")
@@ -106,11 +107,10 @@ def _named_hook(metadata: Mapping[str, Any]) -> dict[str, Any]:
 
 def cluster_scoped_kinds(documents: Iterable[Mapping[str, Any]]) -> set[tuple[str, str]]:
     """Return the group and kind of each cluster-scoped custom resource that a CRD in `documents` defines."""
-    specs = (each.get("spec") for each in documents if each.get("kind") == "CustomResourceDefinition")
     return {
-        (str(spec.get("group")), str(spec["names"].get("kind")))
-        for spec in specs
-        if isinstance(spec, dict) and spec.get("scope") == "Cluster" and isinstance(spec.get("names"), dict)
+        (str(value_at(crd, "spec", "group")), str(value_at(crd, "spec", "names", "kind")))
+        for crd in documents
+        if crd.get("kind") == "CustomResourceDefinition" and value_at(crd, "spec", "scope") == "Cluster"
     }
 
 

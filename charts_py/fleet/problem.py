@@ -7,10 +7,11 @@ import re
 import unicodedata
 from collections.abc import Iterable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.positions import KeyPath, Mark
+from charts_py.inputs.positions import KeyPath, Mark
 from charts_py.inputs.text import UNICODE_SPACES
 
 MAX_SHOWN_PROBLEMS = 200
@@ -86,6 +87,12 @@ class Problem:
         return {key: value for key, value in entries.items() if value is not None}
 
 
+def file_problem(
+    path: Path, message: str, *, allowed: tuple[str, ...] = (), nearest: str | None = None
+) -> Problem:
+    return Problem(file=path.as_posix(), message=message, allowed=allowed, nearest=nearest)
+
+
 class FleetError(UserError):
     """A fleet file is not valid. The message lists every problem with its file and line."""
 
@@ -94,9 +101,6 @@ class FleetError(UserError):
         super().__init__(self.problems)
 
     def __str__(self) -> str:
-        return self.render()
-
-    def render(self) -> str:
         shown = [problem.render() for problem in self.problems[:MAX_SHOWN_PROBLEMS]]
         total = len(self.problems)
         if total > MAX_SHOWN_PROBLEMS:

@@ -1,5 +1,5 @@
-from charts_py.fleet.positions import Mark
 from charts_py.fleet.problem import MAX_SHOWN_PROBLEMS, FleetError, Problem, SourceFile, format_path, quoted
+from charts_py.inputs.positions import Mark
 
 SOURCE = SourceFile(file="fleet/production.yaml", lines=("regions:", "  - api: {minReplcas: 3}"))
 MISSPELLED = SOURCE.problem(

@@ -23,6 +23,7 @@ from charts_py.fleet.read import read_fleet
 from charts_py.fleet.runtime_rules import region_runtime_findings
 from charts_py.fleet.schema_problems import describe_pattern
 from charts_py.fleet.settings_rules import settings_findings
+from charts_py.inputs.positions import KeyPath
 
 
 class RegionError(UserError, ValueError):
@@ -107,10 +108,7 @@ def _schema() -> dict[str, Any]:
     return schema
 
 
-_KeyPath = tuple[str | int, ...]
-
-
-def _type_errors(value: Any, annotation: Any, path: _KeyPath) -> Iterator[tuple[_KeyPath, str]]:
+def _type_errors(value: Any, annotation: Any, path: KeyPath) -> Iterator[tuple[KeyPath, str]]:
     """Find values that are not instances of their settings class. A dictionary would pass the schema."""
     expected, is_optional = strip_optional(annotation)
     if value is None:

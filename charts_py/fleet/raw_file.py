@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path as FilePath
+from pathlib import Path
 from typing import Any
 
-from charts_py.fleet.positions import Node
+from charts_py.contract.accessors import mapping, mappings, sequence
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.positions import Node
+
+_WAIVER_KEYS = {"rule", "object", "reason", "expires"}
 
 
 @dataclass(frozen=True, kw_only=True)
 class RawFleetFile:
-    """A fleet file that was parsed but not validated."""
-
     name: str
-    """The file's name, for messages."""
     root: Node
     regions: Mapping[str, int]
     """The index of each region in the list, by region name."""
@@ -24,27 +24,18 @@ class RawFleetFile:
     """The waivers that have all required keys."""
 
 
-def read_raw_fleet_file(file: FilePath) -> RawFleetFile | None:
+def read_raw_fleet_file(file: Path) -> RawFleetFile | None:
     """Parse a fleet file without validating it.
 
     Return None if the file is missing or unreadable. `novacron synth` reports the reason.
     """
     try:
-        root = read_yaml(file.read_bytes(), file.as_posix()).root
+        document = read_yaml(file.read_bytes(), file.as_posix())
     except OSError:
         return None
-    value = root.value if root is not None else None
-    if root is None or not isinstance(value, dict):
+    if document.root is None or not isinstance(document.root.value, dict):
         return None
-    regions = {each["name"]: position for position, each in _mappings(value, "regions") if "name" in each}
-    waivers = [each for _, each in _mappings(value, "waivers") if each.keys() >= _WAIVER_KEYS]
-    return RawFleetFile(name=file.as_posix(), root=root, regions=regions, waivers=tuple(waivers))
-
-
-_WAIVER_KEYS = {"rule", "object", "reason", "expires"}
-
-
-def _mappings(value: Mapping[str, Any], key: str) -> list[tuple[int, dict[str, Any]]]:
-    entries = value.get(key)
-    listed = entries if isinstance(entries, list) else []
-    return [(position, each) for position, each in enumerate(listed) if isinstance(each, dict)]
+    entries = enumerate(sequence(document.mapping, "regions"))
+    regions = {region["name"]: position for position, region in entries if "name" in mapping(region)}
+    waivers = tuple(each for each in mappings(document.mapping, "waivers") if each.keys() >= _WAIVER_KEYS)
+    return RawFleetFile(name=file.as_posix(), root=document.root, regions=regions, waivers=waivers)

@@ -1,29 +1,25 @@
-"""Read and validate fleet files from disk, either a whole directory or a list of files."""
+"""Read and validate the fleet files on disk."""
 
 from __future__ import annotations
 
-import os
 import stat
-from collections.abc import Iterable, Iterator, Sequence
-from pathlib import Path as FilePath
+from collections.abc import Iterable, Iterator
+from pathlib import Path
 
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.custom_manifests import ALL_ENVIRONMENTS, MANIFESTS_DIR, attach_custom_manifests
 from charts_py.fleet.image_files import IMAGES_DIR, attach_team_images
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError, Problem, file_problem
 from charts_py.fleet.yaml_reader import MAX_FILE_BYTES, read_yaml
 
 SUFFIX = ".yaml"
-_APP = FilePath(APP)
+_APP = Path(APP)
 
 
-def read_fleet(location: FilePath | Sequence[FilePath]) -> tuple[Environment, ...]:
-    """Return the environments of a fleet, sorted by file name.
-
-    Args:
-        location: A directory of `.yaml` files, or the files themselves.
+def read_fleet(location: Path) -> tuple[Environment, ...]:
+    """Return the environments of a directory of fleet files, sorted by file name, or that of one file.
 
     Raises:
         FleetError: A file is invalid. The error lists every problem of every file.
@@ -31,7 +27,7 @@ def read_fleet(location: FilePath | Sequence[FilePath]) -> tuple[Environment, ..
     return tuple(file.environment for file in read_sources(location))
 
 
-def read_sources(location: FilePath | Sequence[FilePath]) -> tuple[FleetSource, ...]:
+def read_sources(location: Path) -> tuple[FleetSource, ...]:
     """Like `read_fleet`, but also return the position of every value, which `explain` needs."""
     sources, problems = _read_all(location)
     if problems:
@@ -39,9 +35,7 @@ def read_sources(location: FilePath | Sequence[FilePath]) -> tuple[FleetSource, 
     return sources
 
 
-def read_for_environment(
-    directory: FilePath, name: str
-) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+def read_for_environment(directory: Path, name: str) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
     """Read a fleet of which only the environment `name` has to be valid.
 
     Returns:
@@ -53,115 +47,94 @@ def read_for_environment(
     sources, problems = _read_all(directory)
     fleet_file = directory / f"{name}{SUFFIX}"
     used = (fleet_file, directory / MANIFESTS_DIR / name, directory / MANIFESTS_DIR / ALL_ENVIRONMENTS)
-    blocking = [each for each in problems if any(map(FilePath(each.file).is_relative_to, used))]
+    blocking = [each for each in problems if any(map(Path(each.file).is_relative_to, used))]
     blocking += [problem for problem in problems if _is_image_file_of(problem, directory, name)]
     if blocking:
         raise FleetError(blocking)
     if name not in {source.environment.name for source in sources}:
         known = ", ".join(source.environment.name for source in sources)
         raise FleetError(
-            [*problems, _problem(fleet_file, f"unknown environment; available: {known or 'none'}")]
+            [*problems, file_problem(fleet_file, f"unknown environment; available: {known or 'none'}")]
         )
     return sources, problems
 
 
-def _is_image_file_of(problem: Problem, directory: FilePath, environment: str) -> bool:
+def _is_image_file_of(problem: Problem, directory: Path, environment: str) -> bool:
     """Return whether a problem in `fleet/images/` can affect an environment, as a misnamed file can."""
-    file = FilePath(problem.file)
+    file = Path(problem.file)
     is_other = file.stem != environment and (directory / f"{file.stem}{SUFFIX}").is_file()
     return file.is_relative_to(directory / IMAGES_DIR) and not is_other
 
 
-def _read_all(location: FilePath | Sequence[FilePath]) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
+def _read_all(location: Path) -> tuple[tuple[FleetSource, ...], tuple[Problem, ...]]:
     problems: list[Problem] = []
     sources: list[FleetSource] = []
-    for file in sorted(_find_fleet_files(location, problems)):
+    for file in _find_fleet_files(location, problems):
         checked = _read_file(file)
         if isinstance(checked, FleetSource):
             sources.append(checked)
         else:
             problems += checked
-    problems += _cross_file_problems(sources)
-    if isinstance(location, FilePath) and location.is_dir():
+    problems += _shared_cluster_problems(sources)
+    if location.is_dir():
         sources, manifest_problems = attach_custom_manifests(location, sources)
         sources, image_problems = attach_team_images(location, sources)
         problems += (*manifest_problems, *image_problems)
     return tuple(sources), tuple(problems)
 
 
-def _find_fleet_files(location: FilePath | Sequence[FilePath], problems: list[Problem]) -> Iterator[FilePath]:
-    if not isinstance(location, FilePath):
-        yield from location
-        return
+def _find_fleet_files(location: Path, problems: list[Problem]) -> Iterator[Path]:
     if not location.is_dir():
         if location.exists():
             yield location
         else:
             problems.append(
-                _problem(location, "directory not found; a fleet is a directory of <environment>.yaml files")
+                file_problem(
+                    location, "directory not found; a fleet is a directory of <environment>.yaml files"
+                )
             )
         return
     try:
         entries = sorted(location.iterdir())
     except OSError as error:
-        problems.append(_problem(location, f"cannot list the directory: {error.strerror}"))
+        problems.append(file_problem(location, f"cannot list the directory: {error.strerror}"))
         return
     visible = [entry for entry in entries if not entry.name.startswith(".")]
     for entry in visible:
         if entry.suffix == ".yml":
-            problems.append(_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}"))
+            problems.append(
+                file_problem(entry, f"this file would be ignored; rename it to {entry.stem}{SUFFIX}")
+            )
         has_other_yaml = entry.name in (MANIFESTS_DIR, IMAGES_DIR) or (
             entry.name == _APP.parent.name and (entry / _APP.name).is_file()
         )
         for file in sorted(entry.glob("**/*.y*ml")) if entry.is_dir() and not has_other_yaml else ():
-            problems.append(
-                _problem(file, f"this file would be ignored; move it to {(location / file.name).as_posix()}")
-            )
+            message = f"this file would be ignored; move it to {(location / file.name).as_posix()}"
+            problems.append(file_problem(file, message))
     files = [entry for entry in visible if entry.suffix == SUFFIX]
     if not files and not problems:
-        problems.append(
-            _problem(
-                location,
-                "the directory contains no fleet file; create <environment>.yaml, for example "
-                "production.yaml",
-            )
+        message = (
+            "the directory contains no fleet file; create <environment>.yaml, for example production.yaml"
         )
+        problems.append(file_problem(location, message))
     yield from files
 
 
-def _read_file(file: FilePath) -> FleetSource | tuple[Problem, ...]:
+def _read_file(file: Path) -> FleetSource | tuple[Problem, ...]:
     try:
-        data = _read_bytes(file)
+        if not stat.S_ISREG(file.stat().st_mode):  # reading a named pipe would block
+            return (file_problem(file, "not a regular file"),)
+        with file.open("rb") as stream:
+            data = stream.read(MAX_FILE_BYTES + 1)
     except OSError as error:
-        return (_problem(file, f"cannot read the file: {error.strerror}"),)
-    if data is None:
-        return (_problem(file, "not a regular file"),)
+        return (file_problem(file, f"cannot read the file: {error.strerror}"),)
     return check_document(read_yaml(data, file.as_posix()), file.stem)
 
 
-def _read_bytes(file: FilePath) -> bytes | None:
-    """Read at most one byte more than the size limit. Return None for directories, pipes and devices.
-
-    The file is opened in non-blocking mode, so that a pipe without a writer cannot hang the program.
-    """
-    handle = os.open(file, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
-    if not stat.S_ISREG(os.fstat(handle).st_mode):
-        os.close(handle)
-        return None
-    with os.fdopen(handle, "rb") as stream:
-        return stream.read(MAX_FILE_BYTES + 1)
-
-
-def _cross_file_problems(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """Report environments that two files define, and cluster names that two regions of an Argo CD hub use."""
-    environments: dict[str, str] = {}
+def _shared_cluster_problems(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Report the cluster names that two regions of an Argo CD hub use."""
     clusters: dict[str, str] = {}
     for file in sources:
-        name = file.environment.name
-        if environments.setdefault(name, file.source.file) != file.source.file:
-            entry = file.root.entries["environment"]
-            message = f"{environments[name]} already defines this environment"
-            yield file.source.problem(entry.node.mark, ("environment",), message, found=name)
         if file.environment.argocd.mode != "hub":
             continue
         for region in file.environment.regions:
@@ -175,7 +148,3 @@ def _cross_file_problems(sources: Iterable[FleetSource]) -> Iterator[Problem]:
                     "clusters by name"
                 )
                 yield file.source.problem(mark, path, f"{message}; give each region a different cluster name")
-
-
-def _problem(file: FilePath, message: str) -> Problem:
-    return Problem(file=file.as_posix(), message=message)

@@ -14,7 +14,7 @@ def write(directory: Path, name: str, regions: str = "[{name: a}]", extra: str =
     return file
 
 
-def error_headlines(location: Path | list[Path], directory: Path) -> list[str]:
+def error_headlines(location: Path, directory: Path) -> list[str]:
     with pytest.raises(FleetError) as error:
         read_fleet(location)
     return [problem.headline().replace(f"{directory.as_posix()}/", "") for problem in error.value.problems]
@@ -33,7 +33,7 @@ def test_fleet_file_can_be_passed_directly_or_through_symlink(tmp_path: Path) ->
     (tmp_path / "elsewhere").mkdir()
     link = tmp_path / "elsewhere" / "a.yaml"
     link.symlink_to(file)
-    assert read_fleet([link]) == read_fleet(file) == read_fleet(link.parent)
+    assert read_fleet(link) == read_fleet(file) == read_fleet(link.parent)
 
 
 def test_errors_of_all_files_are_reported_together(tmp_path: Path) -> None:
@@ -145,7 +145,6 @@ def test_cluster_names_can_repeat_without_shared_hub(tmp_path: Path) -> None:
 
 
 def test_environment_defined_in_two_files_is_rejected(tmp_path: Path) -> None:
-    (tmp_path / "other").mkdir()
-    files = [write(tmp_path, "a"), write(tmp_path / "other", "a")]
-    [headline] = error_headlines(files, tmp_path)
-    assert headline == "other/a.yaml:1:14: environment: a.yaml already defines this environment; found a"
+    (tmp_path / "b.yaml").write_text(write(tmp_path, "a").read_text())
+    [headline] = error_headlines(tmp_path, tmp_path)
+    assert headline.startswith("b.yaml:1:14: environment: must match the file name, b;")

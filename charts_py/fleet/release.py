@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from charts_py.contract.accessors import mapping
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.contract.settings.images import IMAGES as IMAGES
+from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.problem import FleetError, Problem
+from charts_py.inputs.positions import KeyPath
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -70,16 +71,15 @@ def release_values(file: FleetSource, release: Release) -> dict[KeyPath, str]:
     stale = list(_stale_region_pins(file, release))
     for image, key in IMAGES.items():
         pin = ("images", key)
-        digest, tag = file.root.find((*pin, "digest")), file.root.find((*pin, "tag"))
-        if tag is not None or image in release.tags:
+        if file.root.find((*pin, "tag")) or image in release.tags:
             updates[*pin, "tag"] = release.tags.get(image, release.version)
         if image in release.digests:
             updates[*pin, "digest"] = release.digests[image]
-        elif digest is not None:
+        elif file.root.find((*pin, "digest")):
             message = (
                 f"pins another build, which would keep running; pass --digest {image}=..., or remove the key"
             )
-            stale.append(file.source.problem(digest.node.mark, (*pin, "digest"), message))
+            stale.append(file.problem((*pin, "digest"), message))
     if stale:
         raise FleetError(stale)
     return updates
@@ -89,14 +89,12 @@ def _stale_region_pins(file: FleetSource, release: Release) -> Iterator[Problem]
     """Report regions whose own digests would run an old build under the new version."""
     for position, region in enumerate(file.root.value["regions"]):
         for image, key in IMAGES.items():
-            pin = (region.get("images") or {}).get(key) or {}
+            pin = mapping(region, "images", key)
             if (pin.get("tag") or region.get("version") or release.version) != release.version:
                 continue
-            path = ("regions", position, "images", key, "digest")
-            entry = file.root.find(path)
-            if entry is not None and entry.node.value not in (None, release.digests.get(image)):
+            if pin.get("digest") not in (None, release.digests.get(image)):
                 message = (
                     "pins another build, which would keep running; remove the key, or set the region's "
                     "`version` to the version of that build"
                 )
-                yield file.source.problem(entry.node.mark, path, message)
+                yield file.problem(("regions", position, "images", key, "digest"), message)

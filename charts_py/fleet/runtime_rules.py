@@ -7,14 +7,14 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.accessors import mapping, sequence, value_at
 from charts_py.contract.region import FleetSettings, Region
 from charts_py.contract.schema.setting import setting_key, setting_keys, to_plain_data
 from charts_py.contract.settings.add_ons import DEPENDENCIES
 from charts_py.contract.settings.additions import PodAdditions, Pods
 from charts_py.fleet.merge import listed_add_ons
-from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.settings_rules import BrokenRule
+from charts_py.inputs.positions import KeyPath
 
 INDEPENDENT_KEYS: Final = frozenset(
     ["addOns", "annotations", "checks", "existing", "kubernetes", "labels", "patches", "pods", "provider"]
@@ -54,8 +54,7 @@ def runtime_findings(data: Mapping[str, Any]) -> Iterator[BrokenRule]:
         yield BrokenRule(("home",), _NEEDS_RUNTIME)
     defaults = mapping(data, "defaults")
     yield from _settings_findings(defaults, ("defaults",))
-    regions = data.get("regions")
-    for position, region in enumerate(regions if isinstance(regions, list) else ()):
+    for position, region in enumerate(sequence(data, "regions")):
         yield from _settings_findings(region, ("regions", position))
         yield from _add_on_findings(defaults, region, position)
 

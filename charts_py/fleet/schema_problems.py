@@ -11,9 +11,9 @@ from charts_py.contract.schema.setting import matches
 from charts_py.contract.schema.validator import Violation, iter_violations
 from charts_py.contract.settings import rates
 from charts_py.fleet.fleet_schema import fleet_file_schema
-from charts_py.fleet.positions import KeyPath, Mark, Node
 from charts_py.fleet.problem import Problem, SourceFile, quoted
 from charts_py.fleet.suggestions import closest_match
+from charts_py.inputs.positions import KeyPath, Mark, Node
 
 _TYPE_NAMES: Final = {
     "object": "a mapping",
@@ -179,16 +179,10 @@ def _actual_value(keyword: str, node: Node) -> str:
 
 
 def _range_text(schema: dict[str, Any]) -> str:
-    match schema.get("minimum"), schema.get("maximum"):
-        case None, None:
-            return ""
-        case low, None:
-            return f"of {low} or more"
-        case None, high:
-            return f"of at most {high}"
-        case low, high:
-            return f"from {low} to {high}"
-    raise AssertionError("every case is above")
+    low, high = schema.get("minimum"), schema.get("maximum")
+    if low is None:
+        return "" if high is None else f"of at most {high}"
+    return f"of {low} or more" if high is None else f"from {low} to {high}"
 
 
 def _suggest_key(key: str, schema: dict[str, Any]) -> str | None:

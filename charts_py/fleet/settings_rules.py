@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import ipaddress
 import re
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
@@ -24,8 +25,8 @@ from charts_py.contract.settings.additions import PATCHES, Additions, PodAdditio
 from charts_py.contract.settings.compute import Resources
 from charts_py.contract.settings.nodes import Nodes
 from charts_py.contract.settings.workloads import Store
-from charts_py.fleet.positions import KeyPath
 from charts_py.fleet.suggestions import closest_match
+from charts_py.inputs.positions import KeyPath
 
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
@@ -388,8 +389,6 @@ def _check_limits(path: KeyPath, resources: Resources) -> Iterator[BrokenRule]:
 def _check_cidr(path: KeyPath, value: str) -> Iterator[BrokenRule]:
     if value == "0.0.0.0/0":
         return
-    import ipaddress  # Imported here, because few fleets specify networks.
-
     try:
         network = ipaddress.ip_network(value, strict=False)
     except ValueError:
@@ -421,5 +420,4 @@ def _walk_values(settings: DataclassInstance, path: KeyPath) -> Iterator[tuple[K
 
 @cache
 def _declared_fields(cls: type[DataclassInstance]) -> tuple[tuple[str, str, SettingInfo], ...]:
-    """Return the name, key and `SettingInfo` of each field."""
     return tuple((field.name, setting_key(field), setting_info(field)) for field in dataclasses.fields(cls))

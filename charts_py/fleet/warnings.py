@@ -17,8 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
-from charts_py.fleet.merge import pinned_version
-from charts_py.fleet.positions import locate_setting
+from charts_py.fleet.merge import pinned_version, setting_path
 from charts_py.fleet.problem import Problem
 
 
@@ -48,13 +47,11 @@ def unpinned_warnings(
                 continue
             reported.add(version)
             path = ("regions", position, "version") if region.get("version") else ("version",)
-            entry = file.root.find(path)
-            assert entry is not None
             message = (
                 f"this version runs by tag, because `images` pins version {pinned}. To pin {version} as "
                 "well, run `novacron release`, or set the digests under the region's `images`"
             )
-            yield file.source.problem(entry.node.mark, path, message, found=version)
+            yield file.problem(path, message, found=version)
 
 
 def trust_warnings(
@@ -87,8 +84,7 @@ def _names(regions: Iterable[Region]) -> str:
 
 
 def _at_setting(file: FleetSource, region: Region, setting: tuple[str, ...], message: str) -> Problem:
-    path, mark = locate_setting(file.root, region.position, setting)
-    return file.source.problem(mark, path, message)
+    return file.problem(setting_path(file.root, region.position, setting), message)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -113,18 +109,14 @@ def min_age_warnings(
             elif store.min_age_hours and store.uses_default_class and region.store.file_system == "xfs":
                 with_full_copies.append(region)
         if without_age:
-            yield _no_min_age(file, without_age)
+            message = (
+                f"recovery points in {_names(without_age)} have no minimum age, so a compromised host can "
+                "erase its recent ones. Set store.history.minAgeHours, for example to 24, or to 0 to accept "
+                "the risk. Without XFS or Btrfs, each retained recovery point is a full copy"
+            )
+            yield _at_setting(file, without_age[0], ("store", "history", "minAgeHours"), message)
         if with_full_copies:
             yield _full_copies(file, with_full_copies, store_of(with_full_copies[0]).min_age_hours or 0)
-
-
-def _no_min_age(file: FleetSource, regions: Sequence[Region]) -> Problem:
-    message = (
-        f"recovery points in {_names(regions)} have no minimum age, so a compromised host can erase its "
-        "recent ones. Set store.history.minAgeHours, for example to 24, or to 0 to accept the risk. Without "
-        "XFS or Btrfs, each retained recovery point is a full copy"
-    )
-    return _at_setting(file, regions[0], ("store", "history", "minAgeHours"), message)
 
 
 def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Problem:
@@ -178,22 +170,16 @@ def unknown_chart_warnings(
         for region in regions:
             for name in sorted(region.checks.charts.keys() - known - reported):
                 reported.add(name)
-                path, mark = locate_setting(file.root, region.position, (CHECKS, "charts", name))
                 message = f"no chart has this name. The charts are: {', '.join(sorted(known)) or 'none'}"
-                yield file.source.problem(mark, path, message)
+                yield _at_setting(file, region, (CHECKS, "charts", name), message)
 
 
 def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
     """Yield a warning for each HTTP URL without `.git` whose host name contains `gitlab`."""
     for file in sources:
         url = (file.environment.argocd.repo_url or "").rstrip("/")
-        entry = file.root.find(("argocd", "repoURL"))
-        if (
-            entry
-            and re.match(r"https?://[^/]*gitlab[^/@]*/", url, re.IGNORECASE)
-            and not url.endswith(".git")
-        ):
+        if re.match(r"https?://[^/]*gitlab[^/@]*/", url, re.IGNORECASE) and not url.endswith(".git"):
             message = (
                 "GitLab redirects a URL without .git, and Argo CD does not follow the redirect. Append .git"
             )
-            yield file.source.problem(entry.node.mark, ("argocd", "repoURL"), message)
+            yield file.problem(("argocd", "repoURL"), message)

@@ -17,7 +17,7 @@ def ca_warnings(tmp_path: Path, one: str, other: str, defaults: str = "") -> lis
         f"  - name: other\n    network: {{dwcpEndpoint: 'dwcp.other.example:8888'}}\n    {other}\n"
     )
     problems = trust_warnings(
-        read_sources([file]), lambda region: region.security.certificates == "self-signed"
+        read_sources(file), lambda region: region.security.certificates == "self-signed"
     )
     return [(problem.message, problem.line) for problem in problems]
 
@@ -64,7 +64,7 @@ def test_prometheus_add_on_is_reported_until_its_storage_is_decided(tmp_path, ad
         "environment: lab\nversion: 3.1.0\nargocd: {mode: hub, repoURL: 'https://git.example/fleet.git'}\n"
         f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}}}\n"
     )
-    assert [problem.line for problem in prometheus_volume_warnings(read_sources([file]))] == lines
+    assert [problem.line for problem in prometheus_volume_warnings(read_sources(file))] == lines
 
 
 @pytest.mark.parametrize(
@@ -83,4 +83,4 @@ def test_gitlab_http_url_without_git_suffix_is_reported(tmp_path, url, lines):
         f"environment: lab\nversion: 3.1.0\nargocd: {{mode: hub, repoURL: '{url}'}}\n"
         "regions: [{name: one}]\n"
     )
-    assert [problem.line for problem in gitlab_url_warnings(read_sources([file]))] == lines
+    assert [problem.line for problem in gitlab_url_warnings(read_sources(file))] == lines

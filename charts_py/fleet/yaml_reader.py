@@ -8,14 +8,16 @@ that no input can hang the process or exhaust its memory.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final
+from typing import Any, Final, NamedTuple, NoReturn
 
 import yaml
 
+from charts_py.contract import accessors
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
-from charts_py.fleet.positions import Entry, KeyPath, Mark, Node
 from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.inputs.positions import Entry, KeyPath, Mark, Node
 from charts_py.inputs.text import decode_text
 from charts_py.inputs.yaml_errors import explain_syntax_error
 
@@ -43,13 +45,16 @@ _FORBIDDEN_CHARACTER = re.compile(
 
 @dataclass(frozen=True, kw_only=True)
 class YamlDocument:
-    """The result of parsing one file."""
-
     source: SourceFile
     root: Node | None
     """None if nothing could be parsed."""
     problems: tuple[Problem, ...]
     """Errors in the YAML itself, as opposed to the settings."""
+
+    @property
+    def mapping(self) -> Mapping[str, Any]:
+        """The top-level mapping, or an empty one if the file has none."""
+        return accessors.mapping(self.root.value) if self.root is not None else {}
 
 
 def read_yaml(data: bytes, file: str) -> YamlDocument:
@@ -72,235 +77,181 @@ def read_yaml(data: bytes, file: str) -> YamlDocument:
         mark = Mark(text.count("\n", 0, forbidden.start()) + 1, forbidden.start() - line_start + 1)
         message = f"character U+{ord(forbidden.group()):04X} is not allowed in a fleet file; remove it"
         return YamlDocument(source=source, root=None, problems=(source.problem(mark, (), message),))
-    return _Reader(source=source).read(text)
+    return _Reader(source=source, parser=yaml.CSafeLoader(text.encode())).read()
 
 
 def _rejected_document(source: SourceFile, message: str) -> YamlDocument:
     return YamlDocument(source=source, root=None, problems=(Problem(file=source.file, message=message),))
 
 
-class _StopReading(Exception):  # noqa: N818 - not an error: reading ends here, with the problems found so far
+class _StopReadingError(Exception):
     """Raised when the rest of the file cannot be read."""
 
 
-@dataclass
-class _OpenCollection:
-    """A mapping or list whose end has not been read yet."""
-
-    mark: Mark
-    anchor: str | None
-    first_value_number: int
-    """The count of values in the file up to and including this collection."""
-    entries: dict[str | int, Entry] = field(default_factory=dict)
-    merged: dict[str | int, Entry] = field(default_factory=dict)
-    """The entries that a merge key supplies."""
-    is_list: bool = False
-    key: str | int | None = None
-    """The key or index of the next value, or None if a key comes next."""
-    key_mark: Mark | None = None
-    skip: bool = False
-    """Whether to drop the next value because its key is invalid."""
-    height: int = 0
-    """The number of nesting levels below this collection."""
+class _Anchor(NamedTuple):
+    node: Node
+    size: int
+    """The number of values that an alias adds to the file."""
+    height: int
 
 
 @dataclass(kw_only=True)
 class _Reader:
-    """Builds nodes from parser events, using a stack instead of recursion."""
+    """Builds nodes from parser events. A node's *height* is the number of nesting levels below it."""
 
     source: SourceFile
+    parser: Any
     problems: list[Problem] = field(default_factory=list)
-    anchors: dict[str, tuple[Node, int, int]] = field(default_factory=dict)
-    stack: list[_OpenCollection] = field(default_factory=list)
+    anchors: dict[str, _Anchor] = field(default_factory=dict)
+    started_anchors: set[str | None] = field(default_factory=set)
     root: Node | None = None
     values: int = 0
 
-    def read(self, text: str) -> YamlDocument:
+    def read(self) -> YamlDocument:
         try:
-            self._read_events(yaml.CSafeLoader(text.encode()))
-        except _StopReading:
+            self._read_documents()
+        except _StopReadingError:
             pass
         except yaml.MarkedYAMLError as error:
-            self._report_syntax_error(error)
-        if self.root is not None and isinstance(self.root.value, dict):
-            self.root = _without_extension_keys(self.root)
-        if self.root is not None and self.root.value is None:
+            explained = explain_syntax_error(error, self.source.lines, MAX_DEPTH)
+            self._report(explained.mark or Mark(1, 1), (), explained.message)
             self.root = None
         if self.root is None and not self.problems:
             message = "the file is empty; a fleet file needs at least environment, version and regions"
-            self.problems.append(Problem(file=self.source.file, message=message))
+            return _rejected_document(self.source, message)
         return YamlDocument(source=self.source, root=self.root, problems=tuple(self.problems))
 
-    def _read_events(self, parser: Any) -> None:
-        while True:
-            event = parser.get_event()
-            kind = event.__class__
-            if kind is yaml.ScalarEvent:
-                self._on_scalar(event)
-            elif kind is yaml.MappingStartEvent or kind is yaml.SequenceStartEvent:
-                self._on_collection_start(event, kind is yaml.SequenceStartEvent)
-            elif kind is yaml.MappingEndEvent or kind is yaml.SequenceEndEvent:
-                self._on_collection_end()
-            elif kind is yaml.AliasEvent:
-                self._on_alias(event)
-            elif kind is yaml.DocumentStartEvent:
-                if self.root is not None and self.root.value is not None:
-                    if _is_empty(parser.peek_event()):
-                        parser.get_event()
-                        continue
-                    self._report(
-                        _mark(event), "a fleet file must contain only one YAML document; remove this `---`"
-                    )
-                    raise _StopReading
-            elif kind is yaml.StreamEndEvent:
-                return
+    def _read_documents(self) -> None:
+        while not isinstance(event := self.parser.get_event(), yaml.StreamEndEvent):
+            if not isinstance(event, yaml.DocumentStartEvent):
+                continue
+            content = self.parser.get_event()
+            if self.root is None:
+                node, _ = self._read_node(content, ())
+                self.root = None if node.value is None else _without_extension_keys(node)
+            elif not _is_empty(content):
+                message = "a fleet file must contain only one YAML document; remove this `---`"
+                self._stop(_mark(event), (), message)
 
-    def _on_scalar(self, event: Any) -> None:
-        mark = _mark(event)
-        expects_key = self._expects_key()
-        if event.tag is not None:
-            self._reject_tag(mark)
-        if expects_key:
-            self._on_key(event, mark)
-            return
-        value: Any = event.value
-        raw = None
-        if event.style is None or event.style == "":
-            raw = event.value
+    def _read_node(self, event: Any, path: KeyPath) -> tuple[Node, int]:
+        """Return the node that starts with `event`, and its height."""
+        if isinstance(event, yaml.AliasEvent):
+            return self._read_alias(event, path)
+        self._reject_tag(event, path)
+        mark, values_before = _mark(event), self.values
+        if isinstance(event, yaml.ScalarEvent):
+            node, height = self._read_scalar(event, mark, path), 0
+            self._count_values(mark, path, 1)
+        else:
+            self._check_depth(mark, path, 1)
+            self._count_values(mark, path, 1)
+            self.started_anchors.add(event.anchor)
+            read = self._read_list if isinstance(event, yaml.SequenceStartEvent) else self._read_mapping
+            node, height = read(mark, path)
+        if event.anchor is not None:
+            self.anchors[event.anchor] = _Anchor(node, self.values - values_before, height)
+        return node, height
+
+    def _read_scalar(self, event: Any, mark: Mark, path: KeyPath) -> Node:
+        if not event.style:
             value, reason = resolve_scalar(event.value)
             if reason is not None:
-                self._report(mark, reason, found=quoted(event.value)[1:-1])
-        elif event.style == '"' and _FORBIDDEN_CHARACTER.search(event.value):
-            self._report(mark, "the string contains a control character; remove the escape sequence")
-        self._count_values(mark, 1)
-        node = Node(value, mark, raw, {})
-        self._record_anchor(event.anchor, node, 1, 0)
-        self._add(node, 0)
+                self._report(mark, path, reason, found=quoted(event.value)[1:-1])
+            return Node(value, mark, event.value, {})
+        if event.style == '"' and _FORBIDDEN_CHARACTER.search(event.value):
+            self._report(mark, path, "the string contains a control character; remove the escape sequence")
+        return Node(event.value, mark, None, {})
 
-    def _on_key(self, event: Any, mark: Mark) -> None:
-        top = self.stack[-1]
-        key: str = event.value
-        top.key, top.key_mark, top.skip = key, mark, False
+    def _read_list(self, mark: Mark, path: KeyPath) -> tuple[Node, int]:
+        entries: dict[str | int, Entry] = {}
+        height = 0
+        while not isinstance(event := self.parser.get_event(), yaml.SequenceEndEvent):
+            item, item_height = self._read_node(event, (*path, len(entries)))
+            entries[len(entries)] = Entry(item.mark, item)
+            height = max(height, item_height + 1)
+        return Node([entry.node.value for entry in entries.values()], mark, None, entries), height
+
+    def _read_mapping(self, mark: Mark, path: KeyPath) -> tuple[Node, int]:
+        written: dict[str | int, Entry] = {}
+        merged: dict[str | int, Entry] = {}
+        height = 0
+        while not isinstance(key := self.parser.get_event(), yaml.MappingEndEvent):
+            is_valid_key = self._check_key(key, path, written)
+            child, child_height = self._read_node(self.parser.get_event(), (*path, key.value))
+            if is_valid_key and key.value == _MERGE_KEY:
+                merged = self._merged_entries(child, path) | merged
+                height = max(height, child_height)
+                continue
+            if is_valid_key:
+                written[key.value] = Entry(_mark(key), child)
+            height = max(height, child_height + 1)
+        entries = merged | written
+        return Node({name: entry.node.value for name, entry in entries.items()}, mark, None, entries), height
+
+    def _check_key(self, event: Any, path: KeyPath, written: dict[str | int, Entry]) -> bool:
+        """Report the problems of a key. Return False if its value must be dropped."""
+        mark = _mark(event)
+        if isinstance(event, yaml.AliasEvent):
+            self._stop(mark, path, "aliases are not supported as keys; write out the key")
+        self._reject_tag(event, path)
+        if not isinstance(event, yaml.ScalarEvent):
+            self._stop(mark, path, "a key must be a string, not a mapping or list")
+        path = (*path, event.value)
         if event.anchor is not None:
-            self._report(mark, "anchors on keys are not supported; move the anchor to the value")
-        if key == _MERGE_KEY and event.style not in (None, ""):
-            top.skip = True
-            self._report(mark, "the merge key `<<` must not be quoted")
-        elif key in top.entries:
-            top.skip = True
-            first = top.entries[key].mark
-            self._report(mark, f"duplicate key; it first appears on line {first.line}", child=key)
+            self._report(mark, path, "anchors on keys are not supported; move the anchor to the value")
+        if event.value == _MERGE_KEY and event.style:
+            self._report(mark, path, "the merge key `<<` must not be quoted")
+            return False
+        if first := written.get(event.value):
+            self._report(mark, path, f"duplicate key; it first appears on line {first.mark.line}")
+        return first is None
 
-    def _on_collection_start(self, event: Any, is_list: bool) -> None:
-        mark = _mark(event)
-        if event.tag is not None:
-            self._reject_tag(mark)
-        if self._expects_key():
-            self._report(mark, "a key must be a string, not a mapping or list")
-            raise _StopReading
-        if len(self.stack) >= MAX_DEPTH:
-            self._report(mark, f"nested deeper than {MAX_DEPTH} levels")
-            raise _StopReading
-        self._count_values(mark, 1)
-        self.stack.append(_OpenCollection(mark, event.anchor, self.values, is_list=is_list))
-        if is_list:
-            self.stack[-1].key = 0
-
-    def _on_collection_end(self) -> None:
-        top = self.stack.pop()
-        if top.merged:
-            top.entries = {**top.merged, **top.entries}
-        children = (entry.node.value for entry in top.entries.values())
-        value: Any = list(children) if top.is_list else dict(zip(top.entries, children, strict=True))
-        node = Node(value, top.mark, None, top.entries)
-        self._record_anchor(top.anchor, node, self.values - top.first_value_number + 1, top.height)
-        self._add(node, top.height)
-
-    def _on_alias(self, event: Any) -> None:
-        mark = _mark(event)
-        if self._expects_key():
-            self._report(mark, "aliases are not supported as keys; write out the key")
-            raise _StopReading
-        known = self.anchors.get(event.anchor)
-        if known is None:
-            name = quoted(event.anchor)[1:-1]
-            message = f"alias *{name} has no anchor &{name} before it"
-            if any(level.anchor == event.anchor for level in self.stack):
-                message = f"alias *{name} is used inside its own anchor"
-            self._report(mark, message)
-            raise _StopReading
-        node, size, height = known
-        self._count_values(mark, size)
-        if len(self.stack) + height > MAX_DEPTH:
-            self._report(mark, f"nested deeper than {MAX_DEPTH} levels")
-            raise _StopReading
-        self._add(node, height)
-
-    def _add(self, node: Node, height: int) -> None:
-        if not self.stack:
-            self.root = node
-            return
-        top = self.stack[-1]
-        if top.key == _MERGE_KEY and not top.skip:
-            top.key = None
-            self._merge(top, node, height)
-            return
-        top.height = max(top.height, height + 1)
-        if top.is_list:
-            position = len(top.entries)
-            top.entries[position] = Entry(node.mark, node)
-            top.key = position + 1
-            return
-        key, mark = top.key, top.key_mark
-        top.key = None
-        if not top.skip and key is not None and mark is not None:
-            top.entries[key] = Entry(mark, node)
-
-    def _merge(self, top: _OpenCollection, node: Node, height: int) -> None:
-        """Apply a merge key to the mapping `top`.
-
-        If two merged mappings have the same key, the first one wins.
-        """
-        top.height = max(top.height, height)
+    def _merged_entries(self, node: Node, path: KeyPath) -> dict[str | int, Entry]:
+        """Return the entries that a merge key supplies. In a list of mappings, the first one wins."""
         nodes = [entry.node for entry in node.entries.values()] if isinstance(node.value, list) else [node]
+        entries: dict[str | int, Entry] = {}
         for mapping in nodes:
             if not isinstance(mapping.value, dict):
-                self._report(mapping.mark, "`<<` takes a mapping or a list of mappings, as in `<<: *shared`")
-                return
-            top.merged = {**mapping.entries, **top.merged}
+                message = "`<<` takes a mapping or a list of mappings, as in `<<: *shared`"
+                self._report(mapping.mark, path, message)
+                break
+            entries = {**mapping.entries, **entries}
+        return entries
 
-    def _expects_key(self) -> bool:
-        return bool(self.stack) and self.stack[-1].key is None
+    def _read_alias(self, event: Any, path: KeyPath) -> tuple[Node, int]:
+        mark, anchor = _mark(event), self.anchors.get(event.anchor)
+        if anchor is None:
+            name = quoted(event.anchor)[1:-1]
+            if event.anchor in self.started_anchors:
+                self._stop(mark, path, f"alias *{name} is used inside its own anchor")
+            self._stop(mark, path, f"alias *{name} has no anchor &{name} before it")
+        self._count_values(mark, path, anchor.size)
+        self._check_depth(mark, path, anchor.height)
+        return anchor.node, anchor.height
 
-    def _record_anchor(self, name: str | None, node: Node, size: int, height: int) -> None:
-        if name is not None:
-            self.anchors[name] = (node, size, height)
+    def _check_depth(self, mark: Mark, path: KeyPath, height: int) -> None:
+        if len(path) + height > MAX_DEPTH:
+            self._stop(mark, path, f"nested deeper than {MAX_DEPTH} levels")
 
-    def _count_values(self, mark: Mark, count: int) -> None:
+    def _count_values(self, mark: Mark, path: KeyPath, count: int) -> None:
         self.values += count
         if self.values > MAX_VALUES:
-            self._report(mark, f"the file has more than {MAX_VALUES} values after expanding aliases")
-            raise _StopReading
+            self._stop(mark, path, f"the file has more than {MAX_VALUES} values after expanding aliases")
 
-    def _reject_tag(self, mark: Mark) -> None:
-        self._report(mark, "YAML tags are not supported; remove the tag, and use quotes to mark a string")
+    def _reject_tag(self, event: Any, path: KeyPath) -> None:
+        if event.tag is not None:
+            message = "YAML tags are not supported; remove the tag, and use quotes to mark a string"
+            self._report(_mark(event), path, message)
 
-    def _report(
-        self, mark: Mark, message: str, *, child: str | None = None, found: str | None = None
-    ) -> None:
-        path: KeyPath = tuple(level.key for level in self.stack if level.key is not None)
-        if child is not None and (not path or path[-1] != child):
-            path = (*path, child)
+    def _report(self, mark: Mark, path: KeyPath, message: str, *, found: str | None = None) -> None:
         self.problems.append(self.source.problem(mark, path, message, found=found))
 
-    def _report_syntax_error(self, error: yaml.MarkedYAMLError) -> None:
-        explained = explain_syntax_error(error, self.source.lines, MAX_DEPTH)
-        self.problems.append(self.source.problem(explained.mark or Mark(1, 1), (), explained.message))
-        self.root = None
+    def _stop(self, mark: Mark, path: KeyPath, message: str) -> NoReturn:
+        self._report(mark, path, message)
+        raise _StopReadingError
 
 
 def _without_extension_keys(root: Node) -> Node:
-    """Return the root node without the `x-` extension keys."""
     entries = {key: entry for key, entry in root.entries.items() if not str(key).startswith(EXTENSION_PREFIX)}
     if len(entries) == len(root.entries):
         return root

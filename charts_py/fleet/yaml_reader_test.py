@@ -2,8 +2,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from charts_py.fleet.positions import Mark
 from charts_py.fleet.yaml_reader import MAX_DEPTH, MAX_FILE_BYTES, MAX_VALUES, YamlDocument, read_yaml
+from charts_py.inputs.positions import Mark
 
 
 def read(text: str | bytes) -> YamlDocument:

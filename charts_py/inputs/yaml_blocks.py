@@ -76,22 +76,18 @@ def _parse_entry(text: str, depth: int) -> _Collection:
     indent = len(text) - len(text.lstrip(" "))
     if text.startswith("- ", indent):
         body = text.replace("-", " ", 1)
-        item = _parse_entries(body, depth + 1) if _is_indented(body, indent + 1) else None
+        item = _parse_entries(body, depth + 1) if body.startswith(" " * (indent + 1)) else None
         return _parse(text, depth) if item is None else [item]
     key_line = _KEY_ABOVE_BLOCK.match(text)
     if key_line is not None:
         body = text[key_line.end() :]
         # A list can have the same indentation as its key.
-        is_nested = _is_indented(body, indent + 1) or body.startswith(" " * indent + "- ")
+        is_nested = body.startswith((" " * (indent + 1), " " * indent + "- "))
         value = _parse_entries(body, depth + 1) if is_nested else None
         key = _parse_entry(key_line[0], depth) if len(key_line[0]) < _MIN_SPLIT_LENGTH else None
         if key is not None and value is not None:
             return dict.fromkeys(key, value)
     return _parse(text, depth)
-
-
-def _is_indented(block: str, spaces: int) -> bool:
-    return block.startswith(" " * spaces)
 
 
 def _parse(text: str, depth: int) -> _Collection:

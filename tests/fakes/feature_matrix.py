@@ -168,7 +168,7 @@ def load_environments(directory: Path, choices: Choices) -> tuple[Environment, .
     """Write the fleet file as JSON, which is valid YAML, and load it like a user's file."""
     file = directory / f"{ENVIRONMENT}.yaml"
     file.write_text(json.dumps(fleet(choices)))
-    return read_fleet([file])
+    return read_fleet(file)
 
 
 def manifests_by_layer(region: Region) -> dict[str, list[Manifest]]:

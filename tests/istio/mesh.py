@@ -60,7 +60,7 @@ _REJECTION_COUNTER = re.compile(
 @functools.cache
 def regions() -> dict[str, Region]:
     """The regions of the example fleet, by path."""
-    environments = read_fleet(sorted((CHECKOUT / "fleet").glob("*.yaml")))
+    environments = read_fleet(CHECKOUT / "fleet")
     return {region.path: region for environment in environments for region in environment.regions}
 
 

@@ -22,7 +22,7 @@ def toleration_seconds(tolerations: list[Any]) -> dict[str, int | None]:
 def test_stateless_pods_leave_a_lost_node_quickly_and_stateful_pods_keep_the_default() -> None:
     fast = {NOT_READY: 15, UNREACHABLE: 15}
     expected = {"Deployment": fast, "Pooler": fast, "StatefulSet": {}}
-    (environment,) = read_fleet([ROOT / "fleet/production.yaml"])
+    (environment,) = read_fleet(ROOT / "fleet/production.yaml")
     objects = [
         each
         for components in region_layers.manifests(environment.regions[0]).values()
