@@ -52,15 +52,12 @@ def _patches(directory: Path) -> Iterator[tuple[AppSource, Any]]:
     created = {each.object for each in sources if each.action == "created"}
     for source in sources:
         if source.object not in created:
-            manifest = next(directory.glob(f"*/*/{file_name(source.object)}"), None)
-            yield (
-                source,
-                value_at_field(_read_manifest(manifest), source.field) if manifest and source.field else None,
-            )
+            yield source, _generated_value(directory, source)
 
 
-def _read_manifest(file: Path) -> Any:
+def _generated_value(directory: Path, source: AppSource) -> Any:
+    file = next(directory.glob(f"*/*/{file_name(source.object)}"), None)
     try:
-        return load_value(file.read_bytes())
+        return value_at_field(load_value(file.read_bytes()), source.field) if file and source.field else None
     except YamlError:
         return None

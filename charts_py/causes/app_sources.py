@@ -55,7 +55,6 @@ def source_files(sources: Iterable[AppSource], paths: Mapping[ObjectId, str]) ->
 
 
 def find_source_files(region_directory: Path) -> list[Path]:
-    """Return the files of a region's source map on disk."""
     return sorted(region_directory.rglob(FILE_NAME))
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from charts_py.causes.app_sources import Action, AppSource, overlaps, source_of
 from charts_py.contract import names
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.repository import APP
 from charts_py.validation.finding import Finding
@@ -59,12 +60,6 @@ def _pointer_to_path(pointer: str, manifest: Any) -> str:
 
 def _contains(outer: str, path: str) -> bool:
     return not outer or path == outer or path.startswith(f"{outer}/")
-
-
-def _ancestors(path: str) -> list[str]:
-    """Return the path of the app, and of each construct from there down to `path`."""
-    segments = path.split("/")
-    return ["/".join(segments[:depth]) for depth in range(len(segments) + 1)]
 
 
 def charts_of(objects: Iterable[PlacedObject], releases: Iterable[str]) -> dict[ObjectId, str]:
@@ -131,15 +126,13 @@ def app_sources(
     def source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
         return AppSource(object=identity, action=action, field=field, file=line[0], line=line[1])
 
-    by_path: dict[str, list[Call]] = {}
-    for call in calls:
-        by_path.setdefault(call.path, []).append(call)
+    by_path = group_by(calls, lambda call: call.path)
 
     def calls_above(path: str) -> list[Call]:
-        above: list[Call] = []
-        for ancestor in _ancestors(path):
-            above += by_path.get(ancestor, ())
-        return above
+        """Return the calls on the app, and on each construct from there down to `path`."""
+        segments = path.split("/")
+        ancestors = ("/".join(segments[:depth]) for depth in range(len(segments) + 1))
+        return [call for ancestor in ancestors for call in by_path.get(ancestor, ())]
 
     sources = [
         source(entry, "removed", "", line_of_construct(calls_above(path), path, "removed"))
@@ -175,9 +168,7 @@ def with_app_causes(
 ) -> list[Finding]:
     """Return the findings, with a line of the app for those that the region does not have without it."""
     baseline = {(finding.rule, finding.object, finding.field) for finding in without_app}
-    by_object: dict[ObjectId, list[AppSource]] = {}
-    for source in sources:
-        by_object.setdefault(source.object, []).append(source)
+    by_object = group_by(sources, lambda source: source.object)
     result = []
     for finding in findings:
         is_new = (finding.rule, finding.object, finding.field) not in baseline

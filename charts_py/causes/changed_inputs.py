@@ -53,13 +53,12 @@ class AppInputs:
             new = _lines(read_file(self._root / path))
             old = _lines(self._read_at_base(path)) if new else []
             for word, places in _gained_words(old, new).items():
+                causes = index.setdefault(word, [])
                 if len(places) > _MAX_LINES_PER_WORD:
-                    index.setdefault(word, []).append((path, name))
+                    causes.append((path, name))
                     continue
                 for line, column in places:
-                    index.setdefault(word, []).append(
-                        (path, Cause(file=name, line=line, column=column, path=""))
-                    )
+                    causes.append((path, Cause(file=name, line=line, column=column, path="")))
         return index
 
 

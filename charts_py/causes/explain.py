@@ -12,14 +12,13 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.region import FleetSettings, Region
+from charts_py.contract.region import Region
 from charts_py.contract.schema.setting import setting_info, setting_key, to_plain_data
-from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_settings
 from charts_py.fleet.merge import merged_settings
 from charts_py.fleet.runtime_rules import INDEPENDENT_KEYS
 from charts_py.fleet.suggestions import closest_match
-from charts_py.inputs.positions import KeyPath, Mark
+from charts_py.inputs.positions import KeyPath
 
 _SEPARATORS = re.compile(r"[\s./\[\]]+")
 _DERIVED_FIELDS = frozenset(
@@ -47,12 +46,7 @@ _FROM_OTHER_REGIONS = {
 
 @dataclass(frozen=True, kw_only=True)
 class Origin:
-    """Where a value comes from."""
-
     kind: Literal["file", "default", "derived"]
-    """Whether the value is written in the file, is the built-in default, or is derived from other
-    settings.
-    """
     file: str | None = None
     """Together with `line` and `column`, the position of a value of kind `file`."""
     line: int | None = None
@@ -75,7 +69,6 @@ class Row:
     origin: Origin
 
     def to_json(self) -> dict[str, Any]:
-        """Return the row as JSON-compatible data. Fields of the origin that are None are omitted."""
         origin = {key: entry for key, entry in dataclasses.asdict(self.origin).items() if entry is not None}
         return {"path": self.path, "value": self.value, "origin": origin}
 
@@ -84,19 +77,14 @@ class UnknownPathError(UserError):
     """A path does not name a setting. The message lists the valid names at the step that failed."""
 
     def __init__(self, path: str, step: str, allowed: Sequence[str]) -> None:
-        self.path = path
-        self.step = step
-        self.allowed = tuple(allowed)
-        self.nearest = closest_match(step, allowed)
-        super().__init__(path, step)
-
-    def __str__(self) -> str:
-        where = f" under {self.path}" if self.path else ""
-        text = f"unknown name {self.step}{where}"
-        if not self.allowed:
-            return f"{text}, which is a single value and has no keys"
-        suggestion = f"; did you mean {self.nearest}?" if self.nearest else ";"
-        return f"{text}{suggestion} available: {', '.join(self.allowed)}"
+        text = f"unknown name {step} under {path}" if path else f"unknown name {step}"
+        if allowed:
+            nearest = closest_match(step, allowed)
+            text += f"; did you mean {nearest}?" if nearest else ";"
+            text += f" available: {', '.join(allowed)}"
+        else:
+            text += ", which is a single value and has no keys"
+        super().__init__(text)
 
 
 def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
@@ -173,22 +161,25 @@ def _descend(tree: dict[str, Any], steps: Sequence[str], prefix: KeyPath) -> Ite
 
 
 def _environment_tree(file: FleetSource) -> dict[str, Any]:
-    environment, top = file.environment, (environment_name := file.environment.name,)
+    environment, top = file.environment, (file.environment.name,)
     first = environment.regions[0]
     home = next(region.name for region in environment.regions if region.members)
+    defaults, _ = check_settings(merged_settings(file.root.value.get("defaults", {})))
     applications = file.root.value.get("applications") or "shared"
+
+    def row(key: str, value: Any, default_text: str | None = None) -> Row:
+        return _row(file, (*top, key), value, [(key,)], default_text)
+
     tree: dict[str, Any] = {
-        "environment": _row(file, (*top, "environment"), environment_name, [("environment",)], None),
-        "runtime": _row(file, (*top, "runtime"), first.runtime, [("runtime",)], None),
-        "version": _row(file, (*top, "version"), environment.version, [("version",)], None),
+        "environment": row("environment", environment.name),
+        "runtime": row("runtime", first.runtime),
+        "version": row("version", environment.version),
         "images": _settings_tree(file, first.images, (*top, "images"), [("images",)]),
         "argocd": _settings_tree(file, environment.argocd, (*top, "argocd"), [("argocd",)]),
-        "applications": _row(file, (*top, "applications"), applications, [("applications",)], None),
-        "home": _row(file, (*top, "home"), home, [("home",)], "the first region"),
-        "defaults": _settings_tree(file, _defaults(file), (*top, "defaults"), [("defaults",)]),
-        "regions": _Regions(
-            {region.name: _region_tree(file, environment, region) for region in environment.regions}
-        ),
+        "applications": row("applications", applications),
+        "home": row("home", home, "the first region"),
+        "defaults": _settings_tree(file, defaults, (*top, "defaults"), [("defaults",)]),
+        "regions": _Regions({region.name: _region_tree(file, region) for region in environment.regions}),
     }
     if environment.waivers:
         tree["waivers"] = {
@@ -209,12 +200,8 @@ def _without_runtime_settings(tree: dict[str, Any]) -> dict[str, Any]:
     return {key: child for key, child in tree.items() if key in keys}
 
 
-def _defaults(file: FleetSource) -> FleetSettings:
-    return check_settings(merged_settings(file.root.value.get("defaults", {})))[0]
-
-
-def _region_tree(file: FleetSource, environment: Environment, region: Region) -> dict[str, Any]:
-    top: KeyPath = (environment.name, "regions", region.name)
+def _region_tree(file: FleetSource, region: Region) -> dict[str, Any]:
+    top: KeyPath = (region.environment, "regions", region.name)
     layers: list[KeyPath] = [("regions", region.position), ("defaults",), ()]
     tree: dict[str, Any] = {}
     identity_keys = {"name": None, "cluster": "the region's name", "version": None}
@@ -268,11 +255,9 @@ def _row(
         entry = file.root.find(candidate)
         # The fleet's digest does not apply to a region that runs its own version.
         if entry is not None and (value is not None or entry.node.value is None):
-            return Row(path=path, value=value, origin=_file_origin(file, entry.node.mark))
-    if default_text is not None and value not in (None, []):
-        return Row(path=path, value=value, origin=Origin(kind="derived", words=default_text))
-    return Row(path=path, value=value, origin=Origin(kind="default", words=default_text))
-
-
-def _file_origin(file: FleetSource, mark: Mark) -> Origin:
-    return Origin(kind="file", file=file.source.file, line=mark.line, column=mark.column)
+            line, column = entry.node.mark
+            origin = Origin(kind="file", file=file.source.file, line=line, column=column)
+            return Row(path=path, value=value, origin=origin)
+    is_derived = default_text is not None and value not in (None, [])
+    origin = Origin(kind="derived" if is_derived else "default", words=default_text)
+    return Row(path=path, value=value, origin=origin)

@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.accessors import value_at
+from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
 from charts_py.fleet.problem import format_path
@@ -30,10 +30,9 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
     """
     before, after = _find_document(old, identity), _find_document(new, identity)
     if before is None or after is None:
-        document = after or before
-        return (
-            [] if document is None else [_cause(file, document.positions().mark, "" if after else "removed")]
-        )
+        if document := after or before:
+            return [_cause(file, document.positions().mark, "" if after else "removed")]
+        return []
     return [_locate_change(file, after.positions(), change) for change in changes(before.value, after.value)]
 
 
@@ -45,13 +44,10 @@ def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verd
     for key, entry in after.items():
         is_edited = key not in before or before[key].reference != entry.reference
         if is_edited and Image.parse(entry.reference) in gained:
-            yield Cause(
-                file=file, line=entry.mark.line, column=entry.mark.column, path=format_path(entry.path)
-            )
+            yield _cause(file, entry.mark, format_path(entry.path))
     for key, entry in before.items():
         if key not in after and Image.parse(entry.reference) in lost:
-            path = f"{format_path(key[:-1])} (removed)"
-            yield Cause(file=file, line=entry.mark.line, column=entry.mark.column, path=path)
+            yield _cause(file, entry.mark, f"{format_path(key[:-1])} (removed)")
 
 
 def _locate_change(file: str, node: Node, change: Change) -> Cause:
@@ -61,12 +57,11 @@ def _locate_change(file: str, node: Node, change: Change) -> Cause:
         if step not in node.entries:
             break
         mark, node = node.entries[step]
-    cause = _cause(file, mark, change.path)
     if node.is_literal_block and isinstance(change.old, str) and isinstance(change.new, str):
         pairs = enumerate(zip(change.old.split("\n"), change.new.split("\n"), strict=False))
         offset = next((index for index, (old_line, new_line) in pairs if old_line != new_line), 0)
         return Cause(file=file, line=node.mark.line + 1 + offset, column=1, path=change.path)
-    return cause
+    return _cause(file, mark, change.path)
 
 
 def _cause(file: str, mark: Mark, path: str) -> Cause:
@@ -85,19 +80,11 @@ def _find_document(content: bytes | None, identity: ObjectId) -> Document | None
         *documents.get((identity.kind, None), ()),
     ]
     for document in sorted(candidates, key=lambda candidate: (candidate.line, candidate.item or 0)):
-        name, prefix = (
-            value_at(document.value, "metadata", "name"),
-            value_at(document.value, "metadata", "generateName"),
-        )
-        name_matches = (
-            name == identity.name
-            if name
-            else bool(prefix) and identity.name.startswith(str(prefix).rstrip("-"))
-        )
-        namespace_matches = (
-            value_at(document.value, "metadata", "namespace") in (None, identity.namespace)
-            or not identity.namespace
-        )
+        metadata = mapping(document.value, "metadata")
+        name, prefix = metadata.get("name"), metadata.get("generateName")
+        is_generated = not name and prefix and identity.name.startswith(str(prefix).rstrip("-"))
+        name_matches = name == identity.name or is_generated
+        namespace_matches = metadata.get("namespace") in (None, identity.namespace) or not identity.namespace
         if name_matches and namespace_matches:
             return document
     return None

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import chain
 from pathlib import Path as FilePath
 from typing import Any, Final, NamedTuple, TypeVar
@@ -68,17 +68,17 @@ class Replay:
         self._old, self._new = (coerce_types(side, fleet_file_schema()).value for side in (old, new))
         self._settings: dict[tuple[str, str], FleetSettings] = {}
         self._root = new
-        self._environments: dict[tuple[KeyPath, bool], Environment | None] = {}
         self._regions: dict[_Scope, list[tuple[Region, Objects]]] = {}
         self._identities: dict[str, list[tuple[Region, dict[str, list[ObjectId]]]]] = {}
-        self._objects: dict[tuple[KeyPath, bool, _Scope], Objects | None] = {}
-        self._contributors: dict[tuple[bool, _Scope], dict[ObjectId, list[SettingChange]]] = {}
+        self._environment = cache(self._load_variant)
+        self._variant_objects = cache(self._generate_variant)
+        self._edits_by_object = cache(self._index_edits)
 
     def release_objects(self) -> None:
         """Free the generated objects. Call this after each region, so that memory does not grow with them."""
         self._regions.clear()
-        self._objects.clear()
-        self._contributors.clear()
+        self._variant_objects.cache_clear()
+        self._edits_by_object.cache_clear()
 
     def old_object(self, region: str, file: str, identity: ObjectId) -> Manifest | None:
         """Return what this NovaCron version generates from the old fleet file, if anything."""
@@ -101,14 +101,11 @@ class Replay:
         # If two edits have the same result, undoing either one changes nothing. In that case, apply each one
         # alone.
         for from_old in (False, True):
-            if (from_old, scope) not in self._contributors:
-                self._contributors[from_old, scope] = self._edits_by_object(from_old, scope)
-            edits = self._contributors[from_old, scope].get(identity)
-            if edits:
+            if edits := self._edits_by_object(from_old, scope).get(identity):
                 return list(edits)
         return []
 
-    def _edits_by_object(self, from_old: bool, scope: _Scope) -> dict[ObjectId, list[SettingChange]]:
+    def _index_edits(self, from_old: bool, scope: _Scope) -> dict[ObjectId, list[SettingChange]]:
         index: dict[ObjectId, list[SettingChange]] = {}
         for edit in self._edits:
             for identity in self._affected(edit.stable_path, from_old, scope):
@@ -129,28 +126,23 @@ class Replay:
                 return [key for key in {**base, **other} if other.get(key) != base.get(key)]
         return []
 
-    def _variant_objects(self, keys: KeyPath, from_old: bool, scope: _Scope) -> Objects | None:
+    def _generate_variant(self, keys: KeyPath, from_old: bool, scope: _Scope) -> Objects | None:
         """Return the objects for the old or new file, with the value at `keys` taken from the other file."""
-        if (keys, from_old, scope) not in self._objects:
-            try:
-                environment = self._environment(keys, from_old)
-                objects = None if environment is None else self._generate(environment, scope)
-            except _GENERATOR_ERRORS:
-                objects = None
-            self._objects[keys, from_old, scope] = objects
-        return self._objects[keys, from_old, scope]
+        environment = self._environment(keys, from_old)
+        try:
+            return None if environment is None else self._generate(environment, scope)
+        except _GENERATOR_ERRORS:
+            return None
 
-    def _environment(self, keys: KeyPath, from_old: bool) -> Environment | None:
-        if (keys, from_old) not in self._environments:
-            self._environments[keys, from_old] = None  # remains None if loading fails
-            data, other = (self._old, self._new) if from_old else (self._new, self._old)
+    def _load_variant(self, keys: KeyPath, from_old: bool) -> Environment | None:
+        data, other = (self._old, self._new) if from_old else (self._new, self._old)
+        try:
             environment = self._load(transplant_setting(data, other, keys) if keys else data)
-            regions = tuple(
-                replace(each, manifests=self._user_manifests.get(each.name, ()))
-                for each in environment.regions
-            )
-            self._environments[keys, from_old] = replace(environment, regions=regions)
-        return self._environments[keys, from_old]
+            manifests = self._user_manifests
+        except _GENERATOR_ERRORS:
+            return None
+        regions = tuple(replace(each, manifests=manifests.get(each.name, ())) for each in environment.regions)
+        return replace(environment, regions=regions)
 
     @cached_property
     def _user_manifests(self) -> dict[str, tuple[Mapping[str, Any], ...]]:

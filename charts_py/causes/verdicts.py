@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import cache, cached_property, lru_cache
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from charts_py.causes.app_sources import FILE_NAME, AppSource, find_source_files, overlaps, parse_sources
 from charts_py.causes.changed_inputs import AppInputs, changed_configurations
@@ -93,35 +93,22 @@ class _FleetVersions:
         return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
 
 
-class _Position(NamedTuple):
-    """Identifies a verdict and one of its clusters."""
-
-    verdict_index: int
-    cluster_index: int
-
-
-class _Occurrence(NamedTuple):
+@dataclass(frozen=True, eq=False)
+class _Occurrence:
     """A verdict in one of its regions."""
 
     verdict: Verdict
     cluster: str
     file: str
 
-    @classmethod
-    def at(cls, verdicts: Sequence[Verdict], position: _Position) -> _Occurrence:
-        verdict = verdicts[position.verdict_index]
-        return cls(verdict, verdict.clusters[position.cluster_index], verdict.files[position.cluster_index])
+    @property
+    def environment(self) -> str:
+        return self.cluster.partition("/")[0]
 
 
-def _positions_by_environment(verdicts: Sequence[Verdict]) -> list[list[_Position]]:
-    """Group the regions of each verdict by their environment."""
-    groups: dict[tuple[int, str], list[_Position]] = {}
-    for verdict_index, verdict in enumerate(verdicts):
-        for cluster_index, cluster in enumerate(verdict.clusters):
-            if cluster != ARGOCD:
-                group = groups.setdefault((verdict_index, cluster.partition("/")[0]), [])
-                group.append(_Position(verdict_index, cluster_index))
-    return list(groups.values())
+def _occurrences(verdict: Verdict) -> list[_Occurrence]:
+    places = zip(verdict.clusters, verdict.files, strict=True)
+    return [_Occurrence(verdict, cluster, file) for cluster, file in places if cluster != ARGOCD]
 
 
 class _UserObjects:
@@ -148,13 +135,7 @@ class Sources:
     """The sources of the generated manifests, at the base commit and in the working tree."""
 
     def __init__(self, root: Path, base: str, paths: Sequence[str]) -> None:
-        """Prepare to read the sources on demand.
-
-        Args:
-            root: The fleet repository.
-            base: The commit to compare with.
-            paths: Every file below `root` that differs from `base`.
-        """
+        """`paths` are all files below `root` that differ from the commit `base`."""
         self._root = root
         self._paths = frozenset(paths)
         sources = [path for path in paths if not path.startswith((f"{GENERATED}/", f"{ARGOCD}/"))]
@@ -162,8 +143,8 @@ class Sources:
         self._read_at_base = cache(lambda path: file_at(root, base, path))
         self._upgraded = any(path.startswith(_NOVACRON_PATHS) for path in paths)
         self._fleet = cache(self._read_fleet)
-        self._replays: dict[str, Replay | None] = {}
-        self._app = lru_cache(maxsize=1)(self._index_app)
+        self._replays: dict[str, Replay] = {}
+        self._app = lru_cache(maxsize=1)(self._read_app)
         source_maps = (path for path in paths if path.endswith(FILE_NAME))
         self._changed_source_maps = group_by(source_maps, lambda path: "/".join(path.split("/")[:3]))
         self._app_inputs = AppInputs(root, sources, self._read_at_base)
@@ -171,7 +152,6 @@ class Sources:
         self._fallback = UPGRADE if self._upgraded else UNKNOWN
 
     def fleet_file(self, environment: str) -> RawFleetFile | None:
-        """Return an environment's fleet file as it is in the working tree."""
         return self._fleet(environment).new
 
     def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
@@ -183,7 +163,6 @@ class Sources:
         return waivers
 
     def with_causes(self, verdicts: Sequence[Verdict]) -> list[Verdict]:
-        """Return the verdicts with their `causes` filled in."""
         is_simple = (
             len(verdicts) <= _MAX_VERDICTS_WITHOUT_REPLAY
             and not self._upgraded
@@ -200,46 +179,44 @@ class Sources:
 
     def _with_region_causes(self, verdicts: Sequence[Verdict], *, is_simple: bool) -> list[Verdict]:
         """Trace each verdict in the first region of each environment, and in the others if necessary."""
-        groups = _positions_by_environment(verdicts)
-        first = {group[0]: _Occurrence.at(verdicts, group[0]) for group in groups}
-        causes = self._trace(first, is_simple=is_simple)
-        others: dict[_Position, _Occurrence] = {}
-        for leader, *followers in groups:
-            if followers and not self._is_explained(first[leader], causes[leader]):
-                others |= {position: _Occurrence.at(verdicts, position) for position in followers}
+        by_verdict = [_occurrences(verdict) for verdict in verdicts]
+        groups: list[list[_Occurrence]] = []
+        for occurrences in by_verdict:
+            groups += group_by(occurrences, lambda occurrence: occurrence.environment).values()
+        causes = self._trace([group[0] for group in groups], is_simple=is_simple)
+        others = []
+        for first, *rest in groups:
+            if rest and not self._is_explained(first, causes[first]):
+                others += rest
         causes |= self._trace(others, is_simple=is_simple)
         traced = []
-        for verdict_index, verdict in enumerate(verdicts):
-            positions = (_Position(verdict_index, index) for index in range(len(verdict.clusters)))
-            by_region = (causes.get(position, ()) for position in positions)
+        for verdict, occurrences in zip(verdicts, by_verdict, strict=True):
+            by_region = (causes.get(occurrence, ()) for occurrence in occurrences)
             traced.append(replace(verdict, causes=_unique(chain.from_iterable(by_region))))
         return traced
 
     def _is_explained(self, occurrence: _Occurrence, causes: Sequence[str]) -> bool:
         """Return whether the causes include every edit, so that other regions cannot add one."""
-        fleet = self._fleet(occurrence.cluster.partition("/")[0])
+        fleet = self._fleet(occurrence.environment)
         only_fleet_files = len(self._changed_sources) == len(self._changed_environments)
         if not only_fleet_files or self._fallback in causes or not fleet.edits:
             return False
         return all(edit.region is None for edit in fleet.edits) and set(fleet.causes) <= set(causes)
 
     def _trace(
-        self, occurrences: Mapping[_Position, _Occurrence], *, is_simple: bool
-    ) -> dict[_Position, tuple[str, ...]]:
+        self, occurrences: Iterable[_Occurrence], *, is_simple: bool
+    ) -> dict[_Occurrence, tuple[str, ...]]:
         """Trace one region at a time, so that only its objects are in memory."""
-        regions = list(group_by(occurrences, lambda key: occurrences[key].cluster).values())
-
-        def trace(keys: Sequence[_Position]) -> list[tuple[str, ...]]:
-            causes = [_unique(self._region_causes(occurrences[key], is_simple=is_simple)) for key in keys]
-            for replay in filter(None, self._replays.values()):
+        causes = {}
+        for in_region in group_by(occurrences, lambda occurrence: occurrence.cluster).values():
+            for occurrence in in_region:
+                causes[occurrence] = _unique(self._region_causes(occurrence, is_simple=is_simple))
+            for replay in self._replays.values():
                 replay.release_objects()
-            return causes
-
-        results = map(trace, regions)
-        return dict(zip(chain.from_iterable(regions), chain.from_iterable(results), strict=True))
+        return causes
 
     def _region_causes(self, occurrence: _Occurrence, *, is_simple: bool) -> list[Cause | str]:
-        verdict, cluster, file = occurrence
+        verdict, cluster, file = occurrence.verdict, occurrence.cluster, occurrence.file
         environment, _, region = cluster.partition("/")
         fleet = self._fleet(environment)
         app = list(self._app_causes(verdict, cluster))
@@ -333,7 +310,7 @@ class Sources:
         if region_edits and not verdict.changes:
             edits = region_edits  # the object is added or removed with its region
         elif edits and not (is_simple and len(edits) == 1):
-            replay = self._replay(fleet.environment) if len(edits) <= _MAX_REPLAYED_EDITS else None
+            replay = self._replay(fleet)
             contributors = replay.contributors(region, file, verdict.object) if replay else None
             if contributors is None:
                 contributors = [edit for edit in edits if edit.region in (None, region)] or list(edits)
@@ -352,10 +329,7 @@ class Sources:
         """
         verdict = occurrence.verdict
         environment, _, region = occurrence.cluster.partition("/")
-        fleet = self._fleet(environment)
-        if not (verdict.changes and fleet.edits and len(fleet.edits) <= _MAX_REPLAYED_EDITS):
-            return False
-        replay = self._replay(environment)
+        replay = self._replay(self._fleet(environment)) if verdict.changes else None
         generated = replay.old_object(region, occurrence.file, verdict.object) if replay else None
         if generated is None or verdict.old is None:
             return False
@@ -404,24 +378,19 @@ class Sources:
             old = None if before is None else read_yaml(before, path).root
         return _FleetVersions(environment=environment, name=(self._root / path).as_posix(), old=old, new=new)
 
-    def _index_app(self, cluster: str) -> list[dict[ObjectId, list[AppSource]]]:
-        return [group_by(side, lambda source: source.object) for side in self._read_app(cluster)]
-
-    def _replay(self, environment: str) -> Replay | None:
-        if environment not in self._replays:
+    def _replay(self, fleet: _FleetVersions) -> Replay | None:
+        if fleet.old is None or fleet.new is None or not 0 < len(fleet.edits) <= _MAX_REPLAYED_EDITS:
+            return None
+        if fleet.environment not in self._replays:
             # Imported here because the generator takes longer to load than the review of a small change.
             from charts_py.causes.replay import Replay
 
-            fleet = self._fleet(environment)
-            self._replays[environment] = None
-            if fleet.old and fleet.new:
-                self._replays[environment] = Replay(
-                    self._root / "fleet", fleet.old, fleet.new.root, fleet.edits
-                )
-        return self._replays[environment]
+            replay = Replay(self._root / "fleet", fleet.old, fleet.new.root, fleet.edits)
+            self._replays[fleet.environment] = replay
+        return self._replays[fleet.environment]
 
-    def _read_app(self, cluster: str) -> tuple[list[AppSource], list[AppSource]]:
-        """Return a region's source map at the base commit and in the working tree."""
+    def _read_app(self, cluster: str) -> list[dict[ObjectId, list[AppSource]]]:
+        """Return a region's source map by object, at the base commit and in the working tree."""
         directory = f"{GENERATED}/{cluster}"
         paths = {
             file.relative_to(self._root).as_posix() for file in find_source_files(self._root / directory)
@@ -432,7 +401,7 @@ class Sources:
             content = read_file(self._root / path)
             old += parse_sources(self._read_at_base(path) if path in changed else content)
             new += parse_sources(content)
-        return old, new
+        return [group_by(side, lambda source: source.object) for side in (old, new)]
 
 
 def _indexed_path(change: Change) -> str:

@@ -21,6 +21,7 @@ from charts_py.commands import exit_codes, region_options
 from charts_py.commands.doctor import select_region
 from charts_py.commands.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestSender
 from charts_py.contract import names
+from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED, layer_directory
@@ -145,7 +146,7 @@ class _DryRun:
         self._namespaces = self._get_all(map(_NAMESPACE_PATH.format, namespaces))
         progress.phase("server-side dry run", len(self._files), f"{len(self._files)} objects")
         self._outdated_crds: set[str] = set()
-        crds = {file for file, each in self._files.items() if each["kind"] == dry_run.CRD_KIND}
+        crds = {file for file, each in self._files.items() if is_crd(each)}
         for files in (crds, self._files.keys() - crds):
             for file, findings in zip(sorted(files), self._pool.map(self._apply, sorted(files)), strict=True):
                 progress.advance(file)
@@ -188,7 +189,7 @@ class _DryRun:
                 "metadata": {**manifest["metadata"], "namespace": namespace, "name": name},
             }
         path = dry_run.object_path(manifest, resource, namespace=namespace, name=name)
-        before = self._request("GET", path) if identity.kind == dry_run.CRD_KIND else None
+        before = self._request("GET", path) if is_crd(manifest) else None
         response = self._request("PATCH", path + self._options, manifest)
         if before is not None and response.ok and before.generation != response.generation:
             self._outdated_crds.add(identity.name)

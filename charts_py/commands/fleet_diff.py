@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
-from charts_py.generated_files.git_tree import GitComparison, working_tree
+from charts_py.generated_files.git_tree import GitComparison, WorkingTree
 from charts_py.inputs.git import file_at, read_file, resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk
 from charts_py.synth.streams import print_diagnostic
@@ -69,7 +69,7 @@ def build_report(
         added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
         takeovers = applications.takeovers(base, added)
         others = applications.report(base, takeovers, full=full)
-    tree = working_tree(root)
+    tree = WorkingTree(root)
     verdicts = review_files(with_moved_files(root, files, destinations), tree, destinations, takeovers)
     sources = Sources(root, base, comparison.paths)
     verdicts = sources.with_causes(verdicts)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from charts_py.contract.argocd.objects import is_hook
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
@@ -30,10 +30,9 @@ FleetFileReader = Callable[[str], bytes | None]
 
 
 def read_destinations(
-    root: Path, files: Iterable[ChangedFile], before: FleetFileReader, after: FleetFileReader
+    root: Path, files: Sequence[ChangedFile], before: FleetFileReader, after: FleetFileReader
 ) -> Destinations:
     """Return the cluster of each layer before and after the change that consists of `files`."""
-    files = list(files)
     new = read_destination_files(root)
     old = {**new, **{file.path: file.old or b"" for file in files if is_destination_file(file.path)}}
     # The projects are slow to parse, and they matter only for a removed object or a changed project.
@@ -44,9 +43,7 @@ def read_destinations(
         Revision(deployed=parse_deployed(new if has_removal else _without_projects(new))),
     ]
     hub_clusters = [revision.hub_clusters for revision in revisions]
-    changed = {
-        directory for file in files if (directory := containing_layer_directory(file.path)) is not None
-    }
+    changed = set(filter(None, (containing_layer_directory(file.path) for file in files)))
     environments = {directory.split("/")[1] for directory in changed}
     environments |= {each.name for each in (root / GENERATED).glob("*/")}
     fleet_clusters: tuple[dict[str, str], dict[str, str]] = ({}, {})
@@ -57,7 +54,8 @@ def read_destinations(
         texts = [side(f"{environment}.yaml") for side in (before, after)]
         if texts[0] == texts[1] and not any(on_hub):
             continue  # the file is unchanged, so no layer moves
-        parsed = parse_fleet_clusters(environment, *(_parse_fleet(text, environment) for text in texts))
+        fleets = (read_yaml(text or b"", environment).mapping for text in texts)
+        parsed = parse_fleet_clusters(environment, *fleets)
         for is_on_hub, target, by_region in zip(on_hub, fleet_clusters, parsed, strict=True):
             target |= {} if is_on_hub else by_region
     empty = frozenset(directory for directory in changed if not any((root / directory).rglob("*.yaml")))
@@ -97,10 +95,8 @@ def with_moved_files(
 ) -> list[ChangedFile]:
     """Return the changed files, plus the unchanged manifests of each layer that moves to another cluster."""
     manifests = list(files)
-    if (destinations.before.hub_clusters, destinations.before.fleet_clusters) == (
-        destinations.after.hub_clusters,
-        destinations.after.fleet_clusters,
-    ):
+    before, after = destinations.before, destinations.after
+    if (before.hub_clusters, before.fleet_clusters) == (after.hub_clusters, after.fleet_clusters):
         return manifests
     changed_paths = {file.path for file in files}
     for directory in sorted((root / GENERATED).glob("*/*/*/")):
@@ -113,12 +109,6 @@ def with_moved_files(
                 content = file.read_bytes()
                 manifests.append(ChangedFile(path=path, old=content, new=content))
     return manifests
-
-
-def _parse_fleet(text: bytes | None, name: str) -> Mapping[str, Any]:
-    """Parse a fleet file without validating it. Return an empty mapping if it is missing or unreadable."""
-    root = read_yaml(text, name).root if text is not None else None
-    return root.value if root is not None and isinstance(root.value, dict) else {}
 
 
 def hand_written_files(root: Path, changed: Iterable[ChangedFile] = ()) -> set[str]:

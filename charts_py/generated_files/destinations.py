@@ -60,12 +60,10 @@ class Revision:
             return self.hub_clusters[directory]
         # If the hub does not list the layer yet, the next full run of synth will add it.
         if layer == names.FEDERATION:
-            same_layer = (
-                self.hub_clusters[each]
-                for each in self.hub_clusters
-                if each.split("/")[1::2] == [environment, layer]
-            )
-            return next(same_layer, layer)
+            for other, cluster in self.hub_clusters.items():
+                if other.split("/")[1::2] == [environment, layer]:
+                    return cluster
+            return layer
         others = (
             self.hub_clusters.get(layer_directory(environment, region, other)) for other in names.ALL_PARTS
         )

@@ -9,6 +9,7 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
@@ -76,7 +77,6 @@ class WorkingTree:
         self._copies = cache(self._find_copies)
 
     def clusters(self) -> list[str]:
-        """Return every region, as `<environment>/<region>`."""
         directories = (self._root / GENERATED).glob("*/*/")
         return sorted(f"{directory.parent.name}/{directory.name}" for directory in directories)
 
@@ -100,10 +100,7 @@ class WorkingTree:
         for directory, _, names in os.walk(self._root / GENERATED / cluster):
             segments = directory.split("/")
             files += ([*segments, name] for name in names if name.endswith(".yaml"))
-        by_kind: dict[str, list[list[str]]] = {}
-        for file in sorted(files):
-            by_kind.setdefault(file[-1].partition(".")[0].partition("_")[0], []).append(file)
-        return by_kind
+        return group_by(sorted(files), lambda file: file[-1].partition(".")[0].partition("_")[0])
 
     def copies(self, path: str) -> Iterator[str]:
         """Yield the files in other regions of the environment that have the same name and content."""
@@ -131,10 +128,6 @@ def objects_below(directory: Path) -> Iterator[Manifest]:
     for file in directory.rglob("*"):
         if is_manifest_file(file.name) and file.is_file():
             yield from (parse_objects(read_file(file)) or {}).values()
-
-
-def working_tree(root: Path) -> WorkingTree:
-    return WorkingTree(root)
 
 
 def list_at_commit(root: Path, commit: str) -> list[str]:

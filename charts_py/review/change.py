@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 
 from charts_py.contract.accessors import entry_names
 from charts_py.contract.schema.quantity import parse_quantity
+from charts_py.inputs.positions import KeyPath
 
 Operation = Literal["add", "remove", "replace"]
 
@@ -26,7 +27,7 @@ class Change:
     old: Any = None
     new: Any = None
     op: Operation = "replace"
-    steps: tuple[str | int, ...] = ()
+    steps: KeyPath = ()
     """The keys and list indexes that lead to the value after all earlier changes have been applied."""
 
     @property
@@ -52,10 +53,7 @@ def changes(old: Any, new: Any) -> tuple[Change, ...]:
     return tuple(_changes(old, new, "", ()))
 
 
-_Steps = tuple[str | int, ...]
-
-
-def _changes(old: Any, new: Any, path: str, steps: _Steps) -> Iterator[Change]:
+def _changes(old: Any, new: Any, path: str, steps: KeyPath) -> Iterator[Change]:
     if _strictly_equal(old, new):
         return
     if isinstance(old, dict) and isinstance(new, dict):
@@ -73,7 +71,7 @@ def _changes(old: Any, new: Any, path: str, steps: _Steps) -> Iterator[Change]:
         yield Change(path=path, old=old, new=new, steps=steps)
 
 
-def _list_changes(old: list[Any], new: list[Any], path: str, steps: _Steps) -> Iterator[Change]:
+def _list_changes(old: list[Any], new: list[Any], path: str, steps: KeyPath) -> Iterator[Change]:
     """Compare two lists, pairing entries by name.
 
     A list without names, or a reordered one, is replaced as a whole.

@@ -20,7 +20,3 @@ def with_old_placeholders(manifest: Manifest | None) -> Manifest | None:
         PLACEHOLDER.sub(lambda match: f"(old {match[0][1:]}", json.dumps(manifest))
     )
     return marked
-
-
-def has_placeholder(text: str) -> bool:
-    return PLACEHOLDER.search(text) is not None

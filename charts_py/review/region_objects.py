@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import cache
 from typing import Any
 
-from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.accessors import value_at
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 
 
@@ -18,25 +20,17 @@ class RegionObjects:
         kinds: Callable[[], Iterable[str]] = tuple,
     ) -> None:
         self.kinds = kinds
-        self._read = read
-        self._by_kind: dict[str, Sequence[Manifest]] = {}
+        self.of_kind = cache(read)
         self._by_target: dict[tuple[str, str], dict[str, list[Manifest]]] = {}
-
-    def of_kind(self, kind: str) -> Sequence[Manifest]:
-        if kind not in self._by_kind:
-            self._by_kind[kind] = self._read(kind)
-        return self._by_kind[kind]
 
     def referring(self, kind: str, field: str, namespace: Any, name: Any) -> Sequence[Manifest]:
         """Return the objects of a kind in a namespace whose reference at `field` has this name."""
-        if (kind, field) not in self._by_target:
+
+        def target(manifest: Manifest) -> str:
             # The keys are text, because an invalid manifest can have a list in place of a name.
-            index: dict[str, list[Manifest]] = {}
-            for manifest in self.of_kind(kind):
-                target = (
-                    value_at(manifest, "metadata", "namespace"),
-                    mapping(manifest, *field.split(".")).get("name"),
-                )
-                index.setdefault(repr(target), []).append(manifest)
-            self._by_target[kind, field] = index
+            referred_name = value_at(manifest, *field.split("."), "name")
+            return repr((value_at(manifest, "metadata", "namespace"), referred_name))
+
+        if (kind, field) not in self._by_target:
+            self._by_target[kind, field] = group_by(self.of_kind(kind), target)
         return self._by_target[kind, field].get(repr((namespace, name)), ())

@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Final
 
-from charts_py.contract.accessors import integer, mapping, sequence, value_at
+from charts_py.contract.accessors import integer, mapping, mappings, sequence, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.review.model import ObjectReview
+
+_AUTOSCALERS: Final = {
+    "HorizontalPodAutoscaler": ("minReplicas", 1, "maxReplicas", 1),
+    "FederatedHPA": ("minReplicas", 1, "maxReplicas", 1),
+    "ScaledObject": ("minReplicaCount", 0, "maxReplicaCount", 100),
+}
+"""The field and the default of each kind's minimum, and then of its maximum."""
 
 
 def describe_restart(review: ObjectReview) -> str:
@@ -36,36 +43,21 @@ def format_pod_count(count: Any) -> str:
 
 
 def _describe_replicas(review: ObjectReview, workload: Manifest | None, unset: str = "1 pod") -> str:
-    for kind in ("HorizontalPodAutoscaler", "FederatedHPA"):
+    for kind, (minimum_key, default_minimum, maximum_key, default_maximum) in _AUTOSCALERS.items():
         for scaler in _referring_objects(review, workload, kind, "spec.scaleTargetRef"):
-            scope = _federation_scope(review) if kind == "FederatedHPA" else ""
-            return (
-                _range(
-                    integer(scaler, "spec", "minReplicas", default=1),
-                    integer(scaler, "spec", "maxReplicas", default=1),
-                )
-                + scope
-            )
-    for scaler in _referring_objects(review, workload, "ScaledObject", "spec.scaleTargetRef"):
-        return _range(
-            integer(scaler, "spec", "minReplicaCount", default=0),
-            integer(scaler, "spec", "maxReplicaCount", default=100),
-        )
+            minimum = integer(scaler, "spec", minimum_key, default=default_minimum)
+            maximum = integer(scaler, "spec", maximum_key, default=default_maximum)
+            count = format_pod_count(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
+            return count + (_federation_scope(review) if kind == "FederatedHPA" else "")
     replicas = value_at(workload, "spec", "replicas")
     return unset if replicas is None else format_pod_count(replicas)
-
-
-def _range(minimum: int, maximum: int) -> str:
-    return format_pod_count(minimum) if minimum == maximum else f"{minimum} to {maximum} pods"
 
 
 def _federation_scope(review: ObjectReview) -> str:
     """Describe the scope of a FederatedHPA, which counts the pods of all member clusters together."""
     for policy in review.region_objects.of_kind("PropagationPolicy"):
-        if any(
-            value_at(each, "name") == review.object.name
-            for each in sequence(policy, "spec", "resourceSelectors")
-        ):
+        selectors = mappings(policy, "spec", "resourceSelectors")
+        if any(selector.get("name") == review.object.name for selector in selectors):
             clusters = sequence(policy, "spec", "placement", "clusterAffinity", "clusterNames")
             return f" across {len(clusters)} clusters"
     return " across the federation"

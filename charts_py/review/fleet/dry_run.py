@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import quote
 
+from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest
 
-CRD_KIND: Final = "CustomResourceDefinition"
 FALLBACK_NAMESPACE: Final = "default"
 """The namespace for the dry run of objects whose own namespace does not exist yet."""
 
@@ -19,8 +19,6 @@ FORBIDDEN_MESSAGE: Final = "cannot patch resource"
 
 @dataclass(frozen=True, kw_only=True)
 class ApiResource:
-    """The resource name and scope under which the API server serves a kind."""
-
     plural: str
     namespaced: bool
 
@@ -52,7 +50,7 @@ def crd_kinds(manifests: Iterable[Manifest]) -> dict[tuple[str, str], str]:
     return {
         (each["spec"]["group"], each["spec"]["names"]["kind"]): each["metadata"]["name"]
         for each in manifests
-        if each["kind"] == CRD_KIND
+        if is_crd(each)
     }
 
 

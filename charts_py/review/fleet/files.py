@@ -95,8 +95,6 @@ def other_files(files: Iterable[ChangedFile], verdicts: Iterable[Verdict]) -> li
 
 
 class _ObjectInFile(NamedTuple):
-    """One version of an object, and the file that contains it."""
-
     path: str
     manifest: Manifest
 
@@ -279,7 +277,7 @@ def _locate(
         and (argo.is_untracked(entry.manifest) or not destinations.after.can_prune(entry.path, identity)),
         built_in=directory is None
         or (
-            _layer(directory) in names.PARTS
+            path_in_region(directory) in names.PARTS
             and not is_user_manifest(entry.path)
             and chart_directory(entry.path) is None
         ),
@@ -297,10 +295,6 @@ def is_user_manifest(path: str) -> bool:
         return False
     layer, *directories = path.split("/")[3:-1]
     return directories[1 if layer == names.APP_PART else 0 :] == [_USER_COMPONENT]
-
-
-def _layer(directory: str) -> str:
-    return directory.rpartition("/")[2]
 
 
 def _cluster(path: str) -> str:

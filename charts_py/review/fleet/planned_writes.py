@@ -12,7 +12,7 @@ from charts_py.contract.repository import ARGOCD, containing_layer_directory
 from charts_py.generated_files.argocd_files import parse_deployed
 from charts_py.generated_files.destination_files import read_destination_files
 from charts_py.generated_files.destinations import Destinations, Revision, is_destination_file
-from charts_py.generated_files.git_tree import ChangedFile, working_tree
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import read_file
 from charts_py.output.file_names import identity_of_file
 from charts_py.output.write_plan import WritePlan
@@ -58,7 +58,7 @@ def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
     from charts_py.review.fleet.files import review_files
     from charts_py.review.report import formats
 
-    verdicts = review_files(files, working_tree(root), destinations)
+    verdicts = review_files(files, WorkingTree(root), destinations)
     return ignored + formats.warning_lines([verdict for verdict in verdicts if verdict.old is not None])
 
 
@@ -79,15 +79,11 @@ def _ignored_kind_warnings(plans: Sequence[WritePlan], destinations: Destination
 
 def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str, bytes]:
     """Return the files that a plan writes and the unchanged files of layers that move to another cluster."""
-    directories = {containing_layer_directory(f"{plan.output_dir}/{path}") for path in plan.desired} - {None}
-    moved = {
-        directory for directory in directories if directory is not None and destinations.moves(directory)
-    }
-    unchanged = {
-        path: text
-        for path, text in plan.desired.items()
-        if containing_layer_directory(f"{plan.output_dir}/{path}") in moved
-    }
+    unchanged = {}
+    for path, text in plan.desired.items():
+        directory = containing_layer_directory(f"{plan.output_dir}/{path}")
+        if directory is not None and destinations.moves(directory):
+            unchanged[path] = text
     return {**unchanged, **plan.create, **plan.update}
 
 

@@ -43,17 +43,21 @@ def console_lines(report: Report, *, full: bool = False) -> Iterator[StyledLine]
     if not full:
         yield from _routine(entry for entry in entries if entry.is_routine)
     yield from _other_files(report, limit)
-    yield from (("", escape_line(f"note: {note}")) for note in report.notes)
+    yield from (_line(f"note: {note}") for note in report.notes)
     yield from _overview(report, limit)
     yield from (_risk_line(risk) for risk in report.risks)
     yield from _not_evaluated(report, limit)
-    yield _BOLD, escape_line(summary(report))
+    yield _line(summary(report), _BOLD)
+
+
+def _line(text: str, style: str = "") -> StyledLine:
+    return style, escape_line(text)
 
 
 def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[StyledLine]:
     regions, objects = grouping.regions(entry.verdicts), grouping.objects(entry.verdicts)
     title = objects[0] if len(objects) == 1 else pluralize(len(objects), "object")
-    yield _BOLD, escape_line(f"{title}: {entry.first.effect} in {join_truncated(regions, limit)}")
+    yield _line(f"{title}: {entry.first.effect} in {join_truncated(regions, limit)}", _BOLD)
     notes = [
         f"{detail} ({join_truncated(subset, limit)})" if subset != regions else detail
         for detail, subset in entry.details.items()
@@ -74,7 +78,7 @@ def _entry(entry: grouping.Entry, limit: int | None) -> Iterator[StyledLine]:
         notes.append(f"secret values are hidden; they are in {entry.first.files[0]}")
     if entry.causes:
         notes.append(f"cause: {join_truncated(entry.causes, limit and 10)}")
-    yield from (("", escape_line(f"    {note}")) for note in notes)
+    yield from (_line(f"    {note}") for note in notes)
     yield from _diff(entry.diff)
 
 
@@ -89,11 +93,11 @@ def _routine(entries: Iterable[grouping.Entry]) -> Iterator[StyledLine]:
         entry = grouping.merge(group)
         region_list = join_truncated(grouping.regions(entry.verdicts), _MAX_NAMES)
         outcome = f"{effect} ({detail})" if detail else effect
-        yield _BOLD, escape_line(f"{pluralize(entry.count, entry.noun)}: {outcome} in {region_list}")
+        yield _line(f"{pluralize(entry.count, entry.noun)}: {outcome} in {region_list}", _BOLD)
         if entry.first.no_longer_synced:
-            yield "", escape_line(f"    {join_truncated(entry.kinds, _MAX_KINDS)}")
+            yield _line(f"    {join_truncated(entry.kinds, _MAX_KINDS)}")
         if entry.causes:
-            yield "", escape_line(f"    cause: {join_truncated(entry.causes, _MAX_NAMES)}")
+            yield _line(f"    cause: {join_truncated(entry.causes, _MAX_NAMES)}")
         yield from (("", f"    {_RUN_FULL}"), _BLANK)
 
 
@@ -101,55 +105,40 @@ def _other_files(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for diff, files in group_by(report.other_files, lambda file: file.diff).items():
         paths = join_truncated([file.path for file in files], limit)
         if diff:
-            yield _BOLD, escape_line(paths)
+            yield _line(paths, _BOLD)
             yield from _diff(diff)
         else:
-            yield (
-                "",
-                escape_line(
-                    f"{pluralize(len(files), 'other file')} changed without changing an object: {paths}"
-                ),
-            )
+            yield _line(f"{pluralize(len(files), 'other file')} changed without changing an object: {paths}")
             yield from (("", f"    to see them, run {git_command(report)}"), _BLANK)
 
 
 def _risk_line(risk: Risk) -> StyledLine:
     text = f"{_LABELS[risk.severity]}: {risk.rule.id}: {risk.consequence}; {risk.fix}"
-    return _SEVERITY_STYLES[risk.severity], escape_line(text)
+    return _line(text, _SEVERITY_STYLES[risk.severity])
 
 
 def _not_evaluated(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for group in unevaluated_groups(report):
-        yield _SEVERITY_STYLES[Severity.DANGER], escape_line(f"NOT EVALUATED: {group.reason}; {group.remedy}")
+        yield _line(f"NOT EVALUATED: {group.reason}; {group.remedy}", _SEVERITY_STYLES[Severity.DANGER])
         applications = (
             f" (Application {join_truncated(group.applications, limit)})" if group.applications else ""
         )
-        yield "", escape_line(f"    {join_truncated(group.files, limit)}{applications}")
+        yield _line(f"    {join_truncated(group.files, limit)}{applications}")
 
 
 def _overview(report: Report, limit: int | None) -> Iterator[StyledLine]:
     for image in grouping.images(report.verdicts):
         change = f"{image.old or 'added'} -> {image.new or 'removed'}"
-        yield "", escape_line(f"image {image.name}: {change} in {join_truncated(image.regions, limit)}")
+        yield _line(f"image {image.name}: {change} in {join_truncated(image.regions, limit)}")
     refused = (verdict for verdict in report.verdicts if verdict.effect is Effect.REFUSED)
     for (name, detail), group in group_by(refused, lambda each: (each.object, each.detail)).items():
-        yield (
-            _SEVERITY_STYLES[Severity.DANGER],
-            escape_line(f"REFUSED: {name} in {join_truncated(grouping.regions(group), limit)}: {detail}"),
-        )
+        region_list = join_truncated(grouping.regions(group), limit)
+        yield _line(f"REFUSED: {name} in {region_list}: {detail}", _SEVERITY_STYLES[Severity.DANGER])
     for risk, group in grouping.risks(report.verdicts).items():
         yield _risk_line(risk)
-        yield (
-            "",
-            escape_line(
-                f"    {join_truncated(grouping.objects(group), limit)} in "
-                f"{join_truncated(grouping.regions(group), limit)}"
-            ),
-        )
+        region_list = join_truncated(grouping.regions(group), limit)
+        yield _line(f"    {join_truncated(grouping.objects(group), limit)} in {region_list}")
     rows = grouping.effects_by_region(report.verdicts)
     for regions, counts in rows if len(rows) > 1 else ():
         listed = ", ".join(f"{counts[effect]} {effect}" for effect in Effect if counts[effect])
-        yield (
-            "",
-            escape_line(f"{join_truncated(regions, limit)}: {listed}{' each' if len(regions) > 1 else ''}"),
-        )
+        yield _line(f"{join_truncated(regions, limit)}: {listed}{' each' if len(regions) > 1 else ''}")

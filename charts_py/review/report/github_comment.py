@@ -61,12 +61,9 @@ class _NameFormatter:
 
 
 def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
-    """Render the report.
+    """Render the report, with a link to the full one at `url`.
 
-    Args:
-        report: What to render.
-        full: Use the size limit of a job summary, and list every name.
-        url: The address of the full report.
+    With `full`, use the size limit of a job summary, and list every name.
     """
     space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED_BYTES - _size(url)
     names = _NameFormatter(full=full, all_regions=grouping.regions(report.verdicts))

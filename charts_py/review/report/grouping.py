@@ -13,10 +13,11 @@ from typing import Final, NamedTuple
 from charts_py.contract.grouping import group_by
 from charts_py.review.images import Image, image_changes
 from charts_py.review.model import Effect, Risk, Verdict, configuration, kind_of
-from charts_py.review.redact import has_placeholder, with_old_placeholders
+from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
 from charts_py.review.unified_diff import Line, object_diff
+from charts_py.validation.redactor import PLACEHOLDER
 
 _REGION_PLACEHOLDER: Final = "\0"
 _MAX_DESCRIPTIONS_SHOWN: Final = 3
@@ -120,7 +121,7 @@ class Entry:
 
     @property
     def hides_secrets(self) -> bool:
-        return any(has_placeholder(line.text) for line in self.items[0].edits)
+        return any(PLACEHOLDER.search(line.text) for line in self.items[0].edits)
 
     @property
     def details(self) -> dict[str, tuple[str, ...]]:
@@ -164,13 +165,8 @@ def _items(verdicts: Sequence[Verdict], *, full: bool) -> Iterator[_Item]:
 
 
 def _without_descriptions(verdict: Verdict) -> _Item:
-    has_descriptions = kind_of(verdict.object) in descriptions.KINDS
-    if (
-        has_descriptions
-        and verdict.old
-        and verdict.new
-        and verdict.old.get("spec") != verdict.new.get("spec")
-    ):
+    is_described = kind_of(verdict.object) in descriptions.KINDS
+    if is_described and verdict.old and verdict.new and verdict.old.get("spec") != verdict.new.get("spec"):
         old, old_texts = descriptions.split_descriptions(verdict.old)
         new, new_texts = descriptions.split_descriptions(verdict.new)
         count = sum(old_texts.get(place) != new_texts.get(place) for place in {*old_texts, *new_texts})
@@ -194,12 +190,11 @@ def _key(item: _Item) -> Hashable:
 
 def risks(verdicts: Iterable[Verdict]) -> dict[Risk, list[Verdict]]:
     """Return each distinct risk with the verdicts that have it, the most severe first."""
-    pairs = sorted(
-        ((risk, each) for each in verdicts for risk in each.risks), key=lambda pair: -pair[0].severity
-    )
-    return {
-        risk: [each for _, each in group] for risk, group in group_by(pairs, lambda pair: pair[0]).items()
-    }
+    groups: dict[Risk, list[Verdict]] = {}
+    for verdict in verdicts:
+        for risk in verdict.risks:
+            groups.setdefault(risk, []).append(verdict)
+    return dict(sorted(groups.items(), key=lambda item: -item[0].severity))
 
 
 def effects_by_region(verdicts: Iterable[Verdict]) -> list[tuple[list[str], Counter[Effect]]]:

@@ -10,7 +10,7 @@ from charts_py.contract.accessors import mapping, sequence, string_set, value_at
 from charts_py.contract.kinds import is_built_in
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import POSTGRESQL, REDIS, ObjectReview, Risk
+from charts_py.review.model import POSTGRESQL, PROJECT, REDIS, ObjectReview, Risk
 from charts_py.validation.redactor import is_encrypted
 
 _RBAC: Final = "rbac.authorization.k8s.io"
@@ -118,10 +118,8 @@ def is_broad_grant(role: Any, grantees: set[tuple[str, str]]) -> bool:
 
 
 def _subject(subject: Any) -> tuple[str, str]:
-    namespace = value_at(subject, "namespace")
-    return str(
-        value_at(subject, "kind")
-    ), f"{f'{namespace}/' if namespace else ''}{value_at(subject, 'name')}"
+    namespace, name = value_at(subject, "namespace"), value_at(subject, "name")
+    return str(value_at(subject, "kind")), f"{namespace}/{name}" if namespace else str(name)
 
 
 def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> Risk:
@@ -135,7 +133,7 @@ def _unless_built_in(review: ObjectReview, risk: Risk, *, is_routine: bool) -> R
 
 
 def projects(review: ObjectReview) -> Iterator[Risk]:
-    if review.is_a("AppProject.argoproj.io") and (review.updated or not review.built_in):
+    if review.is_a(PROJECT) and (review.updated or not review.built_in):
         for field in ("sourceRepos", "destinations", "clusterResourceWhitelist"):
             before, after = (
                 {json.dumps(each) for each in sequence(side, "spec", field)}
@@ -165,12 +163,12 @@ def admission(review: ObjectReview) -> Iterator[Risk]:
     for path, fields in before.items():
         if fields.get("failurePolicy") != "Ignore" == after.get(path, {}).get("failurePolicy"):
             yield Risk(RiskRule.ADMISSION_WEAKENED, "requests are accepted when the check fails to run", fix)
-    if "Deny" in string_set(review.old, "spec", "validationActions") - string_set(
-        review.new, "spec", "validationActions"
-    ):
+    old, new = review.old_and_new("spec.validationActions")
+    if "Deny" in string_set(old) - string_set(new):
         yield Risk(RiskRule.ADMISSION_WEAKENED, "requests that violate the policy are no longer denied", fix)
     for path in ("spec.validations", "webhooks"):
-        if len(sequence(review.new, *path.split("."))) < len(sequence(review.old, *path.split("."))):
+        old, new = review.old_and_new(path)
+        if len(sequence(new)) < len(sequence(old)):
             yield Risk(
                 RiskRule.ADMISSION_WEAKENED,
                 f"{path} has fewer entries",
@@ -182,10 +180,8 @@ def admission(review: ObjectReview) -> Iterator[Risk]:
 def databases(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a(POSTGRESQL, "Pooler.postgresql.cnpg.io"):
         path = "spec.postgresql.pg_hba" if review.is_a(POSTGRESQL) else "spec.pgbouncer.pg_hba"
-        if any(
-            "trust" in rule.split()
-            for rule in string_set(review.new, *path.split(".")) - string_set(review.old, *path.split("."))
-        ):
+        old, new = review.old_and_new(path)
+        if any("trust" in rule.split() for rule in string_set(new) - string_set(old)):
             consequence = "a pg_hba rule lets clients connect without a password"
             yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, "use scram-sha-256 or cert")
         old, new = review.old_and_new("spec.enableSuperuserAccess")
@@ -201,7 +197,6 @@ def databases(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _plain_values(secret: Manifest | None) -> set[str]:
-    """Return a Secret's unencrypted values."""
     values = [*mapping(secret, "data").values(), *mapping(secret, "stringData").values()]
     return {str(value) for value in values if value and not is_encrypted(value)}
 

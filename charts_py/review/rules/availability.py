@@ -36,7 +36,6 @@ _PROBES: Final = {
     "lifecycle.preStop": "requests reach pods that are shutting down",
 }
 _DEFAULT_GRACE_SECONDS: Final = 30
-"""The default of terminationGracePeriodSeconds."""
 _LARGE_GROWTH_FACTOR: Final = 2
 
 
@@ -87,8 +86,9 @@ def capacity(review: ObjectReview) -> Iterator[Risk]:
     if path := _LIMITS.get(kind_of(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
-        for name, old in mapping(review.old, *path.split(".")).items():
-            if is_smaller(new := mapping(review.new, *path.split(".")).get(name), old) and not is_derived:
+        old_limits, new_limits = map(mapping, review.old_and_new(path))
+        for name, old in old_limits.items():
+            if is_smaller(new := new_limits.get(name), old) and not is_derived:
                 yield Risk(RiskRule.CAPACITY_REDUCED, f"the limit for {name} drops from {old} to {new}", fix)
     if review.is_a("PrometheusRule.monitoring.coreos.com"):
         before, after = (
@@ -160,10 +160,8 @@ def _resources(old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[Risk]
         )
         yield Risk(RiskRule.LESS_MEMORY, consequence, "check the peak memory usage")
     for name, old_value in mapping(old, "requests").items():
-        before, after = (
-            parse_quantity(old_value),
-            parse_quantity(new_value := mapping(new, "requests").get(name)),
-        )
+        new_value = value_at(new, "requests", name)
+        before, after = parse_quantity(old_value), parse_quantity(new_value)
         if name != "storage" and before and after and after >= _LARGE_GROWTH_FACTOR * before:
             consequence = (
                 f"the {name} request grows from {old_value} to {new_value}, "

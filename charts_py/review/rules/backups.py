@@ -85,12 +85,9 @@ def _no_longer_included(review: ObjectReview, suffix: str) -> set[str]:
     sides = review.old, review.new
     before, after = (string_set(side, "spec", "template", f"included{suffix}") or {"*"} for side in sides)
     was_excluded, is_excluded = (string_set(side, "spec", "template", f"excluded{suffix}") for side in sides)
-    dropped = (
-        set()
-        if "*" in after
-        else {"all that are not listed" if each == "*" else each for each in before - after}
-    )
-    return dropped | (is_excluded - was_excluded)
+    dropped = set() if "*" in after else before - after
+    names = {"all that are not listed" if name == "*" else name for name in dropped}
+    return names | (is_excluded - was_excluded)
 
 
 def restores(review: ObjectReview) -> Iterator[Risk]:

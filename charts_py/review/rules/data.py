@@ -13,7 +13,7 @@ from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.images import find_images
-from charts_py.review.model import REDIS, ObjectReview, Risk, kind_of
+from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview, Risk, kind_of
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
 _RECLAIM: Final = {
@@ -129,7 +129,7 @@ def _succeeds(added: ObjectReview, removed: ObjectReview) -> bool:
 
 
 def crds(review: ObjectReview) -> Iterator[Risk]:
-    if not (review.is_a("CustomResourceDefinition.apiextensions.k8s.io") and review.updated):
+    if not (review.is_a(CRD) and review.updated):
         return
     before, after = (
         {
@@ -170,7 +170,7 @@ def _schema_fields(version: Any) -> set[str]:
 
 
 def first_prometheus_volume(review: ObjectReview) -> Iterator[Risk]:
-    if not review.updated or not review.is_a("Application.argoproj.io"):
+    if not review.updated or not review.is_a(APPLICATION):
         return
     old, new = review.old_and_new("spec.source.helm.valuesObject.prometheus.prometheusSpec.storageSpec")
     if not old and mapping(new, "volumeClaimTemplate"):

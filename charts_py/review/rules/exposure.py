@@ -172,12 +172,8 @@ def _deleted_service_keys(cluster: ClusterChange) -> set[str]:
 
 
 def _service_key(service: Manifest | None) -> str:
-    return repr(
-        [
-            value_at(service, *path.split("."))
-            for path in ("metadata.namespace", "metadata.annotations", "spec")
-        ]
-    )
+    metadata = mapping(service, "metadata")
+    return repr((metadata.get("namespace"), metadata.get("annotations"), value_at(service, "spec")))
 
 
 def _lifted_restrictions(old: _EntryPoint, new: _EntryPoint, where: str) -> Iterator[Risk]:

@@ -9,7 +9,7 @@ from charts_py.contract.accessors import sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import APPLICATION, ObjectReview, Risk
 from charts_py.review.rules.exposure import AUTHENTICATE_ADVICE, is_expected, is_private
 
 INGRESS: Final = "Ingress.networking.k8s.io"
@@ -20,7 +20,6 @@ _ROUTES: Final = tuple(
 )
 _DNS_ENDPOINT: Final = "DNSEndpoint.externaldns.k8s.io"
 _KINDS_WITH_HOSTS: Final = (INGRESS, GATEWAY, VIRTUAL_SERVICE, *_ROUTES, _DNS_ENDPOINT)
-_APPLICATION: Final = "Application.argoproj.io"
 _DNS_OWNER: Final = ("spec", "source", "helm", "valuesObject", "txtOwnerId")
 
 
@@ -48,14 +47,14 @@ def served(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
 
 def dns_owner(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     """Yield a risk if a cluster's external-dns gets another owner ID, as when its region is renamed."""
-    owner = value_at(review.new, *_DNS_OWNER) if review.is_a(_APPLICATION) else None
+    owner = value_at(review.new, *_DNS_OWNER) if review.is_a(APPLICATION) else None
     if not owner:
         return
     if review.old is not None:
         predecessors = [review.old]
     else:
         destination = value_at(review.new, "spec", "destination")
-        removed = [other.old for other in cluster.changed(_APPLICATION) if other.old and other.new is None]
+        removed = [other.old for other in cluster.changed(APPLICATION) if other.old and other.new is None]
         predecessors = [old for old in removed if value_at(old, "spec", "destination") == destination]
     previous = {str(value_at(old, *_DNS_OWNER)) for old in predecessors if value_at(old, *_DNS_OWNER)}
     if previous and str(owner) not in previous:

@@ -75,11 +75,9 @@ class DeployedImages:
             changed = self._changed.get((cluster, kind), [])
             changed_ids = {review.object for review in changed}
             manifests = [review.old for review in changed]
-            manifests += [
-                manifest
-                for manifest in self._lookup.of_kind(cluster, kind)
-                if ObjectId.of(manifest) not in changed_ids
-            ]
+            for current in self._lookup.of_kind(cluster, kind):
+                if ObjectId.of(current) not in changed_ids:
+                    manifests.append(current)
             builds = self._builds[cluster, kind] = {}
             for manifest in manifests:
                 for image in find_images(configuration(manifest)).values():

@@ -90,7 +90,7 @@ def _remote_references(external_secret: Manifest | None) -> dict[str, Any]:
 def _differing_keys(review: ObjectReview, *paths: str) -> set[str]:
     keys = set()
     for path in paths:
-        before, after = mapping(review.old, *path.split(".")), mapping(review.new, *path.split("."))
+        before, after = map(mapping, review.old_and_new(path))
         keys |= {key for key in (*before, *after) if before.get(key) != after.get(key)}
     return keys
 
