@@ -1,6 +1,7 @@
 """The work of `novacron synth` grows linearly. These tests count function calls, which load cannot change."""
 
 import cProfile
+import gc
 from dataclasses import replace
 
 import pytest
@@ -24,8 +25,12 @@ SMALL, FACTOR = 25, 4
 
 
 def count_calls(action):
-    with cProfile.Profile() as profile:
-        action()
+    gc.disable()  # A collection would add the calls of finalizers and of Hypothesis's callback.
+    try:
+        with cProfile.Profile() as profile:
+            action()
+    finally:
+        gc.enable()
     return sum(entry.callcount for entry in profile.getstats())
 
 
@@ -182,6 +187,8 @@ def test_reading_the_agents_settings_does_not_depend_on_the_number_of_peers():
         objects = dwcp.manifests(replace(lab(), peers=tuple(peers)))
         (config,) = (item["data"]["dwcp.yaml"] for item in objects if "dwcp.yaml" in item.get("data", ()))
         assert config.count("endpoint:") == count
+        agent_settings(config)  # Earlier tests may or may not have filled the YAML loader's cache of scalars.
+        agent_settings.cache_clear()
         return count_calls(lambda: agent_settings(config))
 
-    assert calls(SMALL * FACTOR) < 1.1 * calls(SMALL)
+    assert calls(SMALL * FACTOR) == calls(SMALL) > 10
