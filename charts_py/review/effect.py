@@ -111,6 +111,9 @@ def _effect_of_sync(review: ObjectReview) -> tuple[Effect, str]:
             Effect.RECREATED,
             f"Argo CD deletes and recreates it because of Force=true,Replace=true{source}",
         )
+    changes_owner = review.layers or review.new_application or review.taken_over_from or review.moves
+    if not review.changes and not changes_owner:
+        return Effect.UNCHANGED, ""
     if reason := refusal(review):
         return Effect.REFUSED, reason
     if review.is_a(*WORKLOADS) and any(

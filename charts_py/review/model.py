@@ -52,6 +52,7 @@ class Effect(StrEnum):
     CREATED = "created"
     TAKEN_OVER = "taken over, unchanged"
     NOT_APPLIED = "not applied"
+    UNCHANGED = "unchanged"
 
 
 CONTROLLER_RESTART: Final = "its controller then restarts the pods"

@@ -42,7 +42,8 @@ def _out_of_sync(cluster: ClusterChange) -> set[str]:
     applications = set()
     for review in cluster.all_changed():
         is_compared = any(side and not argo.is_hook(side) for side in (review.old, review.new))
-        if is_compared and cluster.effect(review.object) not in (Effect.LEFT, Effect.NOT_APPLIED):
+        stays_in_sync = cluster.effect(review.object) in (Effect.LEFT, Effect.NOT_APPLIED, Effect.UNCHANGED)
+        if is_compared and not stays_in_sync:
             applications.add(review.application)
     return applications
 

@@ -212,9 +212,6 @@ class Deployment:
         observed = {key: effect for key, effect in observed.items() if key not in unpredicted}
         verdicts = {key: verdict for review in reviews for key, verdict in review.items()}
         predicted = {key: verdict["effect"] for key, verdict in verdicts.items()}
-        for key, verdict in verdicts.items():
-            if observed.get(key) == comparison.UNCHANGED and _only_drops_record(verdict):
-                del predicted[key]
         announced = {key for key, verdict in verdicts.items() if "confirm" in verdict["words"]}
         fleets = (self._synced_fleet, *self._pending.fleets)
         layouts = {(SEPARATE in fleet.features, fleet.regions) for fleet in fleets}
@@ -237,12 +234,6 @@ def _in_clusters(manifests: Iterable[Object], clusters: Iterable[str]) -> dict[K
     for manifest in manifests:
         objects |= {(cluster, ObjectId.of(manifest)): manifest for cluster in clusters}
     return objects
-
-
-def _only_drops_record(verdict: Object) -> bool:
-    """Return whether the diff lists an unchanged object as patched, only to report its dropped record."""
-    rules = [risk["rule"] for risk in verdict["risks"]]
-    return verdict["effect"] == "patched in place" and not verdict["changes"] and "record-dropped" in rules
 
 
 def _may_stay(manifest: Object) -> bool:
