@@ -34,7 +34,7 @@ class RiskRule(Enum):
     APPLICATION_CHANGED = (
         "application-changed",
         DANGER,
-        "An object moves to another Argo CD Application and can be pruned on the way.",
+        "An object moves to another Argo CD Application and can be pruned or reverted on the way.",
     )
     APPLICATION_EMPTIED = "application-emptied", DANGER, "Argo CD prunes every object of an Application."
     AUTHENTICATION_WEAKENED = (

@@ -196,6 +196,14 @@ def application_changed(review: ObjectReview) -> Iterator[Risk]:
             "set the sync option Prune=false, and let every cluster sync that before you move the object",
             reduced_severity=None if _data_loss(review) else Severity.WARNING,
         )
+    elif review.new_application and review.changes:
+        yield Risk(
+            RiskRule.APPLICATION_CHANGED,
+            f"it changes while it moves to the Application of {review.new_application}, and its previous "
+            "Application reverts the change until Argo CD has polled this commit for it",
+            "merge the move first, and change the object after both Applications have synced",
+            reduced_severity=Severity.WARNING,
+        )
 
 
 def _data_loss(review: ObjectReview) -> Risk | None:
