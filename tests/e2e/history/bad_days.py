@@ -85,6 +85,30 @@ def _stale_confirmation(testbed: Testbed) -> None:
     check_equal("deleted after the second confirmation", ["shop/orders", "shop/scratch"], _lost(deployment))
 
 
+def _stale_confirmation_in_rollout(testbed: Testbed) -> None:
+    """a confirmation in a rollout does not approve the removal in the commit that replaces a failing one"""
+
+    def fleet(*items: Item) -> Fleet:
+        return replace(_fleet(*items), regions=_BOTH)
+
+    smoke_test = replace(_item("Job", "smoke-test"), hook="PostSync")
+    deployment = _deploy(testbed, fleet(_SCRATCH, _ORDERS, smoke_test))
+    _merge(deployment, fleet(_ORDERS, replace(smoke_test, broken=True)), Pace.HELD)
+    _wait_for_message(deployment, "Job was active longer")
+    check_equal("deleted after the first confirmation", ["shop/scratch"], _lost(deployment))
+    _merge(deployment, fleet(smoke_test))
+    check_equal("deleted in both regions", ["shop/orders"] * 2 + ["shop/scratch"] * 2, _lost(deployment))
+
+
+def _delete_hook_of_removed_region(testbed: Testbed) -> None:
+    """removing a region runs Argo CD's delete hook only there, and the diff reports that as a danger"""
+    fleet = _fleet(_WEB, replace(_item("Job", "uninstall"), hook="PreDelete"))
+    deployment = _deploy(testbed, replace(fleet, regions=_BOTH))
+    _merge(deployment, fleet)
+    hook_runs = list(map(str, deployment.ledger.hook_runs))
+    check_equal("delete hooks that ran", ["Job shop/uninstall in west"], hook_runs)
+
+
 def _delete_hook_add_region(testbed: Testbed, *, separate: bool) -> None:
     """adding and removing a second region keeps the first region's Application, and runs no Helm hook"""
     uninstall = replace(_item("Job", "uninstall"), hook="pre-delete")
@@ -188,6 +212,8 @@ def _only_hook_remains(testbed: Testbed) -> None:
 
 CASES: Final[dict[str, Callable[[Testbed], None]]] = {
     "stale-confirmation": _stale_confirmation,
+    "stale-confirmation-in-rollout": _stale_confirmation_in_rollout,
+    "delete-hook-of-removed-region": _delete_hook_of_removed_region,
     "delete-hook-add-region": partial(_delete_hook_add_region, separate=True),
     "delete-hook-add-region-shared": partial(_delete_hook_add_region, separate=False),
     "delete-hook-on-rename": _delete_hook_on_rename,
