@@ -10,10 +10,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from charts_py.contract import labels
+from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.data_holders import with_annotation
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
+from charts_py.resources.argocd import add_ons
+from charts_py.resources.argocd.deployed import DeployedApplication
 from charts_py.resources.argocd.layers import RegionLayer
 from charts_py.synth.committed import Version
 from charts_py.synth.removals import listed
@@ -40,17 +43,25 @@ def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> No
     clusters = {(layer.instance, layer.destination) for layer in layers}
     # A region's own Argo CD is known by the region's name, which a rename moves to `cluster`.
     renamed = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
+
+    def stays_in_use(application: DeployedApplication) -> bool:
+        return application.cluster in clusters or application.instance in renamed
+
     replaced = set()
     for directory, application in committed.deployed.applications.items():
-        stays_in_use = (
-            directory in instances or application.cluster in clusters or application.instance in renamed
-        )
-        if stays_in_use and instances.get(directory) != application.instance:
+        is_needed = directory in instances or stays_in_use(application)
+        if is_needed and instances.get(directory) != application.instance:
             replaced.add(directory)
-    if not replaced:
-        return
-    paths = [path for path in sorted(committed.paths) if committed.deployed.directory_of(path) in replaced]
-    hooks = [name for name, manifest in committed.objects(paths) if argo.is_delete_hook(manifest)]
+    hooks = []
+    if replaced:
+        paths = [path for path in committed.paths if committed.deployed.directory_of(path) in replaced]
+        hooks = [name for name, manifest in committed.objects(sorted(paths)) if argo.is_delete_hook(manifest)]
+    regions = {(layer.instance, layer.region.environment, layer.region.name) for layer in layers}
+    for application in filter(stays_in_use, committed.deployed.add_ons.values()):
+        manifest = application.definition.manifest if application.definition else None
+        own = mapping(manifest, "metadata", "labels")
+        if (application.instance, own.get(labels.ENVIRONMENT), own.get(labels.REGION)) not in regions:
+            hooks += [f"{ObjectId.of(hook)} in {application.name}" for hook in add_ons.delete_hooks(manifest)]
     if hooks:
         raise UserError(
             "this change replaces Applications that have delete hooks, so Argo CD would run the hooks beside "

@@ -1,10 +1,12 @@
 """The gate sees what happens to a fleet's Applications, projects and removal records."""
 
+import json
+
 import pytest
 
 from charts_py.contract import labels
 from tests.fakes.reviewed_change import manifest, workload
-from tests.in_process_cli import novacron_output
+from tests.in_process_cli import novacron, novacron_output
 from tests.repository import git
 from tests.review.small_fleet import FLEET, WEST, SmallFleet, risks
 
@@ -57,6 +59,30 @@ def test_removed_region_runs_the_delete_hook_of_its_application(fleet):
     assert risks(report) == {"danger delete-hook-runs Application"}
 
 
+@pytest.mark.parametrize(
+    ("values", "hook"),
+    [
+        ({"cleanUpCRDs": True}, "Job.batch velero/velero-cleanup-crds"),
+        ({"extraObjects": [UNINSTALL]}, "Job.batch shop/uninstall"),
+    ],
+)
+def test_delete_hook_of_an_add_on_blocks_a_rename_and_is_a_danger_after_a_takeover(fleet, values, hook):
+    west = {"name": "west", "addOns": {"certManager": {}, "velero": {"values": {"velero": values}}}}
+    fleet.change(FLEET, WEST, f"  - {json.dumps(west)}\n")
+    fleet.set_objects(shop=[SETTINGS])
+    fleet.commit()
+
+    fleet.change(FLEET, '"name": "west"', '"name": "south", "cluster": "west"')
+    refusal = novacron(fleet, "synth")
+    assert refusal.returncode == 2
+    assert f"{hook} in novacron-lab-west-velero" in refusal.stderr
+
+    git(fleet.root, "checkout", "-q", ".")
+    fleet.change(FLEET, '"velero": {"values"', '"velero": {"managed": false, "values"')
+    fleet.set_objects()
+    assert "danger delete-hook-runs Application" in risks(fleet.report(code=1))
+
+
 def test_application_that_keeps_only_a_hook_is_emptied(fleet):
     fleet.set_objects(shop=[SETTINGS, UNINSTALL])
     assert fleet.report(code=0)["other_files"] == []
@@ -84,10 +110,20 @@ def test_dropped_copy_of_a_moved_object_is_a_danger_only_while_the_object_is_in_
     fleet.commit()
     for copy in fleet.root.glob("generated/**/moved/*/*.jsonnet"):
         copy.unlink()
-    assert risks(fleet.report(code=1)) == {"danger record-dropped ConfigMap"}
+    report = fleet.report(code=1)
+    assert risks(report) == {"danger record-dropped ConfigMap"}
+    assert [verdict["effect"] for verdict in report["verdicts"]] == ["unchanged"]
     git(fleet.root, "checkout", "-q", ".")
     fleet.set_objects(payments=[LEDGER])
     assert "danger record-dropped ConfigMap" not in risks(fleet.report(code=0))
+
+
+def test_object_that_changes_while_it_moves_can_be_reverted(fleet):
+    changed = manifest("ConfigMap", "prices", {"data": {"tea": "3"}})
+    fleet.set_objects(shop=[SETTINGS, UNINSTALL], payments=[LEDGER, changed])
+    assert "warning application-changed ConfigMap" in risks(fleet.report(code=1))
+    fleet.set_objects(payments=[LEDGER, PRICES])
+    assert risks(fleet.report(code=1)) == {"danger more-rights AppProject"}
 
 
 def test_narrowed_project_drops_a_record(fleet):

@@ -12,6 +12,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.accessors import identify, mapping, walk_mappings
+from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
@@ -44,6 +46,17 @@ _CLUSTER_KINDS: Final = frozenset(
     }
 )
 """The cluster-scoped kinds among those that the charts create."""
+
+_VELERO_CLEANUP: Final[Manifest] = {
+    "apiVersion": "batch/v1",
+    "kind": "Job",
+    "metadata": {
+        "name": "velero-cleanup-crds",
+        "namespace": names.VELERO_NAMESPACE,
+        "annotations": {labels.HELM_HOOK: "pre-delete"},
+    },
+}
+"""The hook with which Velero's chart deletes all Backup objects and its CRDs."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -164,6 +177,16 @@ def applications(
     for chart in removed_charts(region, destination, deployed or Deployed()):
         result.append(_application(region, argocd, destination, chart, last_wave, _emptied_spec(argocd)))
     return result
+
+
+def delete_hooks(application: Manifest | None) -> list[Manifest]:
+    """Return the delete hooks that an Application's values add to its chart, which by default has none."""
+    source = mapping(application, "spec", "source")
+    values = mapping(source, "helm", "valuesObject")
+    hooks = [each for _, each in walk_mappings(values) if identify(each) and argo.is_delete_hook(each)]
+    if source.get("chart") == "velero" and values.get("cleanUpCRDs"):
+        hooks.append(_VELERO_CLEANUP)
+    return hooks
 
 
 def dependent_depths(charts: Sequence[Chart]) -> dict[str, int]:

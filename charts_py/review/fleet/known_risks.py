@@ -12,6 +12,7 @@ from charts_py.generated_files.argocd_files import instance_of
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
 from charts_py.inputs.documents import is_manifest_file, parse_objects
+from charts_py.resources.argocd import add_ons
 from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.model import APPLICATION, PROJECT, ManifestLookup, ObjectReview, Risk
@@ -35,6 +36,8 @@ class KnownRisks:
             directory = self._old_directories.get((instance_of(path), review.object.name))
             if directory is not None and (review.new is None or self._is_replaced(directory)):
                 return applications.delete_hook_risks(self._objects_in(directory))
+            if review.new is None:
+                return applications.delete_hook_risks(add_ons.delete_hooks(review.old))
         elif review.built_in and review.is_a(PROJECT):
             teams = self._team_projects.get(instance_of(path), {})
             if review.object.name in teams:
