@@ -131,3 +131,10 @@ def test_file_count_must_equal_object_count():
     for files in (["a.yaml"], ["a.yaml", "a.yaml"], ["a.yaml", "A.yaml"], ["a", "b", "c"]):
         (finding,) = check_file_count("test/one", 2, files)
         assert "2 objects produced" in finding.message
+
+
+def test_affinity_namespace_that_is_not_a_string_is_skipped(baseline):
+    term = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "absent"}}, "namespaces": [2024]}
+    affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    baseline.put(API, "spec.template.spec.affinity", affinity)
+    assert "no pod in novacron matches app=absent" in baseline.message("affinity-selects-nothing")

@@ -33,7 +33,11 @@ def analysis_prometheus_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Service that an AnalysisTemplate queries for metrics exists."""
     path = "spec.metrics[].provider.prometheus.address"
     for identity, field, address in view.fields("AnalysisTemplate.argoproj.io", path):
-        name, _, rest = (urlsplit(text(address)).hostname or "").partition(".")
+        try:
+            host = urlsplit(text(address)).hostname or ""
+        except ValueError:
+            continue
+        name, _, rest = host.partition(".")
         namespace, _, domain = rest.partition(".")
         if domain.partition(".")[0] == "svc":
             yield from view.check_reference(identity, field, "Service", namespace, name)

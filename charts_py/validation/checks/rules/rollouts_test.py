@@ -83,3 +83,10 @@ def test_missing_prometheus_service_of_analysis_is_reported():
     field = "spec.metrics[{}].provider.prometheus.address"
     missing = [("analysis-prometheus-missing", field.format(index)) for index in (0, 1)]
     assert rollout_findings(without(region_objects("canary"), "Service", "prometheus")) == missing
+
+
+def test_prometheus_address_that_is_not_a_url_is_skipped():
+    objects = region_objects("canary")
+    (analysis,) = (each for each in objects if each["kind"] == "AnalysisTemplate")
+    analysis["spec"]["metrics"][0]["provider"]["prometheus"]["address"] = "http://[fd00::1:9090"
+    assert rollout_findings(objects) == []

@@ -7,10 +7,11 @@ from typing import Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.access.ports import CONTAINER_PORTS
-from charts_py.contract.accessors import mapping, text, value_at, walk
+from charts_py.contract.accessors import mapping, text, texts, value_at, walk
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, rule, suggest
+from charts_py.validation.checks.rules.network import service_selector
 
 
 @rule("service-account-missing")
@@ -85,8 +86,7 @@ def affinity_selects_nothing(view: ClusterView) -> Iterator[Problem]:
             if value_at(term, "namespaceSelector") is not None:
                 namespaces = view.namespaces_matching(mapping(term, "namespaceSelector"))
             else:
-                named = value_at(term, "namespaces")
-                namespaces = named if isinstance(named, list) and named else [pod.namespace]
+                namespaces = texts(term, "namespaces") or [pod.namespace]
             if not view.selects(selector, namespaces):
                 message = (
                     f"no pod in {', '.join(namespaces)} matches {selectors.render(selector)}. Correct the "
@@ -132,9 +132,7 @@ def stateful_set_service_missing(view: ClusterView) -> Iterator[Problem]:
             message = (
                 f"Service {name} is not headless, so the pods get no DNS names. Set its clusterIP to None."
             )
-        elif pod and not selectors.matches(
-            selectors.from_labels(mapping(service, "spec", "selector")), pod.labels
-        ):
+        elif pod and not selectors.matches(service_selector(service), pod.labels):
             message = f"Service {name} does not select the StatefulSet's pods, so they get no DNS names."
         else:
             continue
