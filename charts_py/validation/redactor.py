@@ -19,9 +19,7 @@ _CREDENTIAL: Final = (
     r"|(?:api|access|account|private|license|encryption|routing|secret)[_.-]?key"
     r"|connection[_.-]?string|(?:webhook|slack[_.-]?api)[_.-]?url)"
 )
-"""Matches the end of a credential's name. It is broader than in validation, where a false match fails the
-run.
-"""
+"""The end of a credential's name. It is broader than in validation, where a false match fails the run."""
 _CREDENTIAL_NAME: Final = re.compile(rf"{_CREDENTIAL}$", re.IGNORECASE)
 _SECRET_FIELDS: Final = frozenset({"secretContents", "stringData", "secureJsonData"})
 """Fields of Helm values in which every value is a secret."""

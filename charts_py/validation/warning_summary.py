@@ -41,9 +41,7 @@ def summary_lines(findings: Sequence[Finding]) -> list[str]:
         by_source.setdefault(_source(finding), Counter())[finding.rule] += 1
     groups = sorted(by_source.items(), key=lambda group: (-group[1].total(), group[0]))
     if len(groups) > MAX_GROUPS:
-        remaining: Counter[str] = Counter()
-        for _, rules in groups[MAX_GROUPS - 1 :]:
-            remaining.update(rules)
+        remaining = sum((rules for _, rules in groups[MAX_GROUPS - 1 :]), Counter[str]())
         groups[MAX_GROUPS - 1 :] = [
             (f"{len(groups) - MAX_GROUPS + 1} other charts and directories", remaining)
         ]

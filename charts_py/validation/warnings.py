@@ -98,10 +98,7 @@ def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str
 
 
 def _has_registry(name: str) -> bool:
-    """Return whether the name starts with a registry host: one with a dot or a port, or localhost.
-
-    Container engines use the same test.
-    """
+    """Return whether the name starts with a registry host, by the test that container engines use."""
     host, slash, _ = name.partition("/")
     return bool(slash) and (host == "localhost" or "." in host or ":" in host)
 

@@ -11,15 +11,8 @@ from fnmatch import fnmatchcase
 from itertools import groupby
 from typing import Any, Final
 
-from charts_py.contract.accessors import (
-    entries,
-    identify,
-    mapping,
-    string_map,
-    text,
-    texts,
-    value_at,
-)
+from charts_py.contract.accessors import entries, identify, mapping, string_map, text, texts, value_at
+from charts_py.contract.grouping import group_by
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.resources.argocd.applications import CREATE_NAMESPACE
@@ -33,9 +26,7 @@ Files = Mapping[str, Sequence[Manifest]]
 """The objects in each file, keyed by the file's path in the repository."""
 
 SyncedObject = tuple[str, ObjectId, bool]
-"""All that the rules see of an object that Argo CD syncs: its file, its identity, and whether it is encrypted
-with SOPS.
-"""
+"""The file of an object that Argo CD syncs, its identity, and whether it is encrypted with SOPS."""
 SyncedObjects = Sequence[SyncedObject]
 
 
@@ -132,9 +123,7 @@ class ArgoView:
                 self.applications.append(self._parse_application(identity, "spec", manifest))
             elif (identity.group, identity.kind) == (ARGO_GROUP, "ApplicationSet"):
                 self._expand(identity, manifest)
-        self.by_project: Final[dict[str, list[Application]]] = {}
-        for application in self.applications:
-            self.by_project.setdefault(application.project, []).append(application)
+        self.by_project: Final = group_by(self.applications, lambda application: application.project)
 
     def _expand(self, owner: ObjectId, manifest: Manifest) -> None:
         try:
@@ -163,10 +152,10 @@ class ArgoView:
     def _with_relative_path(self, source: Mapping[str, Any]) -> Mapping[str, Any]:
         """Return the source with its path made relative to the fleet's directory."""
         path = text(source, "path")
-        relative = next(
-            (path[len(prefix) + 1 :] for prefix in self._path_prefixes if path.startswith(f"{prefix}/")), None
-        )
-        return source if relative is None else {**source, "path": relative}
+        for prefix in self._path_prefixes:
+            if path.startswith(f"{prefix}/"):
+                return {**source, "path": path.removeprefix(f"{prefix}/")}
+        return source
 
     def synced_objects(self, application: Application) -> SyncedObjects:
         objects = self._synced_cache.get(id(application))
@@ -179,7 +168,7 @@ class ArgoView:
         """Yield the objects that `application` syncs, and any namespace that it creates."""
         for _, item, _ in self.synced_objects(application):
             yield item
-        if CREATE_NAMESPACE in (option for option in texts(application.spec, "syncPolicy", "syncOptions")):
+        if CREATE_NAMESPACE in texts(application.spec, "syncPolicy", "syncOptions"):
             yield ObjectId(group="", kind="Namespace", namespace="", name=application.namespace)
 
     def namespaces(self, application: Application) -> set[str]:

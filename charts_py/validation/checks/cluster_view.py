@@ -9,6 +9,7 @@ from typing import Any, Final, TypeVar
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, value_at, walk
 from charts_py.contract.external import ExternalObject
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
@@ -79,28 +80,22 @@ class ClusterView:
         self.external: Final = {item.identity: item for item in external}
         self.used_externals: Final[set[ObjectId]] = set()
         self.by_id: Final[dict[ObjectId, Manifest]] = dict(self.objects)
-        self._by_kind: Final[dict[str, list[tuple[ObjectId, Manifest]]]] = {}
-        self._pods_by_namespace: Final[dict[str, list[PodTemplate]]] = {}
-        self._external_pods: Final[dict[str, list[ExternalObject]]] = {}
+        self._by_kind: Final = group_by(self.objects, lambda entry: entry[0].qualified_kind)
         self._pods_by_owner: Final[dict[ObjectId, PodTemplate]] = {}
         self._namespaces_by_selector: Final[dict[str, list[str]]] = {}
         self._pods_by_selector: Final[dict[str, dict[str, list[PodTemplate]]]] = {}
         self._derived: Final[dict[object, Any]] = {}
         pods: list[PodTemplate] = []
         for identity, manifest in self.objects:
-            self._by_kind.setdefault(qualified_kind(identity.group, identity.kind), []).append(
-                (identity, manifest)
-            )
             has_pods = (identity.group, identity.kind) in TEMPLATE_FIELDS
             pod = self.memo.call(_pod_template, manifest, identity) if has_pods else None
             if pod is not None:
                 pods.append(pod)
                 self._pods_by_owner.setdefault(identity, pod)
-                self._pods_by_namespace.setdefault(pod.namespace, []).append(pod)
         self.pods: Final = tuple(pods)
-        for item in external:
-            if (item.group, item.kind) in TEMPLATE_FIELDS:
-                self._external_pods.setdefault(item.namespace, []).append(item)
+        self._pods_by_namespace: Final = group_by(pods, lambda pod: pod.namespace)
+        external_workloads = [item for item in external if (item.group, item.kind) in TEMPLATE_FIELDS]
+        self._external_pods: Final = group_by(external_workloads, lambda item: item.namespace)
 
     def derived(self, build: Callable[[ClusterView], _Derived]) -> _Derived:
         """Return an index that only some rules need. It is built once for this cluster."""
@@ -157,14 +152,14 @@ class ClusterView:
             for item in (*self.by_id, *self.external)
             if (item.kind, item.group, item.namespace) == (target.kind, target.group, target.namespace)
         }
-        if (target.group, target.kind) == ("", "Secret"):
+        if target.qualified_kind == "Secret":
             available |= {name for namespace, name in self.secrets if namespace == target.namespace}
         return suggest(target.name, sorted(available))
 
     def reference_problem(self, kind: str, namespace: str, name: str) -> str:
         """Return an error message if the referenced object does not exist, or an empty string if it does."""
         target = object_id(kind, namespace, name)
-        is_created = kind == "Secret" and (namespace, name) in self.secrets
+        is_created = target.qualified_kind == "Secret" and (namespace, name) in self.secrets
         return "" if is_created or self.exists(target) else self.missing_message(target)
 
     def fleet_advice(self, advice: str) -> str:
@@ -177,7 +172,7 @@ class ClusterView:
             f'{{"{target}": OWNER}}.'
         )
         similar = self.suggestion(target)
-        if (target.group, target.kind) == ("", "Secret"):
+        if target.qualified_kind == "Secret":
             return (
                 f"no manifest creates {target}{similar}. Add a Certificate with that secretName, or an "
                 f"ExternalSecret with that target, in the same namespace.{hint}"
@@ -204,20 +199,13 @@ class ClusterView:
         """The labels of every namespace that exists, including the name label that the API server adds."""
         by_name: dict[str, dict[str, str]] = {name: {} for name in BUILT_IN_NAMESPACES}
         for identity, item in self.external.items():
-            if (identity.group, identity.kind) == ("", "Namespace"):
+            if identity.qualified_kind == "Namespace":
                 by_name[identity.name] = dict(item.labels)
         for identity, manifest in self.of_kinds("Namespace"):
             by_name[identity.name] = string_map(manifest, "metadata", "labels")
         for name, namespace_labels in by_name.items():
             namespace_labels[labels.NAMESPACE_NAME] = name
         return by_name
-
-    @cached_property
-    def _declared_namespaces(self) -> frozenset[str]:
-        """The namespaces that the fleet file declares as existing. They may have any labels."""
-        return frozenset(
-            item.name for item in self.external.values() if item.kind == "Namespace" and not item.needed
-        )
 
     def namespaces_matching(self, selector: Selector) -> list[str]:
         """Return the names of the existing namespaces whose labels satisfy `selector`."""
@@ -238,11 +226,14 @@ class ClusterView:
 
     @cached_property
     def _namespace_indexes(self) -> tuple[LabelIndex[tuple[int, str]], ...]:
-        """The position and name of the namespaces whose labels are known, and of the declared ones."""
+        """The position and name of the namespaces with known labels, and of those under `existing`."""
+        # A namespace that the fleet file only declares may have any labels.
+        items = self.external.values()
+        declared_names = {item.name for item in items if item.kind == "Namespace" and not item.needed}
         known: LabelIndex[tuple[int, str]] = LabelIndex()
         declared: LabelIndex[tuple[int, str]] = LabelIndex()
         for position, (name, namespace_labels) in enumerate(self.namespace_labels.items()):
-            index = declared if name in self._declared_namespaces else known
+            index = declared if name in declared_names else known
             index.add(namespace_labels, (position, name))
         return known, declared
 
@@ -285,9 +276,7 @@ class ClusterView:
 
     def selects(self, selector: Selector, namespaces: Collection[str] | None = None) -> bool:
         """Return whether `selector` matches any pod, of a manifest or of an external workload."""
-        return bool(self.matching_pods(selector, namespaces)) or bool(
-            self.external_pods(selector, namespaces)
-        )
+        return bool(self.matching_pods(selector, namespaces) or self.external_pods(selector, namespaces))
 
     def template_of(self, owner: ObjectId) -> PodTemplate | None:
         return self._pods_by_owner.get(owner)
@@ -297,13 +286,9 @@ def _pod_template(manifest: Manifest, owner: ObjectId) -> PodTemplate | None:
     return pod_template(owner, manifest)
 
 
-def qualified_kind(group: str, kind: str) -> str:
-    return f"{kind}.{group}" if group else kind
-
-
 @lru_cache(maxsize=1 << 14)
 def object_id(kind: str, namespace: str, name: str) -> ObjectId:
-    """Return the identity of an object whose kind is in the form that `qualified_kind` returns."""
+    """Return the identity of an object whose kind is in the form of `ObjectId.qualified_kind`."""
     kind, _, group = kind.partition(".")
     return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
 
@@ -311,12 +296,8 @@ def object_id(kind: str, namespace: str, name: str) -> ObjectId:
 def _is_built_in(identity: ObjectId) -> bool:
     if identity.group == "rbac.authorization.k8s.io" and identity.name.startswith("system:"):
         return True
-    kind = qualified_kind(identity.group, identity.kind)
-    return (kind, identity.name) in BUILT_IN or (
-        kind,
-        identity.namespace,
-        identity.name,
-    ) in _BUILT_IN_BY_NAMESPACE
+    kind, name = identity.qualified_kind, identity.name
+    return (kind, name) in BUILT_IN or (kind, identity.namespace, name) in _BUILT_IN_BY_NAMESPACE
 
 
 def pod_matches(selector: Selector, pod: PodTemplate) -> bool:
@@ -340,11 +321,7 @@ KEYSTORES: Final[Mapping[str, tuple[str, ...]]] = {
 def secret_producers(
     objects: Sequence[tuple[ObjectId, Manifest]],
 ) -> Iterator[tuple[tuple[str, str], ObjectId, str, frozenset[str] | None]]:
-    """Yield every object that creates a Secret.
-
-    Each result is the Secret's (namespace, name), the object that creates it, the field that names it, and
-    its keys (None if unknown).
-    """
+    """Yield each Secret's (namespace, name), its creator, the field that names it, and its keys if known."""
     for identity, manifest in objects:
         kind = (identity.group, identity.kind)
         if kind == ("", "Secret"):

@@ -7,7 +7,6 @@ from typing import Final
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.additions import ANY_NAMESPACE, PATCHES, patch_keys
-from charts_py.validation.checks.cluster_view import qualified_kind
 from charts_py.validation.checks.severity import PATCH_AMBIGUOUS
 from charts_py.validation.finding import Finding
 
@@ -39,11 +38,10 @@ def patch_findings(
 
 
 def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:
-    if kind.partition(".")[0] in ("Application", "AppProject"):
+    kind = kind.partition(".")[0]
+    if kind in ("Application", "AppProject"):
         return "the region has no such object. To patch a generated one, use argocd.layers."
-    same_kind = sorted(
-        {_patch_key(each, each.kind) for each in objects if each.kind == kind.partition(".")[0]}
-    )
+    same_kind = sorted({_patch_key(each, kind) for each in objects if each.kind == kind})
     hint = f"Objects of that kind: {', '.join(same_kind)}" if same_kind else "It has no object of that kind"
     return (
         f"the region has no object that matches this patch. {hint}. A patch key has the form Kind/name or "
@@ -53,9 +51,7 @@ def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:
 
 def _ambiguous_message(targets: list[ObjectId]) -> str:
     first = targets[0]
-    kind = (
-        first.kind if len({each.group for each in targets}) == 1 else qualified_kind(first.group, first.kind)
-    )
+    kind = first.kind if len({each.group for each in targets}) == 1 else first.qualified_kind
     return (
         f"the patch changes {len(targets)} objects: {', '.join(map(str, targets))}. To patch one of them, "
         f"use a key such as {_patch_key(first, kind)}. To patch all of them, use "

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final, Literal
@@ -107,7 +107,11 @@ class PodTemplate:
         return f"{self.owner} has no container {name!r}{suggest(name, available)}. Correct the name."
 
     def port_list(self) -> str:
-        return ", ".join(f"{n} ({name})" if name else str(n) for name, n, _ in self.ports) or "none"
+        return format_ports((name, port) for name, port, _ in self.ports)
+
+
+def format_ports(ports: Iterable[tuple[str, int | None]]) -> str:
+    return ", ".join(f"{port} ({name})" if name else str(port) for name, port in ports) or "none"
 
 
 def pod_template(owner: ObjectId, manifest: Manifest) -> PodTemplate | None:

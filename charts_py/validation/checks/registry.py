@@ -61,18 +61,11 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
     for identity, item in view.external.items():
         if identity in view.by_id:
             reason = "the generated manifests also contain it. Remove the declaration or the object."
-            yield (
-                identity,
-                "metadata.name",
-                f"the object is declared as provided by {item.owner}, but {reason}",
-            )
         elif item.needed and identity not in view.used_externals:
             reason = "nothing refers to it. Remove the declaration."
-            yield (
-                identity,
-                "metadata.name",
-                f"the object is declared as provided by {item.owner}, but {reason}",
-            )
+        else:
+            continue
+        yield identity, "metadata.name", f"the object is declared as provided by {item.owner}, but {reason}"
 
 
 RULES: Final = (
@@ -219,10 +212,7 @@ def run_argocd(
 
 
 def argocd_instances(files: Files) -> Mapping[str, Files]:
-    """Group files by Argo CD instance.
-
-    As in findings, the key is `argocd` for the hub, or else the region.
-    """
+    """Group files by Argo CD instance. As in findings, the key is the region, or `argocd` for the hub."""
     by_instance: dict[str, dict[str, Sequence[Manifest]]] = {}
     for path, manifests in files.items():
         parts = path.split("/")

@@ -73,10 +73,7 @@ def default_level(rule: str) -> Level:
 def assign_severity(
     findings: Iterable[Finding], checks: Checks, user_objects: Collection[ObjectId]
 ) -> list[Finding]:
-    """Return `findings` with their severity set.
-
-    Ignored findings are kept, so that waivers still match them.
-    """
+    """Return `findings` with their severity set. Ignored ones are kept, so that waivers still match them."""
     return [
         replace(finding, severity=_level(finding.rule, checks.of_chart(finding.chart)))
         if finding.object in user_objects or finding.rule in _ADVICE

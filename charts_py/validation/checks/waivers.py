@@ -1,7 +1,4 @@
-"""Apply the fleet file's waivers.
-
-A waiver suppresses a finding, for a stated reason, until an expiry date.
-"""
+"""Apply the fleet file's waivers. Each suppresses a finding, for a stated reason, until an expiry date."""
 
 from __future__ import annotations
 
@@ -28,10 +25,7 @@ UNWAIVABLE: Final = frozenset(
 """With a finding of one of these rules, the generated manifests cannot be written or trusted."""
 
 RELAXED: Final = frozenset(["hpa-bounds-of-house"])
-"""Rules that were stricter in an earlier release.
-
-A waiver from that release may no longer match a finding.
-"""
+"""Rules that were stricter in an earlier release, whose waivers may no longer match a finding."""
 
 EXPIRY_NOTICE: Final = datetime.timedelta(days=14)
 

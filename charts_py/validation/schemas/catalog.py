@@ -66,10 +66,7 @@ class Catalog:
 
 
 def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersionKind, Schema]:
-    """Return the schemas of CRDs, each given with its file.
-
-    Raise UserError for an invalid or conflicting CRD.
-    """
+    """Return the schemas of CRDs, given with their files. Raise UserError if one is invalid or conflicts."""
     schemas: dict[GroupVersionKind, Schema] = {}
     files: dict[GroupVersionKind, Path] = {}
     for file, crd in crds:
@@ -79,10 +76,7 @@ def supplied_schemas(crds: Iterable[tuple[Path, Manifest]]) -> dict[GroupVersion
             raise UserError(f"{file}: {error}") from error
         for gvk, schema in versions.items():
             if crd["spec"].get("scope") == "Namespaced":
-                schema["properties"]["metadata"] = {
-                    **schema["properties"]["metadata"],
-                    "required": ["namespace"],
-                }
+                schema["properties"]["metadata"]["required"] = ["namespace"]
             if schemas.setdefault(gvk, schema) != schema:
                 raise UserError(f"{file}: {files[gvk]} has a different CRD for {gvk}; remove one of the two")
             files.setdefault(gvk, file)
@@ -100,10 +94,7 @@ def _read_schema(file: Path) -> Schema:
 
 
 KUBERNETES_SCHEMA_DIR: Final = "schemas/kubernetes"
-"""The directory in NovaCron's repository with one file per Kubernetes minor version.
-
-`make schemas` updates it.
-"""
+"""The directory with one file per Kubernetes minor version, which `make schemas` updates."""
 
 SUFFIX: Final = ".json.zst"
 
@@ -122,9 +113,7 @@ def minor_version(kubernetes: str) -> str:
 
 
 class CoreSchemas:
-    """The built-in schemas of one Kubernetes minor version.
-
-    Reuse the instance: loading takes milliseconds.
+    """The built-in schemas of one Kubernetes minor version. Reuse the instance: loading takes milliseconds.
 
     A kind's schema includes the definitions that it refers to. They cannot be inlined, because the schema of
     CustomResourceDefinition is recursive.

@@ -1,14 +1,11 @@
-"""Validate every object against the schema of its kind.
-
-A kind without a schema is reported, never skipped.
-"""
+"""Validate every object against the schema of its kind. A kind without a schema is a finding."""
 
 from __future__ import annotations
 
 import functools
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -37,10 +34,7 @@ CRD_KIND: Final = "CustomResourceDefinition"
 
 
 class SchemaCheck:
-    """Validates a fleet's clusters one at a time.
-
-    Results are cached, so identical objects are checked once.
-    """
+    """Validates a fleet's clusters one at a time. It checks identical objects only once."""
 
     def __init__(self, third_party: Path) -> None:
         self._third_party = third_party
@@ -63,17 +57,19 @@ class SchemaCheck:
         """
         objects = [(_kind(each["apiVersion"], each["kind"]), each, encode(each)) for each in manifests]
         installed, crd_errors = self._installed_schemas(manifest for _, manifest, _ in objects)
-        findings = [_finding(cluster, manifest, RULE, "", reason) for manifest, reason in crd_errors]
+        findings = [Finding(RULE, cluster, ObjectId.of(crd), "", reason) for crd, reason in crd_errors]
         for gvk, manifest, text in objects:
             validator = self._validator(gvk, catalog.minor_version(kubernetes), installed)
             if validator is None:
-                findings.append(_finding(cluster, manifest, RULE_MISSING, "", _no_schema_message(gvk)))
+                findings.append(
+                    Finding(RULE_MISSING, cluster, ObjectId.of(manifest), "", _no_schema_message(gvk))
+                )
                 continue
             key = text, id(validator)
             if key not in self._problems:
                 self._problems[key] = validator.problems(_decrypted_shape(gvk, manifest))
             findings += [
-                _finding(cluster, manifest, RULE, field, f"{message} (schema of {gvk})")
+                Finding(RULE, cluster, ObjectId.of(manifest), field, f"{message} (schema of {gvk})")
                 for field, message in self._problems[key]
             ]
         return findings
@@ -166,10 +162,6 @@ def is_about_unknown_fields(finding: Finding) -> bool:
 
 
 _UNKNOWN_FIELDS: Final = "unknown fields: "
-
-
-def _finding(cluster: str, manifest: Manifest, rule: str, field: str, message: str) -> Finding:
-    return Finding(rule=rule, cluster=cluster, object=ObjectId.of(manifest), field=field, message=message)
 
 
 _FLAGS: Final = re.compile(r"\(\?([ims]+)\)(.*)", re.DOTALL)
@@ -301,17 +293,12 @@ def _describe_value(value: object, *, is_secret: bool) -> str:
 
 def _exclusive_fields_message(value: Mapping[str, object]) -> str:
     """Name the mutually exclusive fields that are set, because the schema error only counts them."""
-    for group in EXCLUSIVE_GROUPS.values():
-        if len(present := group.fields & value.keys()) > 1:
-            return _mutually_exclusive_message(present)
-    for common in ONE_SOURCE.values():
-        if common <= value.keys() and len(value) > len(common) + 1:
-            return _mutually_exclusive_message(value.keys() - common)
+    candidates = [value.keys() & group.fields for group in EXCLUSIVE_GROUPS.values()]
+    candidates += [value.keys() - common for common in ONE_SOURCE.values() if common <= value.keys()]
+    for fields in candidates:
+        if len(fields) > 1:
+            return f"{' and '.join(sorted(fields))} are mutually exclusive; set only one of them"
     return ""
-
-
-def _mutually_exclusive_message(fields: set[str] | frozenset[str]) -> str:
-    return f"{' and '.join(sorted(fields))} are mutually exclusive; set only one of them"
 
 
 def _alternatives_message(
@@ -323,14 +310,8 @@ def _alternatives_message(
     }
     if errors and len(missing) == len(errors):
         return f"needs one of {', '.join(sorted(missing))}"
-    messages = dict.fromkeys(_messages_with_fields(errors, redacted))
-    return f"matches none of the allowed forms: {'; '.join(messages)}"
-
-
-def _messages_with_fields(
-    errors: Sequence[jsonschema_rs.ValidationError], redacted: Manifest
-) -> Iterator[str]:
+    messages = []
     for error in errors:
-        field = field_name(error.instance_path)
-        message = _error_message(error, redacted)
-        yield f"{field}: {message}" if field else message
+        field, message = field_name(error.instance_path), _error_message(error, redacted)
+        messages.append(f"{field}: {message}" if field else message)
+    return f"matches none of the allowed forms: {'; '.join(dict.fromkeys(messages))}"

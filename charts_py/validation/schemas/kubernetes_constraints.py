@@ -6,7 +6,7 @@ names omit the prefix `io.k8s.api.`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -29,8 +29,6 @@ def _one_of(*fields: str) -> _ExclusiveGroup:
     return _ExclusiveGroup(fields=frozenset(fields))
 
 
-_HANDLER: Final = _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["preStop"])
-
 EXCLUSIVE_GROUPS: Final[Mapping[str, _ExclusiveGroup]] = {
     "admissionregistration.v1.WebhookClientConfig": _one_of("service", "url"),
     "autoscaling.v2.MetricSpec": _one_of("containerResource", "external", "object", "pods", "resource"),
@@ -38,7 +36,7 @@ EXCLUSIVE_GROUPS: Final[Mapping[str, _ExclusiveGroup]] = {
     "core.v1.EnvFromSource": _one_of("configMapRef", "secretRef"),
     "core.v1.EnvVar": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["env"], required=False),
     "core.v1.EnvVarSource": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["valueFrom"]),
-    "core.v1.LifecycleHandler": _HANDLER,
+    "core.v1.LifecycleHandler": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["preStop"]),
     "core.v1.PodResourceClaim": _one_of("resourceClaimName", "resourceClaimTemplateName"),
     "core.v1.Probe": _ExclusiveGroup(fields=EXCLUSIVE_POD_FIELDS["livenessProbe"]),
     "core.v1.VolumeMount": _ExclusiveGroup(fields=frozenset(["subPath", "subPathExpr"]), required=False),
@@ -230,30 +228,18 @@ MAPS_WITH_RESTRICTED_KEYS: Final = frozenset(
 )
 
 
-def _by_definition(
-    fields: Iterable[tuple[str, Mapping[str, Any]]],
-) -> dict[str, dict[str, Mapping[str, Any]]]:
-    by_definition: dict[str, dict[str, Mapping[str, Any]]] = {}
-    for path, schema in fields:
-        definition, _, field = path.rpartition(".")
-        by_definition.setdefault(definition, {})[field] = schema
-    return by_definition
-
-
-_FIELDS: Final = _by_definition(
-    [
-        *((place, {"enum": words.split()}) for words, places in ENUM_FIELDS.items() for place in places),
-        *FIELD_CONSTRAINTS.items(),
-    ]
-)
+_CONSTRAINTS_BY_PATH: Final[Mapping[str, Mapping[str, Any]]] = {
+    **{path: {"enum": values.split()} for values, paths in ENUM_FIELDS.items() for path in paths},
+    **FIELD_CONSTRAINTS,
+}
 
 
 def add_constraints(name: str, schema: dict[str, Any]) -> dict[str, Any]:
     """Return the schema of the definition `name` with the additional constraints that Kubernetes enforces."""
     short_name = name.removeprefix(_PREFIX).removeprefix("io.k8s.")
     properties = dict(schema.get("properties", {}))
-    for field, constraints in _FIELDS.get(short_name, {}).items():
-        if field in properties:
+    for field in properties:
+        if constraints := _CONSTRAINTS_BY_PATH.get(f"{short_name}.{field}"):
             required = field in schema.get("required", ())
             properties[field] = _constrain_field(properties[field], constraints, required=required)
     result = {**schema, "properties": properties} if properties else schema

@@ -13,6 +13,7 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
+from charts_py.contract.accessors import text
 from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.yaml_loader import MAX_FILE_BYTES, load_documents, load_value
 
@@ -54,10 +55,7 @@ class _Lock(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read_lock(directory: Path) -> tuple[Upstream, ...]:
-    """Return the entries of the lock file in `directory`.
-
-    Raise UserError for an unreadable or invalid file.
-    """
+    """Return the entries of the lock file in `directory`. Raise UserError if it is unreadable or invalid."""
     path = directory / LOCK_FILE
     try:
         upstreams = msgspec.convert(load_value(path.read_bytes()), _Lock).upstreams
@@ -133,7 +131,4 @@ def parse_crds(content: bytes, *, project: str) -> list[dict[str, Any]]:
     for document in documents:
         if document.error is not None:
             raise UserError(f"{project}: not valid YAML: {document.error}")
-    values = (document.value for document in documents)
-    return [
-        each for each in values if isinstance(each, dict) and each.get("kind") == "CustomResourceDefinition"
-    ]
+    return [each.value for each in documents if text(each.value, "kind") == "CustomResourceDefinition"]

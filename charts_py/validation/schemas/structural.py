@@ -16,10 +16,7 @@ from charts_py.contract.program.user_error import MissingToolError
 Schema = dict[str, Any]
 
 CHECKED_FORMATS = frozenset({"date-time", "duration", "email", "hostname", "ipv4", "ipv6", "uri"})
-"""The formats that are validated as Kubernetes validates them.
-
-Others are omitted, as nothing would check them.
-"""
+"""The formats that are validated as Kubernetes validates them. Nothing would check any other format."""
 
 _CONSTRAINTS = frozenset(
     {
@@ -139,10 +136,7 @@ def _set_if(out: Schema, key: str, value: object) -> None:
 
 
 def _required_fields(node: Mapping[str, Any]) -> list[str]:
-    """Return the required fields that have no default.
-
-    The API server applies defaults before it validates.
-    """
+    """Return the required fields without a default. The API server applies defaults before it validates."""
     properties = node.get("properties") or {}
     return [name for name in node["required"] if "default" not in (properties.get(name) or {})]
 
@@ -152,10 +146,7 @@ def _is_int_or_string(node: Mapping[str, Any]) -> bool:
 
 
 def _without_int_or_string(key: str, branches: list[Schema]) -> list[Schema]:
-    """Drop the redundant `anyOf: [integer, string]` of an int-or-string node.
-
-    `type` gives a clearer error.
-    """
+    """Drop an int-or-string node's redundant `anyOf: [integer, string]`, as `type` gives a clearer error."""
     if key == "anyOf":
         return [] if sorted(str(b.get("type")) for b in branches) == ["integer", "string"] else branches
     simplified = [{**b, "anyOf": _without_int_or_string("anyOf", b.get("anyOf", []))} for b in branches]
@@ -178,12 +169,11 @@ def _add_fields(out: Schema, node: Mapping[str, Any], path: str, *, structural: 
         out["additionalProperties"] = _translate(additional, f"{path}.*", structural=structural)
     elif additional is not None:
         out["additionalProperties"] = additional
-    elif not structural:
+    elif not structural or not (node.get("type") == "object" or properties or embedded):
         return
     elif node.get("x-kubernetes-preserve-unknown-fields"):
-        if node.get("type") == "object" or properties or embedded:
-            out["additionalProperties"] = True
-    elif node.get("type") == "object" or properties or embedded:
+        out["additionalProperties"] = True
+    else:
         out["additionalProperties"] = False
         # Set `properties` even if it is empty, so that consumers of an object schema can rely on both keys.
         out.setdefault("properties", {})

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from charts_py.contract.accessors import value_at
 from charts_py.contract.program.user_error import UserError
 from charts_py.output.atomic_write import replace_file
 from charts_py.output.write_plan import INDEX_NAME, format_index, parse_index
@@ -99,8 +100,7 @@ def release_schemas(upstream: Upstream, content: bytes) -> dict[GroupVersionKind
     schemas: dict[GroupVersionKind, Schema] = {}
     crd_names: list[str] = []
     for crd in parse_crds(content, project=upstream.project):
-        spec = crd.get("spec") or {}
-        identity = (spec.get("group"), (spec.get("names") or {}).get("kind"))
+        identity = value_at(crd, "spec", "group"), value_at(crd, "spec", "names", "kind")
         crd_names.append(f"{identity[1]}.{identity[0]}")
         if identity in kinds:
             try:
@@ -109,13 +109,11 @@ def release_schemas(upstream: Upstream, content: bytes) -> dict[GroupVersionKind
                 raise UserError(f"{upstream.project} {upstream.release}: {error}") from error
     absent = [str(gvk) for gvk in locked if gvk not in schemas]
     if absent:
-        served = sorted(map(str, schemas))
+        served = ", ".join(sorted(map(str, schemas)))
+        hint = f"; the listed kinds are served as {served}" if served else ""
         raise UserError(
-            (
-                f"{upstream.project} {upstream.release} does not serve {', '.join(absent)}; its CRDs are "
-                f"{', '.join(sorted(crd_names)) or 'none'}"
-            )
-            + (f"; the listed kinds are served as {', '.join(served)}" if served else "")
+            f"{upstream.project} {upstream.release} does not serve {', '.join(absent)}; its CRDs are "
+            f"{', '.join(sorted(crd_names)) or 'none'}{hint}"
         )
     return {gvk: schemas[gvk] for gvk in locked}
 

@@ -93,12 +93,12 @@ def custom_resource_undefined(view: ClusterView) -> Iterator[Problem]:
 def webhook_service_missing(view: ClusterView) -> Iterator[Problem]:
     """Every admission webhook, conversion webhook and APIService points to an existing Service port."""
     for kinds, path in WEBHOOKS:
-        for owner, field, value in view.fields(kinds, path):
-            if service := mapping(value):
-                port = service.get("port", WEBHOOK_PORT)
-                message = service_port_problem(view, text(service, "namespace"), text(service, "name"), port)
-                if message:
-                    yield owner, field, message
+        for owner, field, service in view.fields(kinds, path):
+            if not mapping(service):
+                continue
+            port = service.get("port", WEBHOOK_PORT)
+            if message := service_port_problem(view, text(service, "namespace"), text(service, "name"), port):
+                yield owner, field, message
 
 
 WEBHOOKS: Final = (
@@ -163,8 +163,7 @@ def postgresql_parameter_invalid(view: ClusterView) -> Iterator[Problem]:
         "Cluster.postgresql.cnpg.io", "spec.postgresql.parameters"
     ):
         for name in mapping(parameters):
-            problem = postgresql_problem(name)
-            if problem is not None:
+            if problem := postgresql_problem(name):
                 yield identity, f"{field}.{name}", f"{name} {problem}."
 
 

@@ -23,8 +23,7 @@ from charts_py.validation.checks.rules.credentials import source_credential_mess
 def application_set_unreadable(view: ArgoView) -> Iterator[Problem]:
     """Every ApplicationSet can be evaluated offline, so that its Applications can be validated."""
     for owner, reason in view.unreadable:
-        message = f"{reason}. Use list generators and plain fields."
-        yield owner, "spec.generators", message
+        yield owner, "spec.generators", f"{reason}. Use list generators and plain fields."
 
 
 @rule("argo-project-missing")
@@ -93,23 +92,17 @@ def source_not_allowed(view: ArgoView) -> Iterator[Problem]:
 @rule("argo-destination-not-allowed")
 def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
     """Every namespace that an Application writes to is among its project's destinations."""
-    exact = {
-        name: {
-            (kind, text(entry, kind), text(entry, "namespace"))
-            for entry in mappings(manifest, "spec", "destinations")
-            for kind in ("name", "server")
-        }
-        for name, (_, manifest) in view.projects.items()
-    }
+    exact: dict[str, set[tuple[str, str, str]]] = {name: set() for name in view.projects}
+    for name, (_, manifest) in view.projects.items():
+        for entry in mappings(manifest, "spec", "destinations"):
+            exact[name] |= _exact_destinations(entry)
     for application, project in _applications_with_project(view):
+        kind, cluster = application.destination
         for namespace in sorted(view.namespaces(application)):
-            if (*application.destination, namespace) in exact[application.project]:
+            if (kind, cluster, namespace) in exact[application.project]:
                 continue
-            if not any(
-                _destination_matches(entry, application, namespace)
-                for entry in mappings(project, "destinations")
-            ):
-                kind, cluster = application.destination
+            destinations = mappings(project, "destinations")
+            if not any(_destination_matches(entry, kind, cluster, namespace) for entry in destinations):
                 message = (
                     f"Application {application.name}: project {application.project} has no destination with "
                     f"{kind} {cluster} and namespace {namespace}. Add it."
@@ -117,11 +110,13 @@ def destination_not_allowed(view: ArgoView) -> Iterator[Problem]:
                 yield application.owner, f"{application.field}.destination", message
 
 
-def _destination_matches(entry: Mapping[str, Any], application: Application, namespace: str) -> bool:
-    kind, cluster = application.destination
-    return fnmatchcase(cluster, text(entry, kind) or "\0") and fnmatchcase(
-        namespace, text(entry, "namespace")
-    )
+def _exact_destinations(entry: Mapping[str, Any]) -> set[tuple[str, str, str]]:
+    return {(kind, text(entry, kind), text(entry, "namespace")) for kind in ("name", "server")}
+
+
+def _destination_matches(entry: Mapping[str, Any], kind: str, cluster: str, namespace: str) -> bool:
+    is_cluster = fnmatchcase(cluster, text(entry, kind) or "\0")
+    return is_cluster and fnmatchcase(namespace, text(entry, "namespace"))
 
 
 @rule("argo-kind-not-allowed")
@@ -150,27 +145,15 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
     """Every project allows only the kinds, destinations and repositories that its Applications need."""
     for name, (owner, manifest) in view.projects.items():
         project = mapping(manifest, "spec")
-        applications = view.by_project.get(name, [])
-        synced = {
-            _project_key(item) for application in applications for item in view.written_objects(application)
-        }
-        has_charts = any(
-            "chart" in source for application in applications for _, source in application.sources()
-        )
-        for field, entry, needed in _project_grants(
-            project, applications, synced, view, has_charts=has_charts
-        ):
+        for field, entry, needed in _project_grants(view, project, view.by_project.get(name, [])):
             is_wildcard = any("*" in value for value in entry.values() if isinstance(value, str))
             if is_wildcard or not needed:
                 description = ", ".join(f"{key} {value or '(core)'}" for key, value in entry.items())
                 reason = (
                     "is a wildcard" if is_wildcard else "is not needed by any of the project's Applications"
                 )
-                yield (
-                    owner,
-                    f"spec.{field}",
-                    f"{description} {reason}. Allow only what the generated manifests need.",
-                )
+                message = f"{description} {reason}. Allow only what the generated manifests need."
+                yield owner, f"spec.{field}", message
         no_whitelist = value_at(project, "namespaceResourceWhitelist") is None
         denies_all = any(
             (text(entry, "group"), text(entry, "kind")) == ("*", "*")
@@ -185,17 +168,15 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
 
 
 def _project_grants(
-    project: Mapping[str, Any],
-    applications: list[Application],
-    synced: set[ObjectId],
-    view: ArgoView,
-    *,
-    has_charts: bool,
+    view: ArgoView, project: Mapping[str, Any], applications: list[Application]
 ) -> Iterator[tuple[str, Mapping[str, Any], bool]]:
     """Yield the field and entry of everything that a project allows, and whether an Application needs it.
 
     The kinds in a Helm chart are unknown, so every kind counts as needed if the project has a chart.
     """
+    synced = {_project_key(item) for each in applications for item in view.written_objects(each)}
+    sources = [source for application in applications for _, source in application.sources()]
+    has_charts = any("chart" in source for source in sources)
     for whitelist, namespaced in (("clusterResourceWhitelist", False), ("namespaceResourceWhitelist", True)):
         for field, entry in entries(project, f"{whitelist}[]"):
             needed = any(bool(item.namespace) is namespaced and entry_matches(entry, item) for item in synced)
@@ -206,11 +187,10 @@ def _project_grants(
         for namespace in view.namespaces(application)
     }
     for field, entry in entries(project, "destinations[]"):
-        exact = {(kind, text(entry, kind), text(entry, "namespace")) for kind in ("name", "server")}
         # Some charts create a RoleBinding in kube-system, with which they read the API server's settings.
         needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
-        yield field, entry, needed_by_chart or not destinations.isdisjoint(exact)
-    repos = {text(source, "repoURL") for application in applications for _, source in application.sources()}
+        yield field, entry, needed_by_chart or not destinations.isdisjoint(_exact_destinations(entry))
+    repos = {text(source, "repoURL") for source in sources}
     for field, repo in walk(project, "sourceRepos[]"):
         if isinstance(repo, str):
             yield field, {"repoURL": repo}, any(fnmatchcase(used_repo, repo) for used_repo in repos)
@@ -218,9 +198,7 @@ def _project_grants(
 
 def _project_key(item: ObjectId) -> ObjectId:
     """Reduce an identity to what a project checks. The name matters only for cluster-scoped objects."""
-    if not item.namespace:
-        return item
-    return _any_object(item.group, item.kind)
+    return _any_object(item.group, item.kind) if item.namespace else item
 
 
 @cache
@@ -301,8 +279,6 @@ def tree_undelivered(view: ArgoView) -> Iterator[Problem]:
     """Every generated manifest is synced by an Application of the Argo CD that serves its region."""
     paths = [text(source, "path") for item in view.applications for _, source in item.sources()]
     roots = {"/".join(path.split("/")[:2]) for path in paths if path.startswith(f"{GENERATED}/")}
-    if any(len(path.split("/")) < 2 for path in roots):
-        return
     if view.region:
         roots = {f"{GENERATED}/{view.region}"}
     covered = {path for application in view.applications for path, _, _ in view.synced_objects(application)}

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, walk
 from charts_py.contract.labels import APP, NO_BACKUP
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.rule import Problem, rule
 
@@ -24,13 +24,11 @@ def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 @rule("backup-namespace-missing")
 def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
     """Every namespace that a backup or its hooks include or exclude exists."""
-    namespace_lists = "includedNamespaces|excludedNamespaces[]"
-    for kind, field in BACKUPS.items():
-        for owner, entry_field, name in view.texts(
-            kind, f"{field}.{namespace_lists} {field}.hooks.resources[].{namespace_lists}"
-        ):
-            if "*" not in name:
-                yield from view.check_reference(owner, entry_field, "Namespace", "", name)
+    lists = "includedNamespaces|excludedNamespaces[]"
+    for owner, base, spec in _backups(view):
+        for field, name in walk(spec, f"{lists} hooks.resources[].{lists}", base):
+            if isinstance(name, str) and "*" not in name:
+                yield from view.check_reference(owner, field, "Namespace", "", name)
 
 
 @rule("backup-selects-nothing")
@@ -42,7 +40,8 @@ def backup_selects_nothing(view: ClusterView) -> Iterator[Problem]:
             selector = mapping(value)
             if selectors.is_empty(selector) or view.selects(selector, namespaces):
                 continue
-            if not any(_object_matches(selector, namespaces, item) for item in view.objects):
+            objects = (obj for item, obj in view.objects if not namespaces or item.namespace in namespaces)
+            if not any(selectors.matches(selector, string_map(obj, "metadata", "labels")) for obj in objects):
                 message = (
                     f"no object in {', '.join(namespaces or ['any namespace'])} matches "
                     f"{selectors.render(selector)}, so the backup would be empty. Correct the selector."
@@ -62,12 +61,9 @@ def backup_copies_members(view: ClusterView) -> Iterator[Problem]:
                 message = (
                     f"the backup includes the PVCs of {owner}. Their snapshots are taken at different "
                     "times and cannot be restored as one etcd cluster. Exclude them with the selector "
-                    f"{_EXCLUDE_MEMBERS}."
+                    f"{APP} notin ({names.CONSENSUS})."
                 )
                 yield identity, f"{base}.labelSelector", message
-
-
-_EXCLUDE_MEMBERS: Final = f"{APP} notin ({names.CONSENSUS})"
 
 
 def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]:
@@ -80,22 +76,20 @@ def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]
 
 
 def _includes_pvc(spec: Mapping[str, Any], labels: Mapping[str, str], namespace: str) -> bool:
-    included_namespaces, excluded_namespaces = (
-        set(texts(spec, f"{prefix}Namespaces")) for prefix in ("included", "excluded")
-    )
-    included_resources, excluded_resources = (
-        set(texts(spec, f"{prefix}Resources")) for prefix in ("included", "excluded")
-    )
     or_selectors = mappings(spec, "orLabelSelectors")
     return (
-        (not included_namespaces or bool(included_namespaces & {namespace, "*"}))
-        and namespace not in excluded_namespaces
-        and (not included_resources or bool(included_resources & {*_PVC_RESOURCE_NAMES, "*"}))
-        and not excluded_resources & _PVC_RESOURCE_NAMES
+        _includes(spec, "Namespaces", {namespace})
+        and _includes(spec, "Resources", _PVC_RESOURCE_NAMES)
         and labels.get(NO_BACKUP) != "true"
         and selectors.matches(mapping(spec, "labelSelector"), labels)
         and (not or_selectors or any(selectors.matches(selector, labels) for selector in or_selectors))
     )
+
+
+def _includes(spec: Mapping[str, Any], suffix: str, aliases: Set[str]) -> bool:
+    """Return whether a backup's lists `includedSUFFIX` and `excludedSUFFIX` select something."""
+    included, excluded = texts(spec, f"included{suffix}") or ["*"], texts(spec, f"excluded{suffix}")
+    return ("*" in included or not aliases.isdisjoint(included)) and aliases.isdisjoint(excluded)
 
 
 _PVC_RESOURCE_NAMES: Final = frozenset({"persistentvolumeclaims", "persistentvolumeclaim", "pvc"})
@@ -180,12 +174,3 @@ def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any]
 def _included_namespaces(spec: object) -> list[str] | None:
     included = texts(spec, "includedNamespaces")
     return included if included and "*" not in included else None
-
-
-def _object_matches(
-    selector: selectors.Selector, namespaces: list[str] | None, item: tuple[ObjectId, Manifest]
-) -> bool:
-    identity, manifest = item
-    if namespaces is not None and identity.namespace not in namespaces:
-        return False
-    return selectors.matches(selector, string_map(manifest, "metadata", "labels"))

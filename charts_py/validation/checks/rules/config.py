@@ -39,8 +39,7 @@ REFERENCE_PATHS: Final = (
 """The referenced kind, the path that findings report, and the key under it that holds the reference."""
 
 
-def required_references(pod: PodTemplate) -> list[ConfigReference]:
-    """Return the pod's references to ConfigMaps and Secrets, except for optional ones."""
+def _required_references(pod: PodTemplate) -> list[ConfigReference]:
     return [reference for reference in references(pod) if not reference.is_optional]
 
 
@@ -59,17 +58,18 @@ def references(pod: PodTemplate) -> Iterator[ConfigReference]:
                     )
 
 
-def _missing_objects(view: ClusterView, kind: str) -> Iterator[Problem]:
+def _references_to(view: ClusterView, kind: str) -> Iterator[tuple[PodTemplate, ConfigReference]]:
     for pod in view.pods:
-        for ref in view.memo.call(required_references, pod):
+        for ref in view.memo.call(_required_references, pod):
             if ref.kind == kind:
-                yield from view.check_reference(pod.owner, ref.field, kind, pod.namespace, ref.name)
+                yield pod, ref
 
 
 @rule("config-map-missing")
 def config_map_missing(view: ClusterView) -> Iterator[Problem]:
     """Every ConfigMap that a pod reads exists in the pod's namespace, unless the reference is optional."""
-    return _missing_objects(view, "ConfigMap")
+    for pod, ref in _references_to(view, "ConfigMap"):
+        yield from view.check_reference(pod.owner, ref.field, ref.kind, pod.namespace, ref.name)
 
 
 @rule("secret-missing")
@@ -78,33 +78,30 @@ def secret_missing(view: ClusterView) -> Iterator[Problem]:
 
     Optional references are exempt.
     """
-    return _missing_objects(view, "Secret")
+    for pod, ref in _references_to(view, "Secret"):
+        yield from view.check_reference(pod.owner, ref.field, ref.kind, pod.namespace, ref.name)
 
 
 @rule("config-map-key-missing")
 def config_map_key_missing(view: ClusterView) -> Iterator[Problem]:
     """Every ConfigMap key that a pod reads exists."""
-    for pod in view.pods:
-        for ref in view.memo.call(required_references, pod):
-            config_map = view.get("ConfigMap", pod.namespace, ref.name) if ref.kind == "ConfigMap" else None
-            keys = [*mapping(config_map, "data"), *mapping(config_map, "binaryData")]
-            if config_map is not None and ref.key and ref.key not in keys:
-                message = (
-                    f"ConfigMap {ref.name} has no key {ref.key!r}{suggest(ref.key, keys)}. Correct the key."
-                )
-                yield pod.owner, ref.field, message
+    for pod, ref in _references_to(view, "ConfigMap"):
+        config_map = view.get("ConfigMap", pod.namespace, ref.name)
+        keys = [*mapping(config_map, "data"), *mapping(config_map, "binaryData")]
+        if config_map is not None and ref.key and ref.key not in keys:
+            message = f"ConfigMap {ref.name} has no key {ref.key!r}{suggest(ref.key, keys)}. Correct the key."
+            yield pod.owner, ref.field, message
 
 
 @rule("secret-key-missing")
 def secret_key_missing(view: ClusterView) -> Iterator[Problem]:
     """Every Secret key that a pod reads is written by the object that creates the Secret."""
-    for pod in view.pods:
-        for ref in view.memo.call(required_references, pod):
-            keys = view.secrets.get((pod.namespace, ref.name)) if ref.kind == "Secret" else None
-            if keys is not None and ref.key and ref.key not in keys:
-                suggestion = suggest(ref.key, sorted(keys))
-                message = f"Secret {ref.name} will have no key {ref.key!r}{suggestion}. Correct the key."
-                yield pod.owner, ref.field, message
+    for pod, ref in _references_to(view, "Secret"):
+        keys = view.secrets.get((pod.namespace, ref.name))
+        if keys is not None and ref.key and ref.key not in keys:
+            suggestion = suggest(ref.key, sorted(keys))
+            message = f"Secret {ref.name} will have no key {ref.key!r}{suggestion}. Correct the key."
+            yield pod.owner, ref.field, message
 
 
 CERT_MANAGER_NAMESPACE: Final = "cert-manager"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from charts_py.contract import names
@@ -21,12 +21,12 @@ STATEFUL_SET: Final = "StatefulSet"
 SIZES: Final = ", ".join(str(size) for size in CONSENSUS_SIZES)
 
 
-def consensus_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, dict[str, object]]]:
+def consensus_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, object]]]:
     """Yield the `dwcp.acp` settings of every NovaCronCluster and NovaCronRegion, also per region."""
     kinds = f"NovaCronCluster.{names.API_GROUP} {REGION}"
     for path in ("spec.dwcp.acp", "spec.regions[].acp"):
         for identity, field, settings in view.fields(kinds, path):
-            yield identity, field, dict(mapping(settings))
+            yield identity, field, mapping(settings)
 
 
 def is_consensus(pod: PodTemplate) -> bool:
@@ -67,14 +67,13 @@ def voter_count(view: ClusterView) -> int | None:
 @rule("consensus-count-unknown")
 def consensus_count_unknown(view: ClusterView) -> Iterator[Problem]:
     """Every cluster with a consensus StatefulSet has a NovaCronRegion that sets the number of voters."""
-    if voter_count(view) is None:
-        for pod in view.pods:
-            if is_consensus(pod):
-                message = (
-                    "no NovaCronRegion in this cluster sets spec.dwcp.acp.nodes, so the quorum is unknown. "
-                    f"Add the region's NovaCronRegion and set the field to one of {SIZES}."
-                )
-                yield pod.owner, "metadata.name", message
+    for pod in filter(is_consensus, view.pods):
+        if voter_count(view) is None:
+            message = (
+                "no NovaCronRegion in this cluster sets spec.dwcp.acp.nodes, so the quorum is unknown. "
+                f"Add the region's NovaCronRegion and set the field to one of {SIZES}."
+            )
+            yield pod.owner, "metadata.name", message
 
 
 @rule("consensus-pdb-missing")
@@ -83,13 +82,12 @@ def consensus_pdb_missing(view: ClusterView) -> Iterator[Problem]:
     budgets = list(_consensus_pdb_limits(view))
     if budgets or (voter_count(view) or 0) < 2:
         return
-    for pod in view.pods:
-        if is_consensus(pod):
-            message = (
-                "no PodDisruptionBudget selects the voters, so a node drain could break the quorum. Add a "
-                "PodDisruptionBudget."
-            )
-            yield pod.owner, "spec.selector", message
+    for pod in filter(is_consensus, view.pods):
+        message = (
+            "no PodDisruptionBudget selects the voters, so a node drain could break the quorum. Add a "
+            "PodDisruptionBudget."
+        )
+        yield pod.owner, "spec.selector", message
 
 
 @rule("pdb-below-quorum")

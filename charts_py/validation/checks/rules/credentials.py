@@ -1,7 +1,4 @@
-"""Rules that report plain-text credentials.
-
-Once committed, they stay visible to everyone who can read Git.
-"""
+"""Rules that report plain-text credentials, which stay visible in Git once they are committed."""
 
 from __future__ import annotations
 
@@ -11,6 +8,7 @@ from typing import Final
 
 from charts_py.contract.accessors import entries, mapping, string_map, text, walk
 from charts_py.contract.kinds import is_sops_ciphertext
+from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.credential_patterns import (
@@ -28,7 +26,6 @@ ADVICE: Final = (
     "Certificate creates, with valueFrom.secretKeyRef or a volume."
 )
 SERVICE_ACCOUNT_TOKEN: Final = "kubernetes.io/service-account-token"
-_ARGOCD_SECRET_TYPE: Final = "argocd.argoproj.io/secret-type"
 _ARGOCD_SETTINGS: Final = frozenset(
     """
     name url type project enableOCI enableLfs insecure proxy noProxy githubAppID githubAppInstallationID
@@ -45,20 +42,16 @@ def secret_in_plain_text(view: ClusterView) -> Iterator[Problem]:
     """
     for identity, manifest in view.of_kinds("Secret"):
         for field in ("data", "stringData"):
-            plain = sorted(plain_values(manifest, field))
-            if plain:
-                yield (
-                    identity,
-                    field,
-                    f"the Secret contains unencrypted values for {', '.join(plain)}. {ADVICE}",
-                )
+            if plain := sorted(plain_values(manifest, field)):
+                message = f"the Secret contains unencrypted values for {', '.join(plain)}. {ADVICE}"
+                yield identity, field, message
 
 
 def plain_values(secret: Manifest, field: str) -> dict[str, str]:
     """Return the decoded values in `data` or `stringData` that are neither encrypted nor public."""
     if secret.get("type") == SERVICE_ACCOUNT_TOKEN:
         return {}
-    configures_argocd = _ARGOCD_SECRET_TYPE in mapping(secret, "metadata", "labels")
+    configures_argocd = ARGOCD_SECRET in mapping(secret, "metadata", "labels")
     values = {}
     for key, value in mapping(secret, field).items():
         if not value or is_sops_ciphertext(value):

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from charts_py.contract import names, selectors
-from charts_py.contract.accessors import mapping, number, text, texts
+from charts_py.contract.accessors import integer, mapping, number, text, texts
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.schema import quantity
+from charts_py.contract.schema.quantity import Quantity, is_smaller, parse_quantity
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.pods import Container, PodTemplate
 from charts_py.validation.checks.rule import Problem, rule
@@ -47,10 +47,7 @@ def readiness_probe_missing(view: ClusterView) -> Iterator[Problem]:
 
 
 def image_tag(image: str) -> str:
-    """Return the tag of an image reference, or an empty string.
-
-    A registry's port is not mistaken for a tag.
-    """
+    """Return the tag of an image reference, or an empty string. A registry's port is not a tag."""
     return image.partition("@")[0].rpartition("/")[2].partition(":")[2]
 
 
@@ -130,7 +127,7 @@ def pre_stop_seconds(container: Container) -> int | None:
     native = number(hook, "sleep", "seconds")
     if native is not None:
         return native
-    command = " ".join(part for part in texts(hook, "exec", "command"))
+    command = " ".join(texts(hook, "exec", "command"))
     durations = [int(seconds) for seconds in SLEEP.findall(command)]
     return sum(durations) if durations else None
 
@@ -139,8 +136,7 @@ def pre_stop_seconds(container: Container) -> int | None:
 def grace_shorter_than_pre_stop(view: ClusterView) -> Iterator[Problem]:
     """Every pod's termination grace period is longer than its preStop sleep, which is part of it."""
     for pod in view.pods:
-        grace = number(pod.spec, "terminationGracePeriodSeconds")
-        grace = DEFAULT_GRACE_SECONDS if grace is None else grace
+        grace = integer(pod.spec, "terminationGracePeriodSeconds", default=DEFAULT_GRACE_SECONDS)
         for container in pod.containers:
             seconds = pre_stop_seconds(container)
             if seconds is not None and seconds >= grace:
@@ -183,8 +179,7 @@ def limit_below_request(view: ClusterView) -> Iterator[Problem]:
     for pod, container in view.containers():
         limits = mapping(container.spec, "resources", "limits")
         for resource, requested in mapping(container.spec, "resources", "requests").items():
-            request_nano, limit_nano = _parse_nano(requested), _parse_nano(limits.get(resource))
-            if request_nano is not None and limit_nano is not None and limit_nano < request_nano:
+            if is_smaller(limits.get(resource), requested):
                 message = f"the limit {limits[resource]} is below the request {requested}. Raise the limit."
                 yield pod.owner, f"{container.field}.resources.limits.{resource}", message
 
@@ -202,10 +197,10 @@ def quota_too_small(view: ClusterView) -> Iterator[Problem]:
             continue
         pods = view.pods_in(identity.namespace)
         for name, allowed in hard.items():
-            quota_nano = _parse_nano(allowed)
+            quota_nano = parse_quantity(allowed)
             demand_nano = _quota_demand(name, pods, counts)
             if quota_nano is not None and demand_nano is not None and demand_nano > quota_nano:
-                demand = quantity.Quantity(nano=demand_nano, binary=name.endswith("memory")).rounded_up()
+                demand = Quantity(nano=demand_nano, binary=name.endswith("memory")).rounded_up()
                 message = (
                     f"the quota of {allowed} is less than the {demand} that the namespace's workloads need "
                     "at their maximum scale, so some pods would be rejected. Raise the quota, or lower the "
@@ -218,8 +213,7 @@ def _max_pod_counts(view: ClusterView) -> dict[ObjectId, int]:
     counts: dict[ObjectId, int] = {}
     for pod in view.pods:
         if pod.owner.kind in ("Deployment", "StatefulSet", "ReplicaSet", "Rollout"):
-            replicas = number(view.by_id[pod.owner], "spec", "replicas")
-            counts[pod.owner] = 1 if replicas is None else replicas
+            counts[pod.owner] = integer(view.by_id[pod.owner], "spec", "replicas", default=1)
         elif not pod.long_running:
             counts[pod.owner] = 1
         if is_consensus(pod):
@@ -247,17 +241,9 @@ def _quota_demand(name: str, pods: Sequence[PodTemplate], counts: dict[ObjectId,
 def _pod_demand(pod: PodTemplate, section: str, resource: str) -> int:
     running_total = init_max = 0
     for container in pod.containers:
-        amount = _parse_nano(mapping(container.spec, "resources", section).get(resource)) or 0
+        amount = parse_quantity(mapping(container.spec, "resources", section).get(resource)) or 0
         if container.role in ("main", "sidecar"):
             running_total += amount
         elif container.role == "init":
             init_max = max(init_max, amount)
     return max(running_total, init_max)
-
-
-def _parse_nano(value: object) -> int | None:
-    """Return a Kubernetes quantity in billionths of its unit, or None if the value is not a quantity."""
-    try:
-        return quantity.parse(str(value)).nano
-    except ValueError:
-        return None

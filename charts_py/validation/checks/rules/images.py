@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, mappings, text
+from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.image_policy import NAMESPACES
 from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, rule
+from charts_py.validation.checks.rules.monitoring import parse_json
 
 _PINNED: Final = re.compile(r"@sha256:[0-9a-f]{64}$")
 
@@ -44,21 +44,13 @@ _ImageReference = tuple[ObjectId, str, str, str]
 
 
 def _pod_images(view: ClusterView) -> Iterator[_ImageReference]:
+    pin = "add @sha256:... to the image, or run `novacron release` to pin NovaCron's images"
     for owner, field, image in view.fields(POD, f"{CONTAINERS}.image"):
-        yield (
-            owner,
-            field,
-            text(image),
-            "add @sha256:... to the image, or run `novacron release` to pin NovaCron's images",
-        )
+        yield owner, field, text(image), pin
+    pin = "add @sha256:... to the volume's image reference"
     for owner, field, volume in view.fields(POD, "volumes[].image"):
         if volume is not None:
-            yield (
-                owner,
-                f"{field}.reference",
-                text(volume, "reference"),
-                "add @sha256:... to the volume's image reference",
-            )
+            yield owner, f"{field}.reference", text(volume, "reference"), pin
 
 
 def _operator_images(view: ClusterView) -> Iterator[_ImageReference]:
@@ -80,14 +72,7 @@ def _allowed_registries(view: ClusterView) -> list[str] | None:
     policy = view.get("ValidatingAdmissionPolicy.admissionregistration.k8s.io", "", names.IMAGE_POLICY)
     for variable in mappings(policy, "spec", "variables"):
         if variable.get("name") == "registries":
-            return _parse_cel_list(text(variable, "expression"))
+            # The generated CEL list is also valid JSON, but a patch may have replaced it.
+            registries = parse_json(text(variable, "expression"))
+            return texts(registries) if isinstance(registries, list) else None
     return None
-
-
-def _parse_cel_list(expression: str) -> list[str] | None:
-    """Parse a CEL list that is also valid JSON. Return None if a patch changed it to anything else."""
-    try:
-        value = json.loads(expression)
-    except ValueError:
-        return None
-    return value if isinstance(value, list) else None

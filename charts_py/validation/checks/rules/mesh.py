@@ -4,32 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from charts_py.contract import names, selectors
-from charts_py.contract.accessors import (
-    entries,
-    mapping,
-    mappings,
-    number,
-    string_map,
-    text,
-    texts,
-    value_at,
-    walk,
-)
+from charts_py.contract.accessors import entries, mapping, mappings, number, string_map, text, texts, walk
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, rule, suggest
-from charts_py.validation.checks.rules.network import selector_advice, service_port_problem, service_selector
+from charts_py.validation.checks.rules.network import selector_advice, service_port_problem
 
 VIRTUAL_SERVICE: Final = "VirtualService.networking.istio.io"
 DESTINATION_RULE: Final = "DestinationRule.networking.istio.io"
 GATEWAY: Final = "Gateway.networking.istio.io"
-PEER_AUTHENTICATION, AUTHORIZATION_POLICY = (
-    "PeerAuthentication.security.istio.io",
-    "AuthorizationPolicy.security.istio.io",
-)
+PEER_AUTHENTICATION: Final = "PeerAuthentication.security.istio.io"
+AUTHORIZATION_POLICY: Final = "AuthorizationPolicy.security.istio.io"
 WORKLOAD_SELECTOR_PATHS: Final = {
     PEER_AUTHENTICATION: "spec.selector.matchLabels",
     "RequestAuthentication.security.istio.io": "spec.selector.matchLabels",
@@ -55,16 +43,10 @@ def _workload_selectors(
     for kind in kinds:
         for identity, field, value in view.fields(kind, WORKLOAD_SELECTOR_PATHS[kind]):
             if match_labels := string_map(value):
-                yield identity, field, selectors.from_labels(match_labels), _selector_scope(identity)
-
-
-def _selector_scope(identity: ObjectId) -> list[str] | None:
-    """Return the namespaces in which an object selects workloads.
-
-    None means all namespaces, which applies to a Gateway and to any object in the root namespace.
-    """
-    everywhere = identity.kind == "Gateway" or identity.namespace == names.ISTIO_NAMESPACE
-    return None if everywhere else [identity.namespace]
+                # A Gateway, and any object in the root namespace, selects workloads in all namespaces.
+                everywhere = kind == GATEWAY or identity.namespace == names.ISTIO_NAMESPACE
+                namespaces = None if everywhere else [identity.namespace]
+                yield identity, field, selectors.from_labels(match_labels), namespaces
 
 
 @rule("mesh-policy-selects-nothing")
@@ -145,17 +127,13 @@ def gateway_secret_missing(view: ClusterView) -> Iterator[Problem]:
         selector = selectors.from_labels(string_map(manifest, "spec", "selector"))
         pod_namespaces = {pod.namespace for pod in view.matching_pods(selector)}
         pod_namespaces |= {item.namespace for item in view.external_pods(selector) if item.labels}
+        default_namespaces = sorted(pod_namespaces or {identity.namespace})
         for field, credential in walk(manifest, "spec.servers[].tls.credentialName"):
             secret_namespace, _, name = text(credential).rpartition("://")[2].rpartition("/")
-            for namespace in (
-                [secret_namespace] if secret_namespace else sorted(pod_namespaces or {identity.namespace})
-            ):
+            for namespace in [secret_namespace] if secret_namespace else default_namespaces:
                 if name and (problem := view.reference_problem("Secret", namespace, name)):
-                    yield (
-                        identity,
-                        field,
-                        f"{problem} The gateway reads the Secret from the namespace of its pods.",
-                    )
+                    message = f"{problem} The gateway reads the Secret from the namespace of its pods."
+                    yield identity, field, message
 
 
 def _gateways(
@@ -201,41 +179,22 @@ def virtual_service_host_unserved(view: ClusterView) -> Iterator[Problem]:
             yield identity, field, message
 
 
-@dataclass(frozen=True, kw_only=True)
-class _Destination:
-    """A destination to which a VirtualService routes or mirrors requests."""
-
-    owner: ObjectId
-    field: str
-    host: str
-    port: int | None
-    subset: str
-
-
-def _destinations(view: ClusterView) -> Iterator[_Destination]:
+def _destinations(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
+    """Yield the owner, field and value of each destination to which requests are routed or mirrored."""
     routes = "spec.http|tls|tcp[]"
     paths = f"{routes}.route[].destination {routes}.mirror {routes}.mirrors[].destination"
     for owner, field, destination in view.fields(VIRTUAL_SERVICE, paths):
         if destination or not field.endswith(".mirror"):
-            yield _Destination(
-                owner=owner,
-                field=field,
-                host=text(destination, "host"),
-                port=number(destination, "port", "number"),
-                subset=text(destination, "subset"),
-            )
+            yield owner, field, destination
 
 
 @rule("virtual-service-destination-missing")
 def virtual_service_destination_missing(view: ClusterView) -> Iterator[Problem]:
     """Every destination of a VirtualService is a Service or ServiceEntry that exists."""
-    for destination in _destinations(view):
-        if resolve_host(view, destination.host, destination.owner.namespace) is None:
-            yield (
-                destination.owner,
-                f"{destination.field}.host",
-                unresolved_host_message(view, destination.host, destination.owner.namespace),
-            )
+    for owner, field, destination in _destinations(view):
+        host = text(destination, "host")
+        if resolve_host(view, host, owner.namespace) is None:
+            yield owner, f"{field}.host", unresolved_host_message(view, host, owner.namespace)
 
 
 @rule("virtual-service-port-missing")
@@ -244,16 +203,16 @@ def virtual_service_port_missing(view: ClusterView) -> Iterator[Problem]:
 
     The port is specified if the Service has several ports.
     """
-    for destination in _destinations(view):
-        host = resolve_host(view, destination.host, destination.owner.namespace)
-        if host is None or host.service is None:
+    for owner, field, destination in _destinations(view):
+        service = _service_of(view, text(destination, "host"), owner.namespace)
+        if service is None:
             continue
-        service = view.get("Service", *host.service)
-        message = service_port_problem(view, *host.service, destination.port)
-        if destination.port is None and service and len(list(mappings(service, "spec", "ports"))) > 1:
-            message = f"Service {'/'.join(host.service)} has several ports. Select one with port.number."
-        if message:
-            yield destination.owner, f"{destination.field}.port", message
+        port = number(destination, "port", "number")
+        if port is None and len(mappings(view.get("Service", *service), "spec", "ports")) > 1:
+            message = f"Service {'/'.join(service)} has several ports. Select one with port.number."
+            yield owner, f"{field}.port", message
+        elif message := service_port_problem(view, *service, port):
+            yield owner, f"{field}.port", message
 
 
 @rule("virtual-service-subset-missing")
@@ -261,22 +220,18 @@ def virtual_service_subset_missing(view: ClusterView) -> Iterator[Problem]:
     """Every subset that a VirtualService names is defined by a DestinationRule for the same host."""
     defined: dict[tuple[str, str], list[str]] = {}
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
-        host = resolve_host(view, text(manifest, "spec", "host"), identity.namespace)
-        if host and host.service:
+        if service := _service_of(view, text(manifest, "spec", "host"), identity.namespace):
             subsets = [text(name) for _, name in walk(manifest, "spec.subsets[].name")]
-            defined.setdefault(host.service, []).extend(subsets)
-    for route in _destinations(view):
-        host = resolve_host(view, route.host, route.owner.namespace)
-        if not route.subset or host is None or host.service is None:
-            continue
-        known = defined.get(host.service, [])
-        if route.subset not in known:
+            defined.setdefault(service, []).extend(subsets)
+    for owner, field, destination in _destinations(view):
+        host, subset = text(destination, "host"), text(destination, "subset")
+        service = _service_of(view, host, owner.namespace)
+        if subset and service and subset not in (known := defined.get(service, [])):
             message = (
-                f"no DestinationRule for {route.host} defines subset "
-                f"{route.subset!r}{suggest(route.subset, known)}, so requests would fail with status 503. "
-                "Define the subset or correct the name."
+                f"no DestinationRule for {host} defines subset {subset!r}{suggest(subset, known)}, so "
+                "requests would fail with status 503. Define the subset or correct the name."
             )
-            yield route.owner, f"{route.field}.subset", message
+            yield owner, f"{field}.subset", message
 
 
 @rule("destination-rule-host-missing")
@@ -292,19 +247,13 @@ def destination_rule_host_missing(view: ClusterView) -> Iterator[Problem]:
 def destination_rule_subset_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every subset of a DestinationRule selects pods of its Service."""
     for identity, manifest in view.of_kinds(DESTINATION_RULE):
-        host = resolve_host(view, text(manifest, "spec", "host"), identity.namespace)
-        service = view.get("Service", *host.service) if host and host.service else None
-        if (
-            host is None
-            or host.service is None
-            or service is None
-            or value_at(service, "spec", "selector") is None
-        ):
+        service = _service_of(view, text(manifest, "spec", "host"), identity.namespace)
+        spec = mapping(view.get("Service", *service), "spec") if service else {}
+        if service is None or spec.get("selector") is None:
             continue
-        base = service_selector(service)
         for field, subset in entries(manifest, "spec.subsets[]"):
-            selector = selectors.from_labels({**mapping(base, "matchLabels"), **mapping(subset, "labels")})
-            if not view.selects(selector, [host.service[0]]):
+            selector = selectors.from_labels({**mapping(spec, "selector"), **mapping(subset, "labels")})
+            if not view.selects(selector, [service[0]]):
                 message = (
                     f"no pod of the Service matches {selectors.render(selector)}. "
                     "Correct the subset's labels."
@@ -340,9 +289,7 @@ class ResolvedHost:
 
 
 def resolve_host(view: ClusterView, host: str, namespace: str) -> ResolvedHost | None:
-    """Resolve `host` as written in an object in `namespace`.
-
-    Return None if nothing in this cluster matches.
+    """Resolve `host` as written in an object in `namespace`. Return None if nothing in the cluster matches.
 
     Istio expands a short name with the object's namespace, and uses a name that contains a dot as is.
     """
@@ -362,6 +309,11 @@ def resolve_host(view: ClusterView, host: str, namespace: str) -> ResolvedHost |
     else:
         return None
     return ResolvedHost(service=service) if view.exists(object_id("Service", *service)) else None
+
+
+def _service_of(view: ClusterView, host: str, namespace: str) -> tuple[str, str] | None:
+    resolved = resolve_host(view, host, namespace)
+    return None if resolved is None else resolved.service
 
 
 def _service_entry_hosts(view: ClusterView) -> tuple[set[str], set[str]]:

@@ -26,14 +26,10 @@ def monitor_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     for identity, manifest in view.of_kinds(f"{POD_MONITOR} {SERVICE_MONITOR}"):
         selector = mapping(manifest, "spec", "selector")
         namespaces = _monitored_namespaces(view, identity, manifest)
-        is_pod_monitor = identity.kind == "PodMonitor"
-        if not (
-            view.selects(selector, namespaces)
-            if is_pod_monitor
-            else _matching_services(view, selector, namespaces)
-        ):
+        noun, find = ("pod", ClusterView.selects) if identity.kind == "PodMonitor" else ("Service", _services)
+        if not find(view, selector, namespaces):
             message = (
-                f"no {'pod' if is_pod_monitor else 'Service'} in {', '.join(namespaces) or 'any namespace'} "
+                f"no {noun} in {', '.join(namespaces) or 'any namespace'} "
                 f"matches {selectors.render(selector)}. Correct the selector or the namespaces."
             )
             yield identity, "spec.selector", message
@@ -55,7 +51,7 @@ def monitor_port_missing(view: ClusterView) -> Iterator[Problem]:
             path = "spec.endpoints[].port"
             targets = [
                 (service, [text(name) for _, name in walk(service_manifest, "spec.ports[].name")])
-                for service, service_manifest in _matching_services(view, selector, namespaces)
+                for service, service_manifest in _services(view, selector, namespaces)
             ]
         for field, port in walk(manifest, path):
             for owner, ports in targets:
@@ -73,7 +69,7 @@ def _monitored_namespaces(view: ClusterView, identity: ObjectId, manifest: Manif
     return named or [identity.namespace]
 
 
-def _matching_services(
+def _services(
     view: ClusterView, selector: selectors.Selector, namespaces: list[str]
 ) -> list[tuple[ObjectId, Manifest]]:
     indexes = view.derived(_service_indexes)
@@ -105,12 +101,11 @@ def dashboard_metric_unknown(view: ClusterView) -> Iterator[Problem]:
         if string_map(manifest, "metadata", "labels").get(labels.MANAGED_BY_KEY) != labels.MANAGED_BY:
             continue
         for file, content in string_map(manifest, "data").items():
-            dashboard = _parse_json(content) if file.endswith(".json") else None
+            dashboard = parse_json(content) if file.endswith(".json") else None
             for panel in mappings(dashboard, "panels"):
                 queried = [metric_names(text(query)) for _, query in walk(panel, "targets[].expr")]
-                for name in (
-                    name for query_metrics in queried for name in sorted(query_metrics - KNOWN_SERIES)
-                ):
+                unknown = [name for names in queried for name in sorted(names - KNOWN_SERIES)]
+                for name in unknown:
                     message = (
                         f"panel {text(panel, 'title')!r} queries {name}, which no known exporter "
                         f"provides{suggest(name, sorted(KNOWN_SERIES))}. Correct the name, or add it to its "
@@ -119,7 +114,7 @@ def dashboard_metric_unknown(view: ClusterView) -> Iterator[Problem]:
                     yield identity, f"data[{file}]", message
 
 
-def _parse_json(content: str) -> Any:
+def parse_json(content: str) -> Any:
     try:
         return json.loads(content)
     except ValueError:

@@ -9,7 +9,7 @@ from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, number, text, value_at, walk
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.pods import PodTemplate
+from charts_py.validation.checks.pods import PodTemplate, format_ports
 from charts_py.validation.checks.rule import Problem, rule, suggest
 
 NETWORK_POLICY: Final = "NetworkPolicy.networking.k8s.io"
@@ -111,12 +111,10 @@ def network_policy_port_missing(view: ClusterView) -> Iterator[Problem]:
     """Every port that a NetworkPolicy allows is declared by the destination pods."""
     for identity, manifest in view.of_kinds(NETWORK_POLICY):
         selector = mapping(manifest, "spec", "podSelector")
-        policy_namespaces = [identity.namespace]
         for field, rule_ in walk(manifest, "spec.ingress[]"):
-            if not view.external_pods(selector, policy_namespaces):
-                yield from _undeclared_ports(
-                    identity, field, rule_, view.matching_pods(selector, policy_namespaces)
-                )
+            if not view.external_pods(selector, [identity.namespace]):
+                selected = view.matching_pods(selector, [identity.namespace])
+                yield from _undeclared_ports(identity, field, rule_, selected)
         for field, rule_ in walk(manifest, "spec.egress[]"):
             peers = mappings(rule_, "to")
             if not peers or any("ipBlock" in peer for peer in peers):
@@ -158,20 +156,13 @@ def service_port_problem(view: ClusterView, namespace: str, name: str, port: obj
     ports = [(text(entry, "name"), number(entry, "port")) for entry in mappings(service, "spec", "ports")]
     if any(port in pair for pair in ports):
         return ""
-    summary = (
-        ", ".join(f"{number_} ({name_})" if name_ else str(number_) for name_, number_ in ports) or "none"
-    )
+    summary = format_ports(ports)
     return f"Service {namespace}/{name} has no port {port}; it has {summary}. Use one of these."
 
 
 def _no_match(view: ClusterView, selector: selectors.Selector, namespace: str) -> str:
-    apps = sorted(
-        {
-            f"{labels.APP}={pod.labels[labels.APP]}"
-            for pod in view.pods_in(namespace)
-            if labels.APP in pod.labels
-        }
-    )
+    pods = view.pods_in(namespace)
+    apps = sorted({f"{labels.APP}={pod.labels[labels.APP]}" for pod in pods if labels.APP in pod.labels})
     query = selectors.render(selector)
     return f"no pod in {namespace} matches {query}{suggest(query, apps)}. {selector_advice(view)}"
 

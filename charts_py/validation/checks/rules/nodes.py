@@ -78,10 +78,7 @@ def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
 
 
 def _may_be_spot(node: Mapping[str, Any]) -> bool:
-    """Return whether a NodePool can provision spot nodes.
-
-    It can if it does not restrict the capacity type.
-    """
+    """Return whether a NodePool allows the capacity type spot, or does not restrict the type."""
     for requirement in mappings(node, "requirements"):
         if text(requirement, "key") == KARPENTER_SPOT.key and requirement.get("operator") == "In":
             return KARPENTER_SPOT.value in texts(requirement, "values")
@@ -102,10 +99,7 @@ def _affinity_excludes_spot(pod: PodTemplate) -> bool:
 
 
 def _has_untolerated_taint(pod: PodTemplate, node: Mapping[str, Any]) -> bool:
-    """Return whether a taint keeps the pod off the nodes.
-
-    Any toleration with the same key is assumed to match.
-    """
+    """Return whether a taint keeps the pod off the nodes. Any toleration with its key counts as a match."""
     tolerated = [text(each, "key") for each in mappings(pod.spec, "tolerations")]
     return "" not in tolerated and any(
         text(taint, "effect") in ("NoSchedule", "NoExecute") and text(taint, "key") not in tolerated

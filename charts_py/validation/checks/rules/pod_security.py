@@ -25,7 +25,8 @@ def _problems(view: ClusterView, level: Level) -> Iterator[Problem]:
                     f"{message}: namespace {pod.namespace} enforces the {level} Pod Security Standard, so "
                     "the pods would be rejected."
                 )
-                yield pod.owner, _workload_field(pod, field), message
+                parent = pod.field if field.startswith("metadata.") else pod.spec_field
+                yield pod.owner, f"{parent}.{field}" if parent else field, message
 
 
 def _pod_violations(pod: PodTemplate, level: Level, minor: int) -> list[Violation]:
@@ -37,12 +38,6 @@ def enforced_minor(namespace: Mapping[str, str], kubernetes: str) -> int:
     cluster_minor = int(kubernetes.split(".")[1])
     pinned = namespace.get(VERSION, "").removeprefix("v1.")
     return min(int(pinned), cluster_minor) if pinned.isdecimal() else cluster_minor
-
-
-def _workload_field(pod: PodTemplate, field: str) -> str:
-    if field.startswith("metadata."):
-        return f"{pod.field}.{field}" if pod.field else field
-    return f"{pod.spec_field}.{field}"
 
 
 @rule("pod-security-baseline")
@@ -158,7 +153,10 @@ _PROC_MOUNT: Final = Control(
     lambda mount: _is_nonempty_string(mount) and mount != "Default",
     "{} is not allowed; leave it unset or Default",
 )
-_HANDLERS: Final = "httpGet|tcpSocket.host"
+_HANDLER_HOSTS: Final = (
+    f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe.httpGet|tcpSocket.host "
+    f"{CONTAINERS}.lifecycle.postStart|preStop.httpGet|tcpSocket.host"
+)
 
 COMMON_CONTROLS: Final = (
     Control("hostNetwork|hostPID|hostIPC", _is_true, "must not be true"),
@@ -166,18 +164,7 @@ COMMON_CONTROLS: Final = (
     Control(f"{CONTAINERS}.securityContext.privileged", _is_true, "must not be true"),
     Control(f"{CONTAINERS}.ports[].hostPort", lambda port: bool(number(port)), "must be unset or 0"),
     # Probes and lifecycle handlers may connect only to the pod itself, never to another host.
-    Control(
-        f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe.{_HANDLERS}",
-        _is_nonempty_string,
-        "must be unset",
-        since=34,
-    ),
-    Control(
-        f"{CONTAINERS}.lifecycle.postStart|preStop.{_HANDLERS}",
-        _is_nonempty_string,
-        "must be unset",
-        since=34,
-    ),
+    Control(_HANDLER_HOSTS, _is_nonempty_string, "must be unset", since=34),
     _one_of(_security_context_paths("appArmorProfile.type"), ("RuntimeDefault", "Localhost")),
     _one_of(_security_context_paths("seccompProfile.type"), ("RuntimeDefault", "Localhost")),
     _one_of(_security_context_paths("seLinuxOptions.type"), SELINUX_TYPES),
@@ -254,10 +241,8 @@ def _restricted_volumes(spec: Mapping[str, Any]) -> Iterator[Violation]:
     for field, volume in entries(spec, "volumes[]"):
         for source in volume:
             if source != "name" and source not in RESTRICTED_VOLUMES:
-                yield (
-                    f"{field}.{source}",
-                    f"the volume type must be one of {', '.join(sorted(RESTRICTED_VOLUMES))}",
-                )
+                allowed = ", ".join(sorted(RESTRICTED_VOLUMES))
+                yield f"{field}.{source}", f"the volume type must be one of {allowed}"
 
 
 def _run_as_non_root(spec: Mapping[str, Any]) -> Iterator[Violation]:

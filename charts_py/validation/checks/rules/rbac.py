@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
@@ -30,82 +30,63 @@ def role_subject_missing(view: ClusterView) -> Iterator[Problem]:
             yield from view.check_reference(identity, f"{field}.name", "Namespace", "", namespace)
 
 
-WILDCARD: Final = "*"
 _READ: Final = frozenset({"get", "list", "watch"})
 _WRITE: Final = frozenset({"create", "update", "patch"})
 _SERVICE_ACCOUNT: Final = "ServiceAccount"
 _HUMAN_KINDS: Final = ("User", "Group")
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, eq=False)
 class Privilege:
     """An RBAC permission that can be used to gain other permissions."""
 
     group: str
-    resources: frozenset[str]
-    verbs: frozenset[str]
+    resources: str
+    """Separated by spaces."""
+    verbs: Collection[str]
     description: str
     """What the permission allows, as a phrase that follows "may"."""
 
-    def is_granted_by(self, entry: Mapping[str, Any]) -> bool:
-        """Return whether this RBAC rule grants the privilege.
 
-        resourceNames is ignored, because it only determines which Secret or node can be abused.
-        """
-        return (
-            _rule_includes(entry, "apiGroups", {self.group})
-            and _rule_includes(
-                entry, "resources", {*self.resources, *map(_wildcard_resource, self.resources)}
-            )
-            and _rule_includes(entry, "verbs", self.verbs)
-        )
-
-
-def _privilege(group: str, resources: str, verbs: Iterable[str], description: str) -> Privilege:
-    return Privilege(
-        group=group, resources=frozenset(resources.split()), verbs=frozenset(verbs), description=description
-    )
-
-
-POD_EXEC: Final = _privilege("", "pods/exec pods/attach", ("get", "create"), "run commands in pods")
+POD_EXEC: Final = Privilege("", "pods/exec pods/attach", ("get", "create"), "run commands in pods")
 
 # From the Kubernetes RBAC good practices. Running a command in a pod gives its ServiceAccount's permissions.
 PRIVILEGES: Final = (
     POD_EXEC,
-    _privilege("", "pods/ephemeralcontainers", ("update", "patch"), "add containers to pods"),
-    _privilege("", "secrets", _READ, "read Secrets"),
-    _privilege("", "serviceaccounts/token", ("create",), "create tokens for other ServiceAccounts"),
-    _privilege("", "pods replicationcontrollers", _WRITE, "start pods as any ServiceAccount"),
-    _privilege(
+    Privilege("", "pods/ephemeralcontainers", ("update", "patch"), "add containers to pods"),
+    Privilege("", "secrets", _READ, "read Secrets"),
+    Privilege("", "serviceaccounts/token", ("create",), "create tokens for other ServiceAccounts"),
+    Privilege("", "pods replicationcontrollers", _WRITE, "start pods as any ServiceAccount"),
+    Privilege(
         "apps", "deployments statefulsets daemonsets replicasets", _WRITE, "start pods as any ServiceAccount"
     ),
-    _privilege("batch", "jobs cronjobs", _WRITE, "start pods as any ServiceAccount"),
-    _privilege("argoproj.io", "rollouts", _WRITE, "start pods as any ServiceAccount"),
-    _privilege("", "persistentvolumes", _WRITE, "mount node disks"),
-    _privilege("", "nodes/proxy", (*_READ, *_WRITE), "run commands in all pods of a node"),
-    _privilege(
+    Privilege("batch", "jobs cronjobs", _WRITE, "start pods as any ServiceAccount"),
+    Privilege("argoproj.io", "rollouts", _WRITE, "start pods as any ServiceAccount"),
+    Privilege("", "persistentvolumes", _WRITE, "mount node disks"),
+    Privilege("", "nodes/proxy", (*_READ, *_WRITE), "run commands in all pods of a node"),
+    Privilege(
         "", "namespaces", ("update", "patch"), "exempt a namespace from Pod Security and network policies"
     ),
-    _privilege("", "users groups serviceaccounts", ("impersonate",), "impersonate other users"),
-    _privilege("authentication.k8s.io", "userextras uids", ("impersonate",), "impersonate other users"),
-    _privilege(
+    Privilege("", "users groups serviceaccounts", ("impersonate",), "impersonate other users"),
+    Privilege("authentication.k8s.io", "userextras uids", ("impersonate",), "impersonate other users"),
+    Privilege(
         "rbac.authorization.k8s.io", "roles clusterroles", ("escalate", "bind"), "grant itself any permission"
     ),
-    _privilege(
+    Privilege(
         "certificates.k8s.io",
         "certificatesigningrequests/approval",
         ("update", "patch"),
         "approve certificates of other users",
     ),
-    _privilege("certificates.k8s.io", "signers", ("approve", "sign"), "approve certificates of other users"),
-    _privilege(
+    Privilege("certificates.k8s.io", "signers", ("approve", "sign"), "approve certificates of other users"),
+    Privilege(
         "admissionregistration.k8s.io",
         "mutatingwebhookconfigurations validatingwebhookconfigurations",
         _WRITE,
         "intercept and modify all API writes",
     ),
-    _privilege("velero.io", "restores", ("create",), "overwrite any object by restoring a backup"),
-    _privilege("velero.io", "downloadrequests", (*_READ, "create"), "read backups, including their Secrets"),
+    Privilege("velero.io", "restores", ("create",), "overwrite any object by restoring a backup"),
+    Privilege("velero.io", "downloadrequests", (*_READ, "create"), "read backups, including their Secrets"),
 )
 
 _PRIVILEGED_BUILT_IN_ROLES: Final = ("cluster-admin", "admin", "edit")
@@ -113,21 +94,29 @@ _PRIVILEGED_BUILT_IN_ROLES: Final = ("cluster-admin", "admin", "edit")
 
 
 def granted_privileges(rules: Iterable[Mapping[str, Any]]) -> list[Privilege]:
-    """Return the entries of PRIVILEGES that a role's rules grant."""
-    granted = []
+    """Return the entries of PRIVILEGES that a role's rules grant.
+
+    resourceNames is ignored, because it only determines which Secret or node can be abused.
+    """
+    granted: set[Privilege] = set()
     for entry in rules:
-        granted.append(_privilege_indexes(*[tuple(texts(entry, field)) for field in _RULE_FIELDS]))
-    return [PRIVILEGES[index] for index in sorted(frozenset[int]().union(*granted))]
-
-
-_RULE_FIELDS: Final = ("apiGroups", "resources", "verbs")
+        granted |= _granted_by(*[tuple(texts(entry, field)) for field in ("apiGroups", "resources", "verbs")])
+    return [privilege for privilege in PRIVILEGES if privilege in granted]
 
 
 @cache
-def _privilege_indexes(*values: tuple[str, ...]) -> frozenset[int]:
-    """Return the indexes of the PRIVILEGES that one RBAC rule grants. Cached, because regions share roles."""
-    entry = {field: list(value) for field, value in zip(_RULE_FIELDS, values, strict=True)}
-    return frozenset(index for index, privilege in enumerate(PRIVILEGES) if privilege.is_granted_by(entry))
+def _granted_by(
+    groups: tuple[str, ...], resources: tuple[str, ...], verbs: tuple[str, ...]
+) -> set[Privilege]:
+    """Return the PRIVILEGES that one RBAC rule grants. Cached, because regions share roles."""
+    granted = set()
+    for privilege in PRIVILEGES:
+        names = privilege.resources.split()
+        wildcards = [f"*/{name.partition('/')[2]}" for name in names if "/" in name]
+        required = ((groups, [privilege.group]), (resources, [*names, *wildcards]), (verbs, privilege.verbs))
+        if all(set(listed) & {"*", *values} for listed, values in required):
+            granted.add(privilege)
+    return granted
 
 
 @rule("command-gives-more-rights")
@@ -257,25 +246,13 @@ def _bound_role_rules(
     role = mapping(binding, "roleRef")
     namespace = identity.namespace if role.get("kind") == "Role" else ""
     manifest = view.get(f"{role.get('kind')}.rbac.authorization.k8s.io", namespace, text(role, "name"))
-    return mappings(manifest or {}, "rules")
+    return mappings(manifest, "rules")
 
 
 def _mounts_token(view: ClusterView, pod: PodTemplate) -> bool:
-    if any(
-        token is not None for _, token in walk(pod.spec, "volumes[].projected.sources[].serviceAccountToken")
-    ):
+    projected = walk(pod.spec, "volumes[].projected.sources[].serviceAccountToken")
+    if any(token is not None for _, token in projected):
         return True
     account = view.get(_SERVICE_ACCOUNT, pod.namespace, pod.service_account) or {}
     automount = pod.spec.get("automountServiceAccountToken", account.get("automountServiceAccountToken"))
     return automount is not False
-
-
-def _wildcard_resource(resource: str) -> str:
-    """Return the wildcard that matches a resource: `*/exec` for `pods/exec`, and `*` for `pods`."""
-    _, slash, subresource = resource.partition("/")
-    return f"{WILDCARD}/{subresource}" if slash else WILDCARD
-
-
-def _rule_includes(entry: Mapping[str, Any], field: str, values: Iterable[str]) -> bool:
-    listed = set(texts(entry, field))
-    return WILDCARD in listed or not listed.isdisjoint(values)

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import ObjectId
-from charts_py.validation.checks.cluster_view import POD, ClusterView, qualified_kind
+from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.rule import Problem, Rule
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
@@ -62,11 +62,7 @@ def _resolve_target(
 ) -> tuple[str, str, str]:
     """Return the kind, namespace and name of a reference, which is either a name or a mapping."""
     if isinstance(reference, str):
-        return (
-            target_kind,
-            "" if _CLUSTER_SCOPED_KIND.fullmatch(target_kind.partition(".")[0]) else owner.namespace,
-            reference,
-        )
+        reference = {"name": reference}
     kind, _, group = target_kind.partition(".")
     kind = text(reference, "kind") or kind
     group = text(reference, "group") or text(reference, "apiVersion").rpartition("/")[0] or group
@@ -74,7 +70,7 @@ def _resolve_target(
         "" if _CLUSTER_SCOPED_KIND.fullmatch(kind) else text(reference, "namespace") or owner.namespace
     )
     name = text(reference, "name") or text(reference, "templateName")
-    return qualified_kind(group, kind), namespace, name
+    return f"{kind}.{group}" if group else kind, namespace, name
 
 
 RULES: Final = (

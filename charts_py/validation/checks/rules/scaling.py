@@ -8,7 +8,7 @@ from typing import Any, Final
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.validation.checks.cluster_view import ClusterView, object_id, qualified_kind
+from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, rule
 
 HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autoscaling.k8s.io"
@@ -33,12 +33,8 @@ def _resolve_reference(reference: Mapping[str, Any], namespace: str) -> ObjectId
 
 
 def template_owner(view: ClusterView, workload: ObjectId) -> ObjectId:
-    """Return the object that holds the pod template of `workload`.
-
-    A Rollout may use a Deployment's template.
-    """
-    manifest = view.by_id.get(workload)
-    reference = mapping(manifest, "spec", "workloadRef") if manifest is not None else {}
+    """Return the object with the pod template of `workload`. A Rollout may use a Deployment's template."""
+    reference = mapping(view.by_id.get(workload), "spec", "workloadRef")
     return _resolve_reference(reference, workload.namespace) if reference else workload
 
 
@@ -50,7 +46,7 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
             # Mark the APIService as referenced, for external-unused. A user's autoscaler need not declare it.
             view.exists(object_id("APIService.apiregistration.k8s.io", "", CUSTOM_METRICS))
         target = scale_target(identity, manifest)
-        kind = qualified_kind(target.group, target.kind)
+        kind = target.qualified_kind
         yield from view.check_reference(identity, target_field(identity), kind, target.namespace, target.name)
 
 

@@ -9,7 +9,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, number, text, walk
 from charts_py.contract.processes.agent_memory import required_memory
 from charts_py.contract.processes.consensus_memory import MIN_MEMORY_BYTES, MIN_VOLUME_BYTES
-from charts_py.contract.schema.quantity import Quantity, parse
+from charts_py.contract.schema.quantity import Quantity, parse_quantity
 from charts_py.validation.agent_config import agent_settings
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
@@ -64,10 +64,8 @@ def agent_memory_too_low(view: ClusterView) -> Iterator[Problem]:
 
 
 def _size(field: str, value: object) -> _Size | None:
-    try:
-        return _Size(field, str(value), parse(str(value)).nano)
-    except ValueError:
-        return None
+    nano = parse_quantity(value)
+    return None if nano is None else _Size(field, str(value), nano)
 
 
 def _memory_limit(pod: PodTemplate) -> _Size | None:

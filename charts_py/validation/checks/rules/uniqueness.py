@@ -123,11 +123,8 @@ def name_repeated(view: ClusterView) -> Iterator[Problem]:
         yield from _duplicate_names(identity, "port", names)
         for field, name in names if len(names) > 1 else ():
             if not name:
-                yield (
-                    identity,
-                    field,
-                    "every port of a Service with several ports needs a name. Name this port.",
-                )
+                message = "every port of a Service with several ports needs a name. Name this port."
+                yield identity, field, message
 
 
 def _port_names(spec: object, field: str) -> list[tuple[str, str]]:
