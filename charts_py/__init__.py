@@ -112,56 +112,8 @@ _HOMES = {
 }
 """The module of each public name. It is imported on first use."""
 
-__all__ = [  # mypy and editors need a literal list; a test compares it with `_HOMES`
-    "Access",
-    "Api",
-    "ArgoCdChart",
-    "Backup",
-    "Component",
-    "Connectable",
-    "Consensus",
-    "CoreChart",
-    "Credentials",
-    "Dashboards",
-    "Dns",
-    "Drill",
-    "Dwcp",
-    "DwcpChart",
-    "FederatedApi",
-    "FederationChart",
-    "Finding",
-    "FleetError",
-    "FleetManifests",
-    "ImagePolicy",
-    "Manifest",
-    "ManifestError",
-    "Manifests",
-    "Mesh",
-    "MissingObjectError",
-    "Monitoring",
-    "MonitoringChart",
-    "Namespaces",
-    "NetworkPolicies",
-    "Nodes",
-    "ObjectId",
-    "Operator",
-    "Postgresql",
-    "PriorityClasses",
-    "Redis",
-    "Region",
-    "RegionApp",
-    "RegionChart",
-    "RegionError",
-    "RenderError",
-    "Secrets",
-    "StorageClasses",
-    "Traces",
-    "Vms",
-    "check",
-    "load_region",
-    "load_regions",
-    "render",
-]
+if not TYPE_CHECKING:  # Type checkers take the public names from the imports above.
+    __all__ = list(_HOMES)
 
 
 def __getattr__(name: str) -> Any:
@@ -171,4 +123,4 @@ def __getattr__(name: str) -> Any:
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
+    return sorted({*globals(), *_HOMES})

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import importlib
-import json
 import sys
 from collections.abc import Sequence
 from typing import Final
@@ -60,7 +59,7 @@ def _fail(failure: Failure, *, as_json: bool) -> int:
         streams.print_diagnostic(failure.message)
         return failure.code
     try:
-        streams.print_output(json.dumps(failure.to_json(), indent=2))
+        streams.print_json(failure.to_json())
     except streams.OutputLostError:
         streams.print_diagnostic(failure.message)
     return failure.code

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -26,6 +26,12 @@ class PlacedObject(NamedTuple):
     """The construct path."""
     original: Manifest | None
     """The object before the app changed it, or None if the app created it."""
+
+    def converted(self, convert: Callable[[Manifest], Manifest]) -> PlacedObject:
+        """Convert the manifest and its original, so that the change is not attributed to the user's app."""
+        manifest = convert(self.manifest)
+        original = manifest if self.manifest is self.original else self.original and convert(self.original)
+        return self._replace(manifest=manifest, original=original)
 
 
 def changed_fields(before: Any, after: Any, field: str = "") -> Iterator[str]:

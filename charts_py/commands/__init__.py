@@ -4,10 +4,7 @@ Each command is a module that defines `HELP`, `EXAMPLE`, `add_arguments(parser)`
 returns an exit code. A command that can fail a check describes that result in `EXIT_CODES`. `charts_py.cli`
 lists the commands and imports them by name. Start with `synth.py` and `diff.py`.
 
-The other modules are helpers: `synth_output.py` and `synth_watch.py` for `novacron synth`, `diff_waivers.py`
-for `novacron diff`, `network_policy_probe.py` for `novacron doctor`, and the shared `cluster_option.py`,
-`exit_codes.py`, `failure.py`, `interrupts.py`, `kubectl.py` and
-`region_options.py`.
+The other modules are helpers. The name of each one starts with that of its command, unless it is shared.
 """
 
 from pathlib import Path

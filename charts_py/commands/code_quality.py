@@ -14,8 +14,9 @@ from typing import Any, Final
 
 from charts_py.commands import exit_codes
 from charts_py.contract.program.user_error import UserError
-from charts_py.synth.git_paths import path_in_git_repository
-from charts_py.synth.streams import print_output
+from charts_py.inputs.git import path_in_git_repository
+from charts_py.review.model import Effect
+from charts_py.synth.streams import print_json
 
 HELP = "convert the --json output of synth or diff on standard input to a GitLab Code Quality report"
 EXAMPLE = "novacron diff --json | novacron code-quality > code-quality.json"
@@ -40,7 +41,7 @@ def run(arguments: argparse.Namespace) -> int:
             f"standard input is not the --json output of novacron synth or novacron diff; for example, run: "
             f"{EXAMPLE}"
         ) from error
-    print_output(json.dumps(list(issues.values()), indent=2))
+    print_json(list(issues.values()))
     return exit_codes.OK
 
 
@@ -72,17 +73,11 @@ def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping
             description = f"{finding['object']}: {finding['message']}"
             yield finding["rule"], finding["severity"], description, finding["cause"] or _FLEET
         if output.get("differences"):
-            yield (
-                "out-of-date",
-                "error",
-                "The generated manifests are out of date. Run: novacron synth",
-                _FLEET,
-            )
+            description = "The generated manifests are out of date. Run: novacron synth"
+            yield "out-of-date", "error", description, _FLEET
 
 
 def _risks(verdict: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
-    from charts_py.review.model import Effect
-
     causes = [match.groupdict() for match in map(_CAUSE.match, verdict["causes"]) if match]
     location = causes[0] if causes else _FLEET
     subject = f"{verdict['object']} in {', '.join(verdict['clusters'])}"

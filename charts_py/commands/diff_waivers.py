@@ -55,11 +55,7 @@ def _find_waiver(
     risk: Risk, verdict: Verdict, waivers: Iterable[Mapping[str, Any]], today: datetime.date
 ) -> Mapping[str, Any] | None:
     key = (risk.rule.id, str(verdict.object))
-    return next(
-        (
-            waiver
-            for waiver in waivers
-            if (waiver["rule"], waiver["object"]) == key and today.isoformat() <= str(waiver["expires"])
-        ),
-        None,
-    )
+    for waiver in waivers:
+        if (waiver["rule"], waiver["object"]) == key and today.isoformat() <= str(waiver["expires"]):
+            return waiver
+    return None

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import argparse
 import importlib.metadata
-import json
 import os
 import platform
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -15,12 +13,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from charts_py.commands import exit_codes, network_policy_probe
-from charts_py.commands.kubectl import Kubectl
+from charts_py.commands.kubectl import Kubectl, find_program
+from charts_py.commands.region_options import select_region
 from charts_py.contract import distributions
 from charts_py.contract.program.user_error import MissingToolError, UserError
-from charts_py.contract.region import Region
-from charts_py.contract.repository import TOOLS
-from charts_py.fleet.read import read_fleet
 from charts_py.resources.prerequisites.network_policy_probe import (
     NAMESPACE,
     OPTION,
@@ -28,7 +24,7 @@ from charts_py.resources.prerequisites.network_policy_probe import (
     to_prerequisite,
 )
 from charts_py.resources.prerequisites.prerequisites import check_prerequisites, required_paths
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 from charts_py.validation.schemas import bundled
 
 HELP = "check the prerequisites on this computer or in a region's cluster, and show how to fix them"
@@ -52,8 +48,8 @@ _TEST_TOOLS = (
 )
 """Tools that are only checked in a source checkout, each with the advice to show if it is missing."""
 
-_VERSION_FLAGS = {"kubeconform": "-v", "promtool": "--version"}
-"""The version flag of programs that have no `version` subcommand."""
+_VERSION_ARGUMENTS = {"kubeconform": ["-v"], "go": ["version"], "kubectl": ["version", "--client"]}
+"""For the programs that have no `--version`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -100,7 +96,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise UserError(f"{OPTION} requires --cluster REGION")
     checks = list(_local_checks(Path.cwd()))
     if arguments.json:
-        print_output(json.dumps([asdict(check) for check in checks], indent=2))
+        print_json([asdict(check) for check in checks])
     else:
         print_output(_format_table([(_status(each), each.name, each.found, each.advice) for each in checks]))
     broken = any(check.needed and not check.ok for check in checks)
@@ -120,9 +116,9 @@ def _local_checks(directory: Path) -> Iterator[Check]:
         ok=sys.version_info >= (3, 11),
         advice="install Python 3.11 or newer",
     )
-    installed = {name: version for name in _DISTRIBUTIONS if (version := _package_version(name))}
+    installed = {name: version for name in _DISTRIBUTIONS if (version := package_version(name))}
     for package in _PACKAGES:
-        version = _package_version(package)
+        version = package_version(package)
         advice = "reinstall novacron with pip, or run `make env` in a clone"
         if package in _SYNTH_PACKAGES and distributions.CLI in installed:
             advice = distributions.INSTALL_SYNTH_EXTRA
@@ -138,9 +134,9 @@ def _local_checks(directory: Path) -> Iterator[Check]:
             f"run `pip uninstall {first} {name}`, then install only one of them",
         )
     yield _check_node()
-    yield _check_program("git", "--version", advice="install git")
+    yield _check_program("git", advice="install git")
     for tool, advice in () if bundled.INSTALLED else _TEST_TOOLS:
-        yield _check_program(tool, _VERSION_FLAGS.get(tool, "version"), needed=False, advice=advice)
+        yield _check_program(tool, needed=False, advice=advice)
     yield Check(
         name="fleet",
         found=str(directory / "fleet") if (directory / "fleet").is_dir() else "missing",
@@ -155,7 +151,7 @@ def _local_checks(directory: Path) -> Iterator[Check]:
     )
 
 
-def _package_version(package: str) -> str | None:
+def package_version(package: str) -> str | None:
     try:
         return importlib.metadata.version(package)
     except importlib.metadata.PackageNotFoundError:
@@ -179,11 +175,9 @@ def _check_node() -> Check:
     )
 
 
-def _check_program(name: str, argument: str, *, needed: bool = True, advice: str) -> Check:
-    built = Path.cwd() / TOOLS / name
-    path = str(built) if built.exists() else shutil.which(name)
-    arguments = [argument, "--client"] if name == "kubectl" else [argument]
-    version = _first_line([path, *arguments]) if path else None
+def _check_program(name: str, *, needed: bool = True, advice: str) -> Check:
+    path = find_program(Path.cwd(), name)
+    version = _first_line([path, *_VERSION_ARGUMENTS.get(name, ["--version"])]) if path else None
     return Check(name=name, found=version or "missing", ok=version is not None, needed=needed, advice=advice)
 
 
@@ -218,7 +212,7 @@ def _check_cluster(arguments: argparse.Namespace) -> int:
         else to_prerequisite(ProbeResult.NOT_TESTED)
     )
     if arguments.json:
-        print_output(json.dumps([asdict(each) for each in results], indent=2))
+        print_json([asdict(each) for each in results])
     else:
         statuses = [("ok" if each.ok else "MISSING" if each.known else "unknown") for each in results]
         rows = [
@@ -227,31 +221,3 @@ def _check_cluster(arguments: argparse.Namespace) -> int:
         ]
         print_output(f"{region.path} (context {kubectl.context})\n{_format_table(rows)}")
     return exit_codes.CHECK_FAILED if any(each.known and not each.ok for each in results) else exit_codes.OK
-
-
-def select_region(root: Path, name: str, *, option: str = "") -> Region:
-    """Return the region that the user selected.
-
-    Args:
-        root: The fleet repository.
-        name: `REGION` or `ENVIRONMENT/REGION`. It may be empty if the fleet has only one region.
-        option: The option that supplied the name, as a prefix for error messages.
-
-    Raises:
-        UserError: The name does not match exactly one region.
-    """
-    regions = [region for each in read_fleet(root / "fleet") for region in each.regions]
-    matching = [each for each in regions if name in ("", each.name, each.path)]
-    if len(matching) == 1:
-        return matching[0]
-    available = ", ".join(each.path for each in regions)
-    problem = (
-        f"region {name} does not exist"
-        if not matching
-        else f"region {name} exists in several environments"
-        if name
-        else "the fleet has several regions"
-    )
-    raise UserError(
-        f"{option}{problem}; specify {option.replace(':', '')}ENVIRONMENT/REGION, one of: {available}"
-    )

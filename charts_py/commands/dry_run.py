@@ -6,7 +6,6 @@ The region's own API server checks each object. Nothing in the cluster changes.
 from __future__ import annotations
 
 import argparse
-import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -17,9 +16,10 @@ from secrets import token_hex
 from typing import Any, Final
 
 from charts_py.causes.findings import with_causes
-from charts_py.commands import exit_codes, region_options
-from charts_py.commands.doctor import select_region
+from charts_py.commands import exit_codes
 from charts_py.commands.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestSender
+from charts_py.commands.region_options import add_arguments as add_arguments
+from charts_py.commands.region_options import select_region
 from charts_py.contract import names
 from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -31,23 +31,14 @@ from charts_py.inputs.yaml_loader import load_value
 from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
 from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 from charts_py.validation.finding import Finding
 
 HELP = "validate a region's generated manifests with a server-side dry run, which changes nothing"
 EXAMPLE = "novacron dry-run production/us-east-1 --context us-east-1"
 EXIT_CODES = (exit_codes.failed_if("the cluster rejected an object"),)
 
-_FIELD_MANAGERS: Final = {"none": "kubectl"}
-"""The field manager that applies the manifests, by `argocd.mode`. Server-side apply removes the fields that
-their manager no longer sends.
-"""
-_ARGOCD_FIELD_MANAGER: Final = "argocd-controller"
 _NAMESPACE_PATH: Final = "/api/v1/namespaces/{}"
-
-
-def add_arguments(parser: argparse.ArgumentParser) -> None:
-    region_options.add_arguments(parser)
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -57,18 +48,14 @@ def run(arguments: argparse.Namespace) -> int:
     kubectl = Kubectl(root, arguments.context)
     kubectl.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
     sources = read_sources(root / "fleet")
-    mode = next(
-        each.environment.argocd.mode for each in sources if each.environment.name == region.environment
-    )
-    progress = stderr_progress(as_json=arguments.json)
-    try:
-        with kubectl.proxy() as request, ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
-            server_dry_run = _DryRun(
-                request, pool, _FIELD_MANAGERS.get(mode, _ARGOCD_FIELD_MANAGER), region.path, files
-            )
-            findings = with_causes(server_dry_run.run(progress), sources)
-    finally:
-        progress.finish()
+    # Server-side apply removes the fields that their manager no longer sends, so use the real manager.
+    manager = "argocd-controller" if region.synced_by_argocd else "kubectl"
+    with (
+        stderr_progress(as_json=arguments.json) as progress,
+        kubectl.proxy() as request,
+        ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool,
+    ):
+        findings = with_causes(_DryRun(request, pool, manager, region.path, files).run(progress), sources)
     file_by_object = {ObjectId.of(manifest): file for file, manifest in files.items()}
     if arguments.json:
         entries = [
@@ -83,7 +70,7 @@ def run(arguments: argparse.Namespace) -> int:
             for each in findings
         ]
         data = {"region": region.path, "context": kubectl.context, "objects": len(files), "findings": entries}
-        print_output(json.dumps(data, indent=2))
+        print_json(data)
     else:
         print_output(_format_text(findings, file_by_object, f"{region.path} (context {kubectl.context})"))
     return exit_codes.CHECK_FAILED if any(each.rule == _REFUSED for each in findings) else exit_codes.OK
@@ -113,8 +100,7 @@ def _read_manifests(root: Path, region: str) -> dict[str, Manifest]:
 
 
 _REFUSED, _WARNING, _NOT_TRIED = "refused", "warning", "not tried"
-"""How an object fared: the rule of its findings, whose message is the API server's, or says why it wasn't
-tried."""
+"""The outcomes of a dry run. Each one is the rule of its findings."""
 
 
 class _DryRun:
@@ -175,11 +161,8 @@ class _DryRun:
         if resource is None:
             if reason := dry_run.pending_crd_reason(kind, self._generated_crds, self._groups):
                 return [finding(_NOT_TRIED, reason)]
-            return [
-                finding(
-                    _REFUSED, f"the cluster does not serve {identity.kind} in {api_version}", "apiVersion"
-                )
-            ]
+            message = f"the cluster does not serve {identity.kind} in {api_version}"
+            return [finding(_REFUSED, message, "apiVersion")]
         namespace, name = identity.namespace, identity.name
         if namespace and self._namespaces[_NAMESPACE_PATH.format(namespace)] is None:
             # The namespace does not exist yet. Use another one, and a name that no object there has.

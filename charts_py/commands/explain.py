@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import json
 
 from charts_py.causes.explain import explain, render_rows
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.repository import APP
 from charts_py.fleet.read import read_sources
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "show the effective value of a setting and the file and line that set it"
 EXAMPLE = "novacron explain production.regions.us-east-1.api.minReplicas"
@@ -29,7 +28,8 @@ def run(arguments: argparse.Namespace) -> int:
         from charts_py.causes.app_overrides import with_app_overrides
 
         rows = tuple(with_app_overrides(rows, arguments.root))
-    print_output(
-        json.dumps([row.to_json() for row in rows], indent=2) if arguments.json else render_rows(rows)
-    )
+    if arguments.json:
+        print_json([row.to_json() for row in rows])
+    else:
+        print_output(render_rows(rows))
     return exit_codes.OK

@@ -12,11 +12,12 @@ from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.commands.kubectl import Kubectl
 from charts_py.contract import names
 from charts_py.contract.access.certificates import agent_name
+from charts_py.contract.accessors import mapping, mappings
 from charts_py.contract.processes.host_enrollment import EnrollmentBundle
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.fleet.find_region import FLEET_DIR
-from charts_py.fleet.read import SUFFIX, read_fleet
+from charts_py.fleet.read import SUFFIX, read_regions
 from charts_py.resources.prerequisites.prerequisites import AccessDenied
 from charts_py.synth.streams import print_output
 
@@ -26,10 +27,7 @@ EXIT_CODES = (exit_codes.failed_if("the cluster does not have the host's certifi
 
 
 class HostNotReadyError(UserError):
-    """The cluster has no certificate for the host yet.
-
-    Either the certificate is still being issued, or the manifests are not deployed.
-    """
+    """The host's certificate is still being issued, or the manifests are not deployed."""
 
     exit_code = exit_codes.CHECK_FAILED
 
@@ -61,7 +59,7 @@ def run(arguments: argparse.Namespace) -> int:
             "the bundle contains a private key, so it is not printed to a terminal. Pipe it to the host: "
             f"novacron host {host} | ssh root@{host} dwcp join"
         )
-    regions = [each for fleet in read_fleet(arguments.root / FLEET_DIR) for each in fleet.regions]
+    regions = read_regions(arguments.root / FLEET_DIR)
     region = region_for_host(regions, host, arguments.region, arguments.environment)
     receiver = region.network.dwcp_endpoint
     if receiver is None:
@@ -106,11 +104,9 @@ def region_for_host(
         raise UserError(
             f"{host} is listed in several regions ({paths}); select one with --region and --environment"
         )
-    file, name = (
-        (_fleet_file(candidates[0]), candidates[0].name)
-        if len(candidates) == 1
-        else ("a region's fleet file", "REGION")
-    )
+    file, name = "a region's fleet file", "REGION"
+    if len(candidates) == 1:
+        file, name = _fleet_file(candidates[0]), candidates[0].name
     raise UserError(
         f"no region lists the host {host}. Add it to {file}, run novacron synth, and deploy the "
         f"change:\n  - name: {name}\n    store:\n      hosts:\n        - name: {host}"
@@ -123,8 +119,7 @@ def _fleet_file(region: Region) -> str:
 
 def _read_tls_files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str, str]:
     region_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions/{region.name}"
-    region_object = _get_object(kubectl, region_path, "its NovaCronRegion")
-    spec = (region_object or {}).get("spec", {})
+    spec = mapping(_get_object(kubectl, region_path, "its NovaCronRegion"), "spec")
     if spec.get("cluster") != region.environment:
         raise UserError(
             f"context {kubectl.context} does not point to the cluster of {region.path}. Select the right "
@@ -132,17 +127,15 @@ def _read_tls_files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str,
         )
     by_operator = region.security.certificates != "cert-manager"
     secret = names.DWCP_HOSTS if by_operator else names.host_secret(host)
-    secret_object = _get_object(
-        kubectl, f"/api/v1/namespaces/{names.NAMESPACE}/secrets/{secret}", f"the Secret {secret}"
-    )
-    data = (secret_object or {}).get("data") or {}
+    secret_path = f"/api/v1/namespaces/{names.NAMESPACE}/secrets/{secret}"
+    data = mapping(_get_object(kubectl, secret_path, f"the Secret {secret}"), "data")
     keys = [names.host_file(host, file) if by_operator else file for file in names.TLS_FILES]
     if all(data.get(key) for key in keys):
         return {
             file: base64.b64decode(data[key]).decode()
             for file, key in zip(names.TLS_FILES, keys, strict=True)
         }
-    if host not in [each["name"] for each in spec.get("store", {}).get("hosts", [])]:
+    if host not in [each["name"] for each in mappings(spec, "store", "hosts")]:
         raise HostNotReadyError(
             f"the cluster of {region.path} does not list the host {host} yet. Deploy the regenerated "
             "manifests first"

@@ -8,13 +8,14 @@ import subprocess
 import sys
 import tempfile
 import tomllib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
-from importlib import metadata
 from pathlib import Path
 from typing import Final
 
-from charts_py.commands import ROOT_OPTION, exit_codes, release
+from charts_py.commands import ROOT_OPTION, release
+from charts_py.commands.doctor import package_version
+from charts_py.contract.accessors import value_at
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import STATE
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY
@@ -123,24 +124,16 @@ def _checkout() -> Iterator[Path]:
 
 def _check_packages(checkout: Path) -> None:
     groups = tomllib.loads((checkout / "pyproject.toml").read_text())["dependency-groups"]
-    required: Sequence[str] = groups["images"]
-    if missing := [each for each in required if not _is_installed(each.partition("==")[0])]:
+    if missing := [each for each in groups["images"] if not package_version(each.partition("==")[0])]:
         raise MissingToolError(
             f"building images requires more Python packages; run: pip install {' '.join(missing)}"
         )
 
 
-def _is_installed(package: str) -> bool:
-    try:
-        return bool(metadata.version(package))
-    except metadata.PackageNotFoundError:
-        return False
-
-
 def _publish(output_dir: Path, arguments: argparse.Namespace) -> int:
     release_args = (output_dir / "release.txt").read_text().split()
     files = _target_files(arguments)
-    for flat in {bool((file.root.value.get("images") or {}).get("flat")) for file in files}:
+    for flat in {bool(value_at(file.root.value, "images", "flat")) for file in files}:
         images = Images(registry=arguments.publish, flat=flat)
         for image in IMAGES:
             name = images.reference(image, release_args[0])
@@ -158,4 +151,4 @@ def _publish(output_dir: Path, arguments: argparse.Namespace) -> int:
     release.add_arguments(parser)
     environment_args = [word for name in arguments.environment or () for word in ("--environment", name)]
     location_args = ("--registry", arguments.publish, "--root", str(arguments.root))
-    return release.run(parser.parse_args([*release_args, *environment_args, *location_args])) or exit_codes.OK
+    return release.run(parser.parse_args([*release_args, *environment_args, *location_args]))

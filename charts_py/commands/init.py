@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import re
 import shlex
@@ -13,6 +12,7 @@ from pathlib import Path
 from charts_py.commands import exit_codes
 from charts_py.commands.kubectl import Kubectl
 from charts_py.contract import names
+from charts_py.contract.accessors import sequence
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import APP, EDITOR_SCHEMA
@@ -20,6 +20,7 @@ from charts_py.contract.schema.patterns import REGION_NAME
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.fleet_schema import fleet_schema_text
 from charts_py.fleet.raw_file import read_raw_fleet_file
+from charts_py.inputs.git import find_git_root, path_in_git_repository
 from charts_py.starter.files import (
     CI_FILES,
     GITLAB_JOBS,
@@ -32,8 +33,7 @@ from charts_py.starter.files import (
 from charts_py.starter.from_cluster import render_fleet_file
 from charts_py.starter.requirement import installed_requirement
 from charts_py.synth.cache import write_cache_file
-from charts_py.synth.git_paths import find_git_root, path_in_git_repository
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "create a fleet repository with one region and a pull-request workflow"
 EXAMPLE = "novacron init platform --environment production --region eu-west-1"
@@ -138,7 +138,7 @@ def run(arguments: argparse.Namespace) -> int:
         files[REQUIREMENTS] = ""
     if arguments.json:
         paths = {"created": [*map(str, created)], "kept": [*map(str, existing)]}
-        print_output(json.dumps({**paths, "notes": notes}, indent=2))
+        print_json({**paths, "notes": notes})
     else:
         print_output(_format_text(root, created, existing, files, notes))
     return exit_codes.OK
@@ -164,13 +164,8 @@ def _read_cluster_resource(
     cluster = kubectl.get(f"{path}/{name}")
     if isinstance(cluster, Mapping):
         federations = kubectl.get(f"{namespace_path}/dwcpfederations")
-        return dict(cluster), federations["items"] if isinstance(federations, Mapping) else []
-    cluster_list = kubectl.get(path)
-    available = (
-        [each["metadata"]["name"] for each in cluster_list["items"]]
-        if isinstance(cluster_list, Mapping)
-        else []
-    )
+        return dict(cluster), sequence(federations, "items")
+    available = [each["metadata"]["name"] for each in sequence(kubectl.get(path), "items")]
     raise UserError(
         f"--from-cluster {name}: context {kubectl.context} has no NovaCronCluster with that name in "
         f"namespace {names.NAMESPACE}. Available: {', '.join(available) or 'none that you can read'}"

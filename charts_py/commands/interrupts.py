@@ -35,7 +35,7 @@ def graceful_shutdown() -> Iterator[None]:
 
     Python can lose that exception, for example while it releases an import lock, and may then wait forever. A
     watchdog thread therefore exits the process after `_CLEANUP_TIMEOUT_SECONDS`, and a second signal exits it
-    immediately. Both are as safe as `kill -9`; see `tree.writer`.
+    immediately. Both are as safe as `kill -9`; see `output/writer.py`.
     """
     if threading.current_thread() is not threading.main_thread():
         yield

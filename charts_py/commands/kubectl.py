@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol
 
+from charts_py.contract.accessors import number
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import TOOLS
@@ -51,8 +52,7 @@ class ApiResponse:
     @property
     def generation(self) -> int | None:
         """The `metadata.generation` of the returned object, which counts the changes to its desired state."""
-        generation: int | None = self.body.get("metadata", {}).get("generation")
-        return generation
+        return number(self.body, "metadata", "generation")
 
 
 class RequestSender(Protocol):
@@ -64,8 +64,6 @@ class RequestSender(Protocol):
 
 
 class _UnixConnection(http.client.HTTPConnection):
-    """An HTTP connection over a Unix socket."""
-
     def __init__(self, socket_path: str) -> None:
         super().__init__("localhost", timeout=3 * REQUEST_TIMEOUT_SECONDS)
         self._socket_path = socket_path
@@ -105,12 +103,17 @@ def _send_request(
     return ApiResponse(status=response.status, body=parsed, warnings=tuple(warnings))
 
 
+def find_program(root: Path, name: str) -> str | None:
+    """Return the path of a program, preferring the one that `make tools` has built."""
+    built = root / TOOLS / name
+    return str(built) if built.exists() else shutil.which(name)
+
+
 class Kubectl:
     """Runs kubectl against one kubeconfig context."""
 
     def __init__(self, root: Path, context: str | None) -> None:
-        built = root / TOOLS / "kubectl"
-        program = str(built) if built.exists() else shutil.which("kubectl")
+        program = find_program(root, "kubectl")
         if program is None:
             raise MissingToolError(
                 "kubectl is required to access a cluster, but it is not on PATH. Install it from "
@@ -221,8 +224,5 @@ class Kubectl:
 
 def _error_message(result: subprocess.CompletedProcess[str]) -> str:
     """Return the last line of kubectl's standard error, which states the problem."""
-    return (
-        result.stderr.strip().splitlines()[-1]
-        if result.stderr.strip()
-        else "kubectl printed no error message"
-    )
+    lines = result.stderr.strip().splitlines()
+    return lines[-1] if lines else "kubectl printed no error message"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
@@ -12,9 +11,10 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
-from charts_py.commands import exit_codes, region_options
-from charts_py.commands.doctor import select_region
+from charts_py.commands import exit_codes
 from charts_py.commands.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestSender
+from charts_py.commands.region_options import add_arguments as add_arguments
+from charts_py.commands.region_options import select_region
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.manifest import ObjectId
@@ -26,7 +26,7 @@ from charts_py.output.file_names import identity_of_file
 from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
 from charts_py.review.fleet.leftovers import Leftover, find_leftover
 from charts_py.synth.progress import Progress, stderr_progress
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "list the objects that Argo CD has synced to a region's cluster and that Git no longer has"
 EXAMPLE = "novacron leftovers production/us-east-1 --context us-east-1"
@@ -50,10 +50,6 @@ class _Listing(NamedTuple):
     problem: str = ""
 
 
-def add_arguments(parser: argparse.ArgumentParser) -> None:
-    region_options.add_arguments(parser)
-
-
 def run(arguments: argparse.Namespace) -> int:
     root: Path = arguments.root
     region = select_region(root, arguments.region)
@@ -66,12 +62,8 @@ def run(arguments: argparse.Namespace) -> int:
     )
     kubectl = Kubectl(root, arguments.context)
     kubectl.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
-    progress = stderr_progress(as_json=arguments.json)
-    try:
-        with kubectl.proxy() as request:
-            listings = _list_cluster(request, progress)
-    finally:
-        progress.finish()
+    with stderr_progress(as_json=arguments.json) as progress, kubectl.proxy() as request:
+        listings = _list_cluster(request, progress)
     leftovers = []
     for listing in listings:
         for identity, metadata in listing.objects:
@@ -89,7 +81,7 @@ def run(arguments: argparse.Namespace) -> int:
             "leftovers": entries,
             "unchecked": unchecked,
         }
-        print_output(json.dumps(result, indent=2))
+        print_json(result)
     else:
         print_output(_format_text(leftovers, unchecked, f"{region.path} (context {kubectl.context})"))
     return exit_codes.CHECK_FAILED if leftovers or unchecked else exit_codes.OK

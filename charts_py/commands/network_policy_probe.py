@@ -107,9 +107,8 @@ def _create_pod(kubectl: Kubectl, pod: Manifest) -> None:
 def _wait_until_ready(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
     pod = _wait_for_pod(kubectl, name, has_settled, POD_START_TIMEOUT_SECONDS)
     if not is_ready(pod):
-        raise RequestFailedError(
-            f"pod {name} is not running: {waiting_reason(pod) or 'it did not become ready'}"
-        )
+        reason = waiting_reason(pod) or "it did not become ready"
+        raise RequestFailedError(f"pod {name} is not running: {reason}")
     return pod
 
 
@@ -123,7 +122,7 @@ def _get_pod(kubectl: Kubectl, name: str) -> Mapping[str, Any]:
 def _wait_for_pod(
     kubectl: Kubectl, name: str, condition: Callable[[Mapping[str, Any]], bool], timeout: float
 ) -> Mapping[str, Any]:
-    """The pod as it was found last: good, or after all these seconds still not."""
+    """Return the pod as soon as it meets the condition, or else as it is after `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while not condition(pod := _get_pod(kubectl, name)) and time.monotonic() < deadline:
         time.sleep(0.5)

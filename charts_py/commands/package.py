@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import argparse
-import json
 from pathlib import Path
 from shlex import quote
 
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
-from charts_py.fleet.read import read_fleet
+from charts_py.fleet.read import read_regions
 from charts_py.output.helm_chart import CHART_FILE, build_chart, in_federation, is_unmodified
 from charts_py.output.write_plan import INDEX_NAME
 from charts_py.synth.cache import is_up_to_date
 from charts_py.synth.outdated import outdated_warning
-from charts_py.synth.streams import print_diagnostic, print_output
+from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
 HELP = "package the generated manifests for installation without Argo CD"
 EXAMPLE = "novacron package helm --output chart"
@@ -48,8 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    environments = read_fleet(arguments.root / "fleet")
-    versions = {region.path: region.version for each in environments for region in each.regions}
+    versions = {region.path: region.version for region in read_regions(arguments.root / "fleet")}
     selected = arguments.regions or list(versions)
     for name in selected:
         if name not in versions:
@@ -66,7 +64,7 @@ def run(arguments: argparse.Namespace) -> int:
         print_diagnostic(f"warning: {warning}")
     if arguments.json:
         result = {"folder": str(output_dir), "regions": selected, "leftOut": skipped, "files": sorted(files)}
-        print_output(json.dumps(result, indent=2))
+        print_json(result)
     else:
         environment, region = selected[0].split("/")
         if skipped:

@@ -7,7 +7,6 @@ from the fleet.
 from __future__ import annotations
 
 import argparse
-import json
 import shlex
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
@@ -25,7 +24,7 @@ from charts_py.fleet.read import read_fleet
 from charts_py.output.canonical import to_yaml
 from charts_py.resources.backup import restore, restore_in_place
 from charts_py.resources.backup.restore_in_place import Loss
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "plan the restore of a region from its Velero backup"
 EXAMPLE = (
@@ -125,7 +124,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.output is not None:
         arguments.output.write_text(text, encoding="utf-8")
     if arguments.json:
-        print_output(json.dumps(_to_json(source, target, plan), indent=2))
+        print_json(_to_json(source, target, plan))
     else:
         print_output("\n".join([*header, "", f"Wrote {file}"]) if arguments.output else text.rstrip("\n"))
     return exit_codes.OK

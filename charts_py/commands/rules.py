@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import argparse
-import json
 
 from charts_py.commands import exit_codes
 from charts_py.contract.risks import RISK_DOCS
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 from charts_py.validation.checks.registry import RULE_DOCS
 from charts_py.validation.checks.severity import default_level
 
@@ -21,7 +20,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     if arguments.json:
-        print_output(json.dumps({**RULE_DOCS, **RISK_DOCS}, indent=2))
+        print_json({**RULE_DOCS, **RISK_DOCS})
     else:
         width = max(map(len, (*RULE_DOCS, *RISK_DOCS)))
         lines = ["Rules, with the default severity for your own objects (see `checks` in the fleet file):"]

@@ -15,8 +15,6 @@ HELP = "update the JSON Schemas in schemas/ from the releases in its lock file"
 EXAMPLE = "novacron schemas update --mirror ../crds"
 EXIT_CODES = (exit_codes.failed_if("with --check: the schemas do not match the lock file"),)
 
-_SIGNS = (("added", "+"), ("changed", "~"), ("removed", "-"))
-
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     commands = parser.add_subparsers(dest="schemas_command", required=True, metavar="COMMAND")
@@ -60,13 +58,10 @@ def run(arguments: argparse.Namespace) -> int:
     if not changes:
         print_output(f"{directory}: all {changes.total} schemas match {LOCK_FILE}")
         return exit_codes.OK
-    print_output(
-        "\n".join(
-            f"{sign} {directory / name}"
-            for change_type, sign in _SIGNS
-            for name in getattr(changes, change_type)
-        )
-    )
+    paths_by_sign = {"+": changes.added, "~": changes.changed, "-": changes.removed}
+    for sign, paths in paths_by_sign.items():
+        for path in paths:
+            print_output(f"{sign} {directory / path}")
     if arguments.check:
         print_diagnostic(f"{directory} does not match {LOCK_FILE}; run: novacron schemas update")
         return exit_codes.CHECK_FAILED

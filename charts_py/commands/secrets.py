@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
@@ -12,10 +11,10 @@ from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.external import SecretContent
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.fleet.read import read_fleet
+from charts_py.fleet.read import read_regions
 from charts_py.resources import external_secrets
 from charts_py.resources.prerequisites.externals import user_provided_secrets
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "list the passwords and keys that you must provide, and where to store them"
 EXAMPLE = "novacron secrets production/us-east-1"
@@ -50,15 +49,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    regions = [region for each in read_fleet(arguments.root / "fleet") for region in each.regions]
+    regions = read_regions(arguments.root / "fleet")
     selected = [each for each in regions if arguments.region in (None, each.name, each.path)]
     if not selected:
         available = ", ".join(each.path for each in regions)
         raise UserError(f"region {arguments.region} does not exist; available regions: {available}")
     if arguments.json:
-        print_output(
-            json.dumps([asdict(each) for region in selected for each in required_secrets(region)], indent=2)
-        )
+        print_json([asdict(each) for region in selected for each in required_secrets(region)])
     else:
         print_output("\n\n".join(_format_table(region) for region in selected))
     return exit_codes.OK

@@ -8,7 +8,6 @@ from __future__ import annotations
 import argparse
 import datetime
 import gc
-import json
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -17,7 +16,8 @@ from charts_py.commands import ROOT_OPTION, exit_codes, synth_output
 from charts_py.contract.program.terminal import escape_line
 from charts_py.synth.model import Request
 from charts_py.synth.progress import stderr_progress
-from charts_py.synth.streams import print_output
+from charts_py.synth.run import run as run_synth
+from charts_py.synth.streams import print_json, print_output
 
 if TYPE_CHECKING:
     from charts_py.output.write_plan import WritePlan
@@ -90,18 +90,12 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def synth(request: Request, *, as_json: bool) -> int:
-    progress = stderr_progress(as_json=as_json)
-    try:
-        from charts_py.synth.run import run as run_synth
-
+    with stderr_progress(as_json=as_json) as progress:
         outcome = run_synth(request, progress, reviewer=_change_warnings)
-    finally:
-        progress.finish()
-    print_output(
-        json.dumps(synth_output.to_json(outcome), indent=2)
-        if as_json
-        else synth_output.format_text(outcome, request)
-    )
+    if as_json:
+        print_json(synth_output.to_json(outcome))
+    else:
+        print_output(synth_output.format_text(outcome, request))
     return synth_output.exit_code(outcome)
 
 

@@ -57,7 +57,7 @@ def summary(outcome: SynthResult, request: Request) -> str:
 
 _NEXT_LINE = "\n    "
 _MAX_LISTED = 4
-"""How many clusters, places or files are named; the others are counted."""
+"""How many clusters, causes or files are named; the others are counted."""
 
 
 def format_findings(findings: Iterable[Finding]) -> str:

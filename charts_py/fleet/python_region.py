@@ -19,7 +19,7 @@ from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import setting_keys, to_plain_data
 from charts_py.contract.schema.validator import Violation, iter_violations
 from charts_py.fleet.problem import format_path
-from charts_py.fleet.read import read_fleet
+from charts_py.fleet.read import read_regions
 from charts_py.fleet.runtime_rules import region_runtime_findings
 from charts_py.fleet.schema_problems import describe_pattern
 from charts_py.fleet.settings_rules import settings_findings
@@ -64,7 +64,7 @@ def load_regions(root: str | os.PathLike[str] = ".") -> list[Region]:
     Raises:
         FleetError: A fleet file is not valid.
     """
-    return [mark_valid(region) for each in read_fleet(Path(root) / "fleet") for region in each.regions]
+    return [mark_valid(region) for region in read_regions(Path(root) / "fleet")]
 
 
 _VALID: Final[WeakValueDictionary[int, Region]] = WeakValueDictionary()

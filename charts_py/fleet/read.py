@@ -6,6 +6,7 @@ import stat
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from charts_py.contract.region import Region
 from charts_py.contract.repository import APP
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource, check_document
@@ -25,6 +26,10 @@ def read_fleet(location: Path) -> tuple[Environment, ...]:
         FleetError: A file is invalid. The error lists every problem of every file.
     """
     return tuple(file.environment for file in read_sources(location))
+
+
+def read_regions(location: Path) -> list[Region]:
+    return [region for environment in read_fleet(location) for region in environment.regions]
 
 
 def read_sources(location: Path) -> tuple[FleetSource, ...]:

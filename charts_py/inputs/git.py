@@ -19,6 +19,19 @@ _REGULAR_FILE_MODE: Final = "100"
 _MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", "master")
 
 
+def find_git_root(directory: Path) -> Path | None:
+    """Return the root of the Git repository that contains `directory`, or None. This does not run Git."""
+    resolved = directory.resolve()
+    # In a worktree or a submodule `.git` is a file.
+    return next((each for each in (resolved, *resolved.parents) if (each / ".git").exists()), None)
+
+
+def path_in_git_repository(root: Path) -> str:
+    """Return `root` relative to its Git repository's root, or `.` if it is that root or is not in Git."""
+    git_root = find_git_root(root)
+    return "." if git_root is None else root.resolve().relative_to(git_root).as_posix()
+
+
 def resolve_base(root: Path, ref: str | None) -> str:
     """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch."""
     if ref is not None:
@@ -53,10 +66,8 @@ def existing_commits(root: Path, refs: Sequence[str]) -> list[str]:
     Raises:
         UserError: Git is not installed, or cannot read a repository at `root`.
     """
-    result = run_git(root, "cat-file", "--batch-check", stdin="\n".join(refs).encode())
-    if result.returncode != 0:
-        raise UserError(f"git: {result.stderr.decode(errors='replace').strip()}")
-    return [line.split()[0] for line in result.stdout.decode().splitlines() if " commit " in line]
+    output = read_output(start_git(root, "cat-file", "--batch-check"), "\n".join(refs).encode())
+    return [line.split()[0] for line in output.splitlines() if " commit " in line]
 
 
 def read_at_commit(
@@ -152,8 +163,8 @@ def start_git(root: Path, *args: str) -> subprocess.Popen[bytes]:
         raise UserError("git was not found on PATH; install Git") from error
 
 
-def read_output(process: subprocess.Popen[bytes]) -> str:
-    stdout, stderr = process.communicate()
+def read_output(process: subprocess.Popen[bytes], stdin: bytes = b"") -> str:
+    stdout, stderr = process.communicate(stdin)
     if process.returncode != 0:
         raise UserError(f"git: {stderr.decode(errors='replace').strip()}")
     return os.fsdecode(stdout)

@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
-from charts_py.fleet.read import read_fleet
+from charts_py.fleet.read import read_regions
 from charts_py.output import helm_chart
 from charts_py.output.write_plan import listed_files
 from charts_py.output.writer import read_output_dir
@@ -26,7 +26,7 @@ def write_output(root: Path, output: Path, selected_region: str | None) -> None:
     it is the `templates` directory of a chart. For `--stdout` it already exists. Otherwise the CLI has
     deleted it.
     """
-    versions = {region.path: region.version for each in read_fleet(root / "fleet") for region in each.regions}
+    versions = {region.path: region.version for region in read_regions(root / "fleet")}
     if selected_region and selected_region not in versions:
         raise UserError(
             f"invalid value {selected_region!r} for {REGION_VARIABLE}: expected one of {', '.join(versions)}"

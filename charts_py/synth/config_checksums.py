@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from charts_py.causes.attribution import PlacedObject
@@ -39,12 +40,8 @@ def with_config_checksums(objects: Sequence[PlacedObject]) -> list[PlacedObject]
             digests = _digests([item.manifest for item in objects])
         annotations = {labels.CONFIG_CHECKSUM: _checksum(pod, digests)}
         change = {"spec": {"template": {"metadata": {"annotations": annotations}}}}
-        manifest = patched(placed.manifest, change)
         # The original gets the checksum too, so that it does not count as a patch by the user's app.
-        original = placed.original
-        if original is not None:
-            original = manifest if original is placed.manifest else patched(original, change)
-        result[position] = placed._replace(manifest=manifest, original=original)
+        result[position] = placed.converted(partial(patched, change=change))
     return result
 
 

@@ -95,17 +95,13 @@ def differences(cluster: str, first: AppObjects, second: AppObjects) -> Iterator
     )
     for path, manifest in (dict(second) | dict(first)).items():
         if path not in first or path not in second:
-            fields, problem = (
-                ["metadata.name"],
-                "only one of two runs of the app produced this object or change",
-            )
+            fields = ["metadata.name"]
+            problem = "only one of two runs of the app produced this object or change"
         elif fields := list(changed_fields(first[path], second[path])):
             problem = "this field differs between two runs of the app"
         elif msgspec.json.encode(first[path]) != msgspec.json.encode(second[path]):
-            fields, problem = (
-                [_find_reordered_mapping(first[path], second[path])],
-                "the order of keys differs between two runs",
-            )
+            fields = [_find_reordered_mapping(first[path], second[path])]
+            problem = "the order of keys differs between two runs"
         for field in fields:
             yield Finding(NOT_DETERMINISTIC, cluster, ObjectId.of(manifest), field, f"{problem}, {advice}")
 
@@ -118,15 +114,10 @@ def _find_reordered_mapping(first: object, second: object, field: str = "") -> s
         pairs = [(f"{field}[{index}]", item, second[index]) for index, item in enumerate(first)]
     else:
         return field
-    encode = msgspec.json.encode
-    return next(
-        (
-            _find_reordered_mapping(left, right, path)
-            for path, left, right in pairs
-            if encode(left) != encode(right)
-        ),
-        field,
-    )
+    for path, left, right in pairs:
+        if msgspec.json.encode(left) != msgspec.json.encode(right):
+            return _find_reordered_mapping(left, right, path)
+    return field
 
 
 def _main(file: Path) -> None:

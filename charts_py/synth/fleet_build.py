@@ -12,6 +12,7 @@ from charts_py.causes.attribution import with_app_cause
 from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, GENERATED
@@ -66,7 +67,7 @@ def build_tree(
     Raises AppError if the user's app fails, and SchemaError for schemas that cannot be read.
     """
     regions = session.regions(environments)
-    scope = f"{len(regions)} region{'' if len(regions) == 1 else 's'} and the Argo CD files"
+    scope = f"{pluralize(len(regions), 'region')} and the Argo CD files"
     progress.phase("build and validate", len(regions) + 1, scope)
     results = session.build_regions(regions, progress)
     built = {path: result.built for path, result in results.items()}
@@ -172,8 +173,6 @@ def _argocd_findings(
     # The rules demand least privilege, so they see the files without what is kept for pruning.
     for path, objects in argocd_files.files(environments, layer_objects).items():
         files[f"{ARGOCD}/{path}"] = objects
-    directories = {environment.argocd.folder or REPOSITORY_ROOT for environment in environments} - {
-        REPOSITORY_ROOT
-    }
+    directories = {each.argocd.folder or REPOSITORY_ROOT for each in environments} - {REPOSITORY_ROOT}
     projects = {each.argocd.project for each in environments if each.argocd.project is not None}
     return session.check_argocd(files, directories, projects)

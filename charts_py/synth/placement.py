@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from charts_py.causes.attribution import PlacedObject
@@ -11,6 +11,7 @@ from charts_py.charts.manifests import Synthesized, initial_objects
 from charts_py.charts.region import RegionApp
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text
+from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.data_holders import CRD, with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
@@ -78,7 +79,7 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
     if region.synced_by_argocd:
         omitted.update(ObjectId.of(each.manifest) for each in placed if is_helm_delete_hook(each.manifest))
         synced = [each for each in placed if not is_helm_delete_hook(each.manifest)]
-        placed = [_with_tracked_crd(region, _converted(each, without_helm_delete_types)) for each in synced]
+        placed = [_with_tracked_crd(region, each.converted(without_helm_delete_types)) for each in synced]
     return Placement(placed, frozenset(omitted))
 
 
@@ -89,7 +90,7 @@ def without_repeated_crds(objects: Sequence[PlacedObject], releases: Sequence[st
     several releases, the first one keeps the CRD.
     """
     prefixes = tuple(f"{release}/" for release in releases)
-    crds = [item for item in objects if item.manifest.get("kind") == CRD[1]]
+    crds = [item for item in objects if is_crd(item.manifest)]
     specs: dict[ObjectId, object] = {}
     repeated = set()
     for item in sorted(crds, key=lambda crd: crd.path.startswith(prefixes)):
@@ -120,7 +121,7 @@ def user_manifests(
     entries = [
         (each.path, _normalized(each.path, item)) for each in synthesized for item in _items(each.manifest)
     ]
-    crds = [each for each in others if each["kind"] == "CustomResourceDefinition"]
+    crds = list(filter(is_crd, others))
     cluster_scoped = (
         cluster_scoped_kinds([*crds, *(manifest for _, manifest in entries)]) | schemas.cluster_scoped
     )
@@ -206,11 +207,4 @@ def _with_tracked_crd(region: Region, item: PlacedObject) -> PlacedObject:
         region.environment, region.name, application_layer(region, item.directory)
     )
     tracking_id = f"{application}:{identity.group}/{identity.kind}:/{identity.name}"
-    return _converted(item, lambda manifest: with_annotation(manifest, labels.TRACKING_ID, tracking_id))
-
-
-def _converted(item: PlacedObject, convert: Callable[[Manifest], Manifest]) -> PlacedObject:
-    """Convert the manifest and its original, so that the change does not look like one by the user's app."""
-    manifest = convert(item.manifest)
-    original = manifest if item.manifest is item.original else item.original and convert(item.original)
-    return item._replace(manifest=manifest, original=original)
+    return item.converted(lambda manifest: with_annotation(manifest, labels.TRACKING_ID, tracking_id))

@@ -35,8 +35,13 @@ class Progress:
         else:
             self.log(f"{name} ({scope})")
 
+    def __enter__(self) -> Progress:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.finish()
+
     def advance(self, item: str) -> None:
-        """Mark one item of the current phase as done."""
         self._completed += 1
         if self._columns:
             self._draw(item)

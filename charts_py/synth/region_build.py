@@ -35,7 +35,7 @@ _NO_RUNTIME: Final = (
 @dataclass(frozen=True, kw_only=True)
 class RegionResult:
     built: BuildResult
-    findings: Sequence[Finding]
+    findings: list[Finding]
     """The errors and warnings, before waivers."""
 
 
@@ -100,7 +100,7 @@ def _build_with_app(
         return region_findings(region, result or built[region.path], schemas, memo)
 
     all_findings = list(parallel_map(validate, regions, processes=region_processes(len(regions))))
-    findings_by_cluster: dict[str, list[Finding]] = {}
+    results = {}
     for region, findings in zip(regions, all_findings, strict=True):
         result = built[region.path]
         if result.sources:
@@ -108,10 +108,10 @@ def _build_with_app(
             affects_existing_objects = any(finding.object not in result.created for finding in findings)
             without_app = validate(region, builder.region(region, None)) if affects_existing_objects else []
             findings = with_app_causes(findings, result.sources, without_app)
-        findings_by_cluster[region.path] = findings
+        results[region.path] = RegionResult(built=result, findings=findings)
     for finding in _nondeterminism_findings(root, regions, built):
-        findings_by_cluster[finding.cluster].append(finding)
-    return {path: RegionResult(built=built[path], findings=findings_by_cluster[path]) for path in built}
+        results[finding.cluster].findings.append(finding)
+    return results
 
 
 def region_findings(

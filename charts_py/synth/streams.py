@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import sys
 from typing import TextIO
@@ -29,6 +30,10 @@ def print_output(text: str) -> None:
     except OSError as error:
         _redirect_to_devnull(sys.stdout)
         raise OutputLostError(f"cannot write the output: {error.strerror}") from error
+
+
+def print_json(value: object) -> None:
+    print_output(json.dumps(value, indent=2))
 
 
 def print_diagnostic(text: str, stream: TextIO | None = None, *, end: str = "\n", codes: str = "") -> None:
@@ -65,10 +70,7 @@ def prepare() -> None:
 
 
 def _redirect_to_devnull(stream: TextIO) -> None:
-    """Point a stream at /dev/null.
-
-    Python flushes the remaining buffer at exit, which would otherwise fail again.
-    """
+    """Keep Python from failing again when it flushes the rest of the stream's buffer at exit."""
     with contextlib.suppress(OSError, ValueError):
         devnull = os.open(os.devnull, os.O_WRONLY)
         os.dup2(devnull, stream.fileno())

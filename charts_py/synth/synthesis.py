@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from charts_py.causes.findings import with_causes
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, EDITOR_SCHEMA, GENERATED
 from charts_py.contract.settings.environment import Environment
@@ -22,6 +24,7 @@ from charts_py.fleet.warnings import (
     unknown_chart_warnings,
     unpinned_warnings,
 )
+from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
 from charts_py.output.write_plan import WritePlan, is_index
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
@@ -29,7 +32,6 @@ from charts_py.synth.app_error import AppError
 from charts_py.synth.cache import record_up_to_date, write_cache_file
 from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.fleet_build import Tree, build_tree
-from charts_py.synth.git_paths import path_in_git_repository, with_default_argocd_folder
 from charts_py.synth.model import PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
@@ -58,9 +60,7 @@ def run_pipeline(
         if request.environment is None
         else read_for_environment(fleet, request.environment)
     )
-    environments = with_default_argocd_folder(
-        [file.environment for file in sources], path_in_git_repository(request.root)
-    )
+    environments = [_with_argocd_folder(file.environment, request.root) for file in sources]
     committed = Committed()
     if branches := {each.argocd.revision for each in environments if each.argocd.mode != "none"}:
         committed = read_committed(request.root, branches, forget_removed=request.forget_removed)
@@ -68,8 +68,10 @@ def run_pipeline(
     tree, failures = _build(request, progress, environments, committed, session or BuildSession(request.root))
     unusable = (*unusable, *failures)
     outcome = SynthResult(units=len(tree.units), built=len(tree.units), unusable=list(unusable))
-    outcome.findings = _with_causes(tree, sources)
-    outcome.warnings = _finding_warnings(tree, sources, request)
+    outcome.findings = with_causes(tree.findings, sources)
+    warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
+    format_lines = warning_lines if request.all_warnings else summary_lines
+    outcome.warnings = format_lines(with_causes(warnings, sources))
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
     if not outcome.blocked:
         if _write_tree(request, progress, tree, outcome, reviewer):
@@ -80,6 +82,13 @@ def run_pipeline(
             find_images(_selected_files(tree, request.environment)), fleet_files
         )
     return outcome
+
+
+def _with_argocd_folder(environment: Environment, root: Path) -> Environment:
+    """Default `argocd.folder` to the fleet's path in Git, which Argo CD needs to find the manifests."""
+    if environment.argocd.folder is not None:
+        return environment
+    return replace(environment, argocd=replace(environment.argocd, folder=path_in_git_repository(root)))
 
 
 def _build(
@@ -150,25 +159,6 @@ def _existing_units(root: Path) -> set[str]:
     return {unit for name in environments for unit in find_output_dirs(root, f"{GENERATED}/{name}")}
 
 
-def _with_causes(tree: Tree, sources: Sequence[FleetSource]) -> list[Finding]:
-    if not tree.findings:
-        return []
-    # Imported here, because only a run with findings needs their source locations.
-    from charts_py.causes.findings import with_causes
-
-    return with_causes(tree.findings, sources)
-
-
-def _finding_warnings(tree: Tree, sources: Sequence[FleetSource], request: Request) -> list[str]:
-    findings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
-    if not findings:
-        return []
-    from charts_py.causes.findings import with_causes
-
-    format_lines = warning_lines if request.all_warnings else summary_lines
-    return format_lines(with_causes(findings, sources))
-
-
 def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree) -> list[str]:
     """Return warnings about fleet files that are valid but may cause problems later."""
 
@@ -221,12 +211,7 @@ def select_plans(
     the others are valid and up to date.
     """
     selected = select_units(plans, environment)
-    others = [plan for unit, plan in plans.items() if unit not in selected and unit != ARGOCD]
-    if (
-        ARGOCD in plans
-        and ARGOCD not in selected
-        and all_valid
-        and not any(plan.differences for plan in others)
-    ):
+    others_are_current = not any(plans[unit].differences for unit in plans.keys() - {*selected, ARGOCD})
+    if ARGOCD in plans and ARGOCD not in selected and all_valid and others_are_current:
         selected.append(ARGOCD)
     return {unit: plans[unit] for unit in selected}

@@ -45,8 +45,7 @@ def watch(request: Request, progress: Progress) -> Generator[Report, None, None]
     supervisor = _Supervisor(request, progress)
     try:
         while True:
-            report = supervisor.run_until_current()
-            yield report
+            yield supervisor.run_until_current()
             supervisor.wait_for_change()
     finally:
         supervisor.stop_worker()
