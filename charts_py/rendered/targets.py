@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import posixpath
+import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -11,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import text, texts
 from charts_py.contract.program import cpus
 from charts_py.contract.region import Region
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
@@ -33,7 +34,10 @@ from charts_py.validation.schemas.served_apis import kind_apis
 _SKIP_MARKER: Final = b"+argocd:skip-file-rendering"
 """Argo CD ignores a file of a directory source that contains this text."""
 EXCLUDE_ADVICE: Final = f"exclude it in {settings.FILE} if Argo CD does not deploy it"
-_JSONNET_SUFFIXES: Final = (".jsonnet", ".libsonnet")
+_JSONNET_IMPORT: Final = re.compile(
+    r"""\bimport(?:str|bin)?(?:\s|/\*(?s:.*?)\*/|(?:#|//).*\n)*+@?(["'])(.+?)\1"""
+)
+"""Jsonnet allows only a literal as the path of an import."""
 _JSONNET: Final = NotRenderedError(
     "The source has Jsonnet files or a Git submodule, which NovaCron does not read.",
     "Review it manually, or commit its rendered manifests.",
@@ -208,18 +212,14 @@ class TargetReader:
             version = self._version_of(inputs)
             yield Target(request=request, request_key=key, inputs=inputs, version=version)
             return
-        names = self._contents.below(directory)
-        selected = list(_directory_files(names, directory, source.options))
+        selected = list(_directory_files(self._contents.below(directory), directory, source.options))
         files = tuple(path for path in selected if path.endswith(SUFFIXES))
         inputs = frozenset({*files, *override_files(request, directory)})
         target = Target(
             request=request, request_key=key, inputs=inputs, plain_files=files, version=self._version
         )
         yield target
-        unreadable = set(source.tree.submodules.intersection(selected))
-        if any(path.endswith(".jsonnet") for path in selected):
-            unreadable.update(names)
-            unreadable.update(path for path in self._contents.paths if path.endswith(_JSONNET_SUFFIXES))
+        unreadable = _jsonnet_inputs(source, selected) | source.tree.submodules.intersection(selected)
         if unreadable:
             yield self._unreadable(target, unreadable | set(override_files(request, directory)), _JSONNET)
 
@@ -292,6 +292,24 @@ def _read_remote_directory(source: DetectedSource) -> Output:
     if output.problems:
         raise BrokenSourceError(f"{output.problems[0].headline()}.", "Fix the source.")
     return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
+
+
+def _jsonnet_inputs(source: DetectedSource, paths: Iterable[str]) -> set[str]:
+    """Return the Jsonnet files among the paths, and every path at which Argo CD looks for their imports."""
+    libraries = [source.path, *(path.lstrip("/") for path in texts(source.options, "jsonnet", "libs"))]
+    inputs: set[str] = set()
+    pending = [path for path in paths if path.endswith(".jsonnet")]
+    while pending:
+        path = pending.pop()
+        real, links = source.tree.follow(path)
+        inputs.update(links, (each for each in source.tree.submodules if real.startswith(f"{each}/")))
+        if real not in inputs and source.tree.is_file(real):
+            with suppress(NotRenderedError):  # A file over the size limit is data.
+                code = (source.tree.read(real) or b"").decode(errors="replace")
+                for _, name in _JSONNET_IMPORT.findall(code):
+                    pending += [posixpath.join(each, name) for each in (posixpath.dirname(path), *libraries)]
+        inputs.add(real)
+    return inputs
 
 
 def _directory_files(paths: Iterable[str], directory: str, options: Mapping[str, Any]) -> Iterator[str]:

@@ -25,6 +25,7 @@ from tests.rendered.manifests import (
 )
 
 HEADER = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n"
+LIBRARY = {"lib/shared.libsonnet": '{motd: importstr "data/motd.txt"}', "lib/data/motd.txt": "old"}
 APPLICATION = {"apps/shop.yaml": application()}
 PULL_REQUESTS = {"pullRequest": {"github": {"owner": "team", "repo": "shop"}}}
 PRODUCTION = {"clusters": {"selector": {"matchLabels": {"tier": "prod"}}}}
@@ -67,10 +68,24 @@ def waiver(rule, name, expires="2999-01-01"):
             id="version of a chart that is not cached",
         ),
         pytest.param(
-            {**APPLICATION, "out/shop/main.jsonnet": "{}", "lib/shared.libsonnet": "{}"},
+            {
+                **APPLICATION,
+                "out/shop/main.jsonnet": "import '../../lib/shared.libsonnet'",
+                **LIBRARY,
+            },
             {"lib/shared.libsonnet": "[]"},
             ("lib/shared.libsonnet", "shop"),
             id="jsonnet",
+        ),
+        pytest.param(
+            {
+                "apps/shop.yaml": application(directory={"jsonnet": {"libs": ["lib"]}}),
+                "out/shop/main.jsonnet": 'import /* from libs */ @"shared.libsonnet"',
+                **LIBRARY,
+            },
+            {"lib/data/motd.txt": "new"},
+            ("lib/data/motd.txt", "shop"),
+            id="text that a jsonnet library imports",
         ),
         pytest.param(
             {"apps/shop.yaml": application(targetRevision="v1")},
