@@ -20,8 +20,9 @@ from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 
 from charts_py.contract.accessors import text
+from charts_py.renderers.error_output import error_message, without_credentials
 from charts_py.renderers.errors import NotCachedError, NotRenderedError
-from charts_py.renderers.process import error_message, find_tool, run, without_credentials
+from charts_py.renderers.process import find_tool, run
 from charts_py.renderers.tree import Tree, check_size, unpack_chart, zip_tree
 
 TIMEOUT_SECONDS: Final = 300

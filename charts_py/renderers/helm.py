@@ -11,6 +11,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mappings, text, texts
 from charts_py.renderers.cache import Cache
+from charts_py.renderers.error_output import Input
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.source import Source
 from charts_py.renderers.tree import Tree
@@ -114,6 +115,16 @@ def file_flags(source: Source, tree_of_ref: TreeOfRef, cache: Cache) -> Iterator
         if "," in name or "=" in name:  # Helm would read the rest of the name as another path.
             raise BrokenSourceError(f"{name} is not a valid name of a file parameter.", "Rename it.")
         yield f"--set-file={name}=", file.path, file.read(cache)
+
+
+def inputs(source: Source, tree_of_ref: TreeOfRef, cache: Cache) -> Iterator[Input]:
+    """Yield the values that Helm receives, including the chart's defaults."""
+    yield from mappings(source.options, "parameters")
+    for path in source.tree.walk(source.path):
+        if posixpath.basename(path) == "values.yaml":
+            yield source.tree.read(path) or b""
+    for flag, _, content in file_flags(source, tree_of_ref, cache):
+        yield content if flag == "--values=" else {flag.rstrip("="): content.decode(errors="replace")}
 
 
 def check_name_template(template: str) -> None:

@@ -7,18 +7,20 @@ import json
 import os
 import posixpath
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import parse_qs
 
-from charts_py.contract.accessors import mappings, sequence, text
-from charts_py.inputs.kustomizations import FILE_NAMES, References, find_references
+from charts_py.contract.accessors import mappings, sequence, text, texts
+from charts_py.inputs import kustomizations
+from charts_py.inputs.kustomizations import FILE_NAMES, References, find_references, read_regular_file
 from charts_py.renderers import kustomize
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.chart import without_external_schemas
+from charts_py.renderers.error_output import Input
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.helm import check_name_template
 from charts_py.renderers.objects import read_mapping
@@ -59,6 +61,23 @@ def references_of(source: Source) -> tuple[References, dict[str, bytes]]:
     return find_references(
         source.path, lambda path: edited.get(path) or tree.read(path), tree.resolve
     ), edited
+
+
+def build_inputs(directory: Path) -> Iterator[Input]:
+    """Yield the files that the build of a directory reads, and the values of its Secret generators."""
+    references = find_references(str(directory), read_regular_file, os.path.realpath)
+    default_values = [f"{chart}/values.yaml" for chart, _ in references.charts]
+    for path in (*references.kustomizations, *references.files, *default_values):
+        content = read_regular_file(path) or b""
+        yield content
+        for settings in kustomizations.read_settings(content):
+            is_generator = settings.get("kind") == "SecretGenerator"
+            for generator in [settings] if is_generator else mappings(settings, "secretgenerator"):
+                values = [literal.split("=", 1)[-1] for literal in texts(generator, "literals")]
+                for entry in (*texts(generator, "files"), *texts(generator, "envs"), text(generator, "env")):
+                    file = posixpath.join(posixpath.dirname(path), entry.split("=", 1)[-1])
+                    values.append((read_regular_file(file) or b"").decode(errors="replace"))
+                yield {"stringData": values}
 
 
 @dataclass(kw_only=True)

@@ -9,40 +9,37 @@ import selectors
 import shutil
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 from typing import Final
 
+from charts_py.renderers.error_output import Input, error_message
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 
 TIMEOUT_SECONDS: Final = 90
 """The default of the repo-server's `ARGOCD_EXEC_TIMEOUT`."""
 MAX_OUTPUT_BYTES: Final = 64 * 2**20
 _MAX_MEMORY_BYTES: Final = 2 * 2**30
-_MAX_MESSAGE_LENGTH: Final = 600
 _NO_NETWORK: Final = "http://network-disabled.invalid:99999"
 """A proxy with an invalid port. A request fails before the tool resolves a name or opens a connection."""
-_URL_SECRETS: Final = re.compile(r"(?<=://)[^/\s]*@|(?<=[?&])[\w-]*(token|sig|key|cred)[\w-]*=[^&\s]*", re.I)
 
 
 def find_tool(*names: str) -> str:
     """Return the path of the first of the programs that is installed."""
     for name in names:
-        if path := _which(name, os.environ.get("PATH")):
-            return path
+        if path := shutil.which(name):
+            return str(Path(path).absolute())
     raise NotRenderedError(f"{names[0]} is not on PATH.", f"Install {names[0]}, and run the command again.")
 
 
-@cache
-def _which(name: str, search_path: str | None) -> str | None:
-    path = shutil.which(name, path=search_path)
-    return path and str(Path(path).absolute())
+def run_offline(
+    command: Sequence[str], directory: Path, workspace: Path, inputs: Iterable[Input] = ()
+) -> bytes:
+    """Run a renderer without the user's variables, Helm settings, cluster access or network access.
 
-
-def run_offline(command: Sequence[str], directory: Path, workspace: Path) -> bytes:
-    """Run a renderer without the user's variables, Helm settings, cluster access or network access."""
+    `inputs` is read only if the renderer fails, to find the secrets that the error must not quote.
+    """
     unused = f"{workspace}/unused"
     environment = {
         # The launchers of version managers need these two.
@@ -59,7 +56,7 @@ def run_offline(command: Sequence[str], directory: Path, workspace: Path) -> byt
     name = Path(command[0]).name
     # Remove the directories of the copies, so that the message names the user's files.
     stderr = re.sub(re.escape(os.fsencode(workspace)) + rb"(/\w+(/files)?/?)?", b"", result.stderr)
-    reason = f"{name} failed: {error_message(stderr)}"
+    reason = f"{name} failed: {error_message(stderr, inputs)}"
     if b"external plugins disabled" in stderr or _NO_NETWORK.rpartition(":")[2].encode() in stderr:
         raise NotRenderedError(reason, "Plugins and downloads are disabled. Review this source manually.")
     if result.returncode != 1:
@@ -117,17 +114,3 @@ def _read_output(process: subprocess.Popen[bytes], name: str, timeout: float) ->
                 if not chunk:
                     selector.unregister(key.fileobj)
     return bytes(stdout), bytes(stderr)
-
-
-def error_message(stderr: bytes) -> str:
-    """Return a tool's error output as one short sentence, without credentials or control codes."""
-    lines = stderr[: 2**16].partition(b"\nUsage:")[0].decode(errors="replace").splitlines()
-    relevant = [line for line in lines if not line.startswith(("# Warning", "Use --debug"))]
-    message = without_credentials(" ".join(" ".join(relevant).split())).removeprefix("Error: ")
-    if len(message) > _MAX_MESSAGE_LENGTH:  # The cause is usually at the end.
-        message = f"{message[: _MAX_MESSAGE_LENGTH // 3]} ... {message[-_MAX_MESSAGE_LENGTH // 3 * 2 :]}"
-    return f"{''.join(filter(str.isprintable, message)).rstrip('.') or 'it printed no message'}."
-
-
-def without_credentials(message: str) -> str:
-    return _URL_SECRETS.sub("", message)

@@ -22,7 +22,7 @@ from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers import chart, helm, kustomize
 from charts_py.renderers.cache import Cache, Once
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
-from charts_py.renderers.kustomization import Staging, references_of
+from charts_py.renderers.kustomization import Staging, build_inputs, references_of
 from charts_py.renderers.objects import Rendering, parse_output
 from charts_py.renderers.process import find_tool, run_offline
 from charts_py.renderers.source import Request, Source, SourceType, detect, override_files
@@ -183,12 +183,14 @@ class Repository:
         tree_of_ref = partial(self._tree_of_ref, source.request)
         for flag, path, content in helm.file_flags(source, tree_of_ref, self._cache):
             # Helm names the file in its errors, and splits the flag at commas.
-            name = f"{len(files)}-{re.sub(r'[^A-Za-z0-9.-]', '_', posixpath.basename(path))[-100:]}"
+            basename = posixpath.basename(path.partition("?")[0])[-100:]
+            name = f"{len(files)}-{re.sub(r'[^A-Za-z0-9.-]', '_', basename)}"
             files[name] = content
             flags.append(f"{flag}{directory}/{name}")
         is_random = is_random or chart.may_be_random(files)
         write_files(directory, files)
-        output = run_offline([tool, "template", str(copy), *flags], self._workspace, self._workspace)
+        inputs = helm.inputs(source, tree_of_ref, self._cache)
+        output = run_offline([tool, "template", str(copy), *flags], self._workspace, self._workspace, inputs)
 
         def origin_of(template: str) -> str:
             path = posixpath.normpath(posixpath.join(source.path, template))
@@ -224,9 +226,11 @@ class Repository:
             flags.append(f"--helm-command={find_tool('helm')}")
         target = root / source.tree.resolve(source.path)
         for arguments in edits:
-            run_offline([tool, "edit", *arguments], target, self._workspace)
+            run_offline([tool, "edit", *arguments], target, self._workspace, build_inputs(target))
         subcommand = "kustomize" if Path(tool).name == "kubectl" else "build"
-        output = run_offline([tool, subcommand, str(target), *flags], self._workspace, self._workspace)
+        output = run_offline(
+            [tool, subcommand, str(target), *flags], self._workspace, self._workspace, build_inputs(target)
+        )
         origin = next(iter(references.kustomizations), "") if source.tree is self.tree else ""
         return Rendering(objects=parse_output(output, lambda _: origin), may_be_random=staging.uses_helm)
 
