@@ -111,14 +111,16 @@ def _run(arguments: argparse.Namespace) -> int:
         )
     else:
         from charts_py.commands.fleet_diff import build_report
+        from charts_py.fleet import kustomize
 
-        report = build_report(
-            arguments.root,
-            arguments.base,
-            synth_check=arguments.synth_check,
-            fetch=arguments.fetch,
-            full=arguments.full or arguments.json or arguments.html,
-        )
+        with kustomize.untrusted(fetch=arguments.fetch):
+            report = build_report(
+                arguments.root,
+                arguments.base,
+                synth_check=arguments.synth_check,
+                fetch=arguments.fetch,
+                full=arguments.full or arguments.json or arguments.html,
+            )
     from charts_py.contract.risks import Severity
     from charts_py.review.report import formats
 

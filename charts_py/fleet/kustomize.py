@@ -6,6 +6,9 @@ import json
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Final
 
@@ -16,10 +19,26 @@ TIMEOUT_SECONDS: Final = 120
 """Long enough to clone a remote base."""
 
 _COMMANDS: Final = (("kustomize", "build"), ("kubectl", "kustomize"))
+_review_fetches: Final[ContextVar[bool | None]] = ContextVar("review_fetches", default=None)
+"""Whether `novacron diff` has `--fetch`. It is None in all other commands."""
 
 
 class BuildError(Exception):
     """The kustomization cannot be built. The message is meant for the user."""
+
+
+class NotBuiltError(MissingToolError):
+    """`novacron diff` lacks something that `novacron synth` may have, such as a remote base."""
+
+
+@contextmanager
+def untrusted(*, fetch: bool) -> Iterator[None]:
+    """Build with the renderer's restrictions, because the fleet can be that of a pull request."""
+    token = _review_fetches.set(fetch)
+    try:
+        yield
+    finally:
+        _review_fetches.reset(token)
 
 
 def build(kustomization: Path, options: str = "") -> bytes:
@@ -35,13 +54,13 @@ def build(kustomization: Path, options: str = "") -> bytes:
             f"{kustomization.as_posix()}: cannot build this kustomization, because neither kustomize nor "
             "kubectl is on PATH. Install one of them, or replace the directory with the built manifests."
         )
-    if options:
-        return _build_with_options(kustomization.parent.resolve(), options)
+    directory = kustomization.parent.resolve()  # `../base` is relative to the target of a symlink.
+    if options or _review_fetches.get() is not None:
+        return _render(directory, options)
     name = " ".join(command)
     try:
         result = subprocess.run(
-            # Resolved, so that `../base` is relative to the target of a symlink.
-            [*command, str(kustomization.parent.resolve())],
+            [*command, str(directory)],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             env={**os.environ, "GIT_TERMINAL_PROMPT": "0"},
@@ -55,17 +74,18 @@ def build(kustomization: Path, options: str = "") -> bytes:
             f"{kustomization.as_posix()}: cannot run `{name}`: {error.strerror}"
         ) from error
     if result.returncode != 0:
-        lines = result.stderr.decode(errors="replace").splitlines()
-        reason = printable(" ".join(line for line in lines if not line.startswith("# Warning")))
-        if "--enable-helm" in reason:
+        from charts_py.renderers.error_output import error_message
+        from charts_py.renderers.kustomization import build_inputs
+
+        reason = error_message(result.stderr, build_inputs(directory)).removesuffix(".")
+        if b"--enable-helm" in result.stderr:
             reason += "; add `kustomizeBuildOptions: --enable-helm` to a .novacron.yaml in this directory"
-        raise BuildError(f"`{name}` failed: {reason or f'exit code {result.returncode}'}")
+        raise BuildError(f"`{name}` failed: {reason}")
     return result.stdout
 
 
-def _build_with_options(directory: Path, options: str) -> bytes:
-    """Build with the renderer's restrictions, because `novacron diff` also builds a pull request's fleet."""
-    # Imported here, because few fleets have build options.
+def _render(directory: Path, options: str) -> bytes:
+    # Imported here, because most commands render nothing.
     from charts_py.renderers.cache import Cache
     from charts_py.renderers.kustomize import unsupported_options
     from charts_py.renderers.repository import Repository
@@ -77,8 +97,9 @@ def _build_with_options(directory: Path, options: str) -> bytes:
     root = find_git_root(directory) or Path.cwd()
     request = Request(settings={"path": os.path.relpath(directory, root)}, build_options=options)
     try:
-        with Repository(root, cache=Cache(fetch=True)) as repository:
+        with Repository(root, cache=Cache(fetch=_review_fetches.get() is not False)) as repository:
             objects = repository.render(request).objects
     except NotRenderedError as error:
-        raise BuildError("; ".join(error.clauses())) from error
+        is_certain = error.is_broken or _review_fetches.get() is None
+        raise (BuildError if is_certain else NotBuiltError)("; ".join(error.clauses())) from error
     return "\n---\n".join(json.dumps(each.manifest, ensure_ascii=False) for each in objects).encode()

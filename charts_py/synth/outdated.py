@@ -11,6 +11,7 @@ from charts_py.contract.program.user_error import UserError
 def outdated_warning(root: Path) -> str:
     """Return a warning if the generated manifests do not match the fleet files, otherwise an empty string."""
     # Imported here, because most runs never need the generator.
+    from charts_py.fleet.kustomize import NotBuiltError
     from charts_py.synth.model import Request
     from charts_py.synth.progress import Progress
     from charts_py.synth.run import run
@@ -18,6 +19,8 @@ def outdated_warning(root: Path) -> str:
     today = datetime.datetime.now(tz=datetime.UTC).date()
     try:
         outcome = run(Request(root=root, today=today, check_only=True), Progress())
+    except NotBuiltError as error:
+        return f"generated/ may be out of date, because {error}"
     except UserError:
         return "generated/ may be out of date, because `novacron synth` fails; run it to see why"
     if outcome.findings:
