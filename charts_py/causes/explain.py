@@ -104,7 +104,6 @@ def explain(files: Sequence[FleetSource], path: str) -> tuple[Row, ...]:
 
 
 def render_rows(rows: Sequence[Row]) -> str:
-    """Format rows as aligned columns of path, value and origin."""
     cells = [
         (row.path, "-" if row.value is None else _format_value(row.value), str(row.origin)) for row in rows
     ]

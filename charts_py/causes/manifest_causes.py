@@ -117,7 +117,6 @@ class ManifestCauses:
         return os.path.relpath(Path(location[0]).resolve(), self._root.resolve()) if location else None
 
     def _other_scopes(self, environment: str, region: str) -> list[str]:
-        """Return the manifest directories that belong to other environments or regions."""
         file = self._fleet_file(environment)
         environments = {path.stem for path in (self._root / "fleet").glob("*.yaml")} - {environment}
         regions = {f"{environment}/{name}" for name in (file.regions if file else ()) if name != region}

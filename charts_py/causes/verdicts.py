@@ -82,7 +82,6 @@ class _FleetVersions:
 
     @cached_property
     def causes(self) -> list[str]:
-        """The causes of all edits."""
         return [str(self.cause(edit)) for edit in self.edits]
 
     def cause(self, edit: SettingChange) -> Cause:

@@ -153,11 +153,7 @@ def _has_runtime_everywhere(root: Path) -> bool:
 def _read_cluster_resource(
     directory: Path, context: str | None, name: str
 ) -> tuple[Manifest, list[Manifest]]:
-    """Return the NovaCronCluster called `name` and the DWCPFederations in its namespace.
-
-    Raises:
-        UserError: There is no such NovaCronCluster.
-    """
+    """Return the NovaCronCluster called `name` and the DWCPFederations in its namespace."""
     kubectl = Kubectl(directory, context)
     namespace_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}"
     path = f"{namespace_path}/novacronclusters"

@@ -39,8 +39,6 @@ class RequestFailedError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class ApiResponse:
-    """A response from the API server."""
-
     status: int
     body: Mapping[str, Any]
     warnings: tuple[str, ...]

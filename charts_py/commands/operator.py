@@ -60,11 +60,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _hub_region(arguments: argparse.Namespace) -> Region:
-    """Return a `Region` with the images and version for the operator's own cluster.
-
-    Raises:
-        UserError: Neither `--registry` nor the fleet files determine the operator's registry.
-    """
+    """Return a `Region` with the images and version for the operator's own cluster."""
     images, version = Images(registry=arguments.registry), arguments.tag
     if arguments.registry is None:
         images, fleet_version = _fleet_images(arguments.root / "fleet")

@@ -30,6 +30,7 @@ from charts_py.fleet.problem import FleetError, format_path
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.release import Release, release_values, running_release
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.positions import KeyPath
 from charts_py.review.images import Image
 from charts_py.synth.streams import print_diagnostic, print_output
 
@@ -94,11 +95,7 @@ def add_environment_option(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Update all selected fleet files, or none of them.
-
-    Raises:
-        UserError: A value would make a fleet file invalid.
-    """
+    """Update all selected fleet files, or none of them."""
     digests = _parse_digests(arguments)
     files = read_sources(arguments.root / "fleet")
     targets = list(select_files(files, arguments.environment))
@@ -297,14 +294,14 @@ def require_runtime(files: Iterable[FleetSource]) -> list[FleetSource]:
     return selected
 
 
-def _changes(file: FleetSource, desired: dict[tuple[str | int, ...], str]) -> Iterable[ValueChange]:
+def _changes(file: FleetSource, desired: dict[KeyPath, str]) -> Iterable[ValueChange]:
     for path, value in desired.items():
         entry = file.root.find(path)
         before = None if entry is None else entry.node.value
         yield ValueChange(file=file.source.file, path=format_path(path), before=before, after=value)
 
 
-def _edit_and_validate(path: Path, desired: dict[tuple[str | int, ...], str]) -> bytes:
+def _edit_and_validate(path: Path, desired: dict[KeyPath, str]) -> bytes:
     data = set_values(path.read_bytes(), path.as_posix(), desired)
     checked = check_document(read_yaml(data, path.as_posix()), path.stem)
     if not isinstance(checked, FleetSource):

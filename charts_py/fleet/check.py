@@ -125,7 +125,6 @@ class _CheckedFile:
         )
 
     def region_settings(self) -> tuple[list[FleetSettings], list[Problem]]:
-        """Return the merged settings of every region, and the problems in them."""
         defaults_findings: set[BrokenRule] | None = None
         all_settings: list[FleetSettings] = []
         problems: list[Problem] = []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
@@ -31,7 +31,6 @@ ALL_ENVIRONMENTS: Final = "_all"
 def attach_custom_manifests(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
-    """Return `sources` with the custom manifests under `fleet` added to their regions, and any problems."""
     directory = fleet / MANIFESTS_DIR
     if not directory.exists() and not directory.is_symlink():
         return list(sources), []
@@ -73,15 +72,13 @@ class _ManifestIndex:
     def __init__(self, fleet: Path) -> None:
         self.problems: list[Problem] = []
         self._fleet = fleet
-        self._directories: dict[str, list[ManifestDocument]] = {}
+        self._read = cache(self._read_directory)
         # The region names come from the unvalidated files, so that an error in a fleet file does not also
         # cause errors about its manifest directories.
         files = {
             file.stem: read_raw_fleet_file(file) for file in sorted(fleet.glob("*.y*ml")) if file.is_file()
         }
-        self._regions = {
-            name: [str(each) for each in file.regions] if file else [] for name, file in files.items()
-        }
+        self._regions = {name: file.regions if file else () for name, file in files.items()}
 
     def check_top_level(self) -> None:
         known = (*self._regions, ALL_ENVIRONMENTS)
@@ -113,15 +110,11 @@ class _ManifestIndex:
                 )
         return objects
 
-    def _read(self, name: str) -> list[ManifestDocument]:
-        if name not in self._directories:
-            environments = list(self._regions) if name == ALL_ENVIRONMENTS else [name]
-            regions = dict.fromkeys(region for each in environments for region in self._regions.get(each, ()))
-            reader = DirectoryReader(
-                regions=regions, other_regions=self._known_regions, problems=self.problems
-            )
-            self._directories[name] = reader.read(self._fleet / MANIFESTS_DIR / name)
-        return self._directories[name]
+    def _read_directory(self, name: str) -> list[ManifestDocument]:
+        environments = list(self._regions) if name == ALL_ENVIRONMENTS else [name]
+        regions = dict.fromkeys(region for each in environments for region in self._regions.get(each, ()))
+        reader = DirectoryReader(regions=regions, other_regions=self._known_regions, problems=self.problems)
+        return reader.read(self._fleet / MANIFESTS_DIR / name)
 
     @cached_property
     def _known_regions(self) -> Collection[str]:

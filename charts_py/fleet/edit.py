@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from charts_py.fleet.merge import deep_merge
 from charts_py.fleet.problem import FleetError, Problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
@@ -147,16 +148,7 @@ def _block_style(value: dict[str, Any]) -> Iterable[str]:
 
 def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, str]) -> None:
     """Raise FleetError unless the edited file equals the original data with `values` applied."""
-    expected = dict(before.value)
-    for path, value in values.items():
-        mapping = expected
-        for key in path[:-1]:
-            # A key without a value counts as an empty mapping. Copy the mapping, because an alias may share
-            # it.
-            child = dict(mapping.get(key) or {})
-            mapping[key] = child
-            mapping = child
-        mapping[path[-1]] = value
+    expected = deep_merge(before.value, _nest_paths(values), keep_nulls=True)
     after = read_yaml(data, file)
     if after.problems or after.mapping != expected:
         assignments = ", ".join(f"{format_path(path)}: {value}" for path, value in values.items())

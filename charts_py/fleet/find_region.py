@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,6 +13,7 @@ from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import SUFFIX, read_fleet
 from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.inputs.git import run_git
 
 FLEET_DIR = "fleet"
 
@@ -101,8 +101,7 @@ def select_region(environments: Iterable[Environment], name: str, environment: s
 
 def _check_file(data: bytes, file: str) -> FleetSource | Sequence[Problem]:
     document = read_yaml(data, file)
-    data_in_file = document.root.value if document.root is not None else None
-    stem = data_in_file.get("environment") if isinstance(data_in_file, dict) else None
+    stem = document.mapping.get("environment")
     return check_document(document, stem if isinstance(stem, str) else Path(file).stem)
 
 
@@ -115,8 +114,8 @@ def _files_mentioning(root: Path, commit: str, name: str) -> Iterator[str]:
 
 def _git(root: Path, *arguments: str, no_match_code: int = 0) -> str:
     try:
-        result = subprocess.run(["git", *arguments], cwd=root, capture_output=True, check=False)
-    except FileNotFoundError as error:
+        result = run_git(root, *arguments)
+    except UserError as error:
         raise MissingToolError(
             "git is required to look up a region that was removed from the fleet; install git, or pass a "
             "fleet file that defines the region with --fleet FILE"

@@ -67,7 +67,6 @@ class ImageFile:
 
     @property
     def entries_by_path(self) -> dict[KeyPath, ImageEntry]:
-        """The entries and their pins."""
         return {each.path: each for entry in self.entries.values() for each in (entry, *entry.pins.values())}
 
     def entries_in(self, region: str) -> dict[str, ImageEntry]:
@@ -82,6 +81,9 @@ class ImageFile:
         by_name = by_repository | dict(self.entries)
         return {name: entry.pins.get(region, entry) for name, entry in by_name.items()}
 
+    def references(self, region: str) -> dict[str, str]:
+        return {name: entry.reference for name, entry in self.entries_in(region).items()}
+
     def problem(self, entry: ImageEntry, message: str) -> Problem:
         line, column = entry.mark.line, entry.mark.column
         return Problem(file=self.path.as_posix(), line=line, column=column, path=entry.path, message=message)
@@ -94,7 +96,6 @@ def image_file_path(fleet: Path, namespace: str, environment: str) -> Path:
 def attach_team_images(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
-    """Return `sources` with the teams' images added to their regions, and the problems found."""
     files, problems = read_image_files(fleet)
     if not files:
         return list(sources), problems
@@ -104,19 +105,11 @@ def attach_team_images(
         own_files = [file for file in files if file.environment == environment.name]
         problems += _unknown_regions(own_files, tuple(region.name for region in environment.regions))
         regions = tuple(
-            replace(region, team_images=_references(own_files, region.name)) for region in environment.regions
+            replace(region, team_images={file.namespace: file.references(region.name) for file in own_files})
+            for region in environment.regions
         )
         result.append(replace(source, environment=replace(environment, regions=regions)))
     return result, problems
-
-
-def _references(files: Iterable[ImageFile], region: str) -> dict[str, dict[str, str]]:
-    references = {}
-    for file in files:
-        references[file.namespace] = {
-            name: entry.reference for name, entry in file.entries_in(region).items()
-        }
-    return references
 
 
 def _unknown_regions(files: Iterable[ImageFile], regions: tuple[str, ...]) -> Iterator[Problem]:

@@ -30,7 +30,6 @@ class RegionalPin:
 
 
 def regional_pins(file: ImageFile, names: Collection[str]) -> Iterator[RegionalPin]:
-    """Yield the pins of the entries with these names."""
     for name, entry in file.entries.items():
         if name not in names:
             continue

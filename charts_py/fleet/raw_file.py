@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from charts_py.contract.accessors import mapping, mappings, sequence
+from charts_py.contract.accessors import mappings
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import Node
 
@@ -16,10 +16,9 @@ _WAIVER_KEYS = {"rule", "object", "reason", "expires"}
 
 @dataclass(frozen=True, kw_only=True)
 class RawFleetFile:
-    name: str
     root: Node
-    regions: Mapping[str, int]
-    """The index of each region in the list, by region name."""
+    regions: tuple[str, ...]
+    """The names of the regions."""
     waivers: tuple[Mapping[str, Any], ...]
     """The waivers that have all required keys."""
 
@@ -35,7 +34,6 @@ def read_raw_fleet_file(file: Path) -> RawFleetFile | None:
         return None
     if document.root is None or not isinstance(document.root.value, dict):
         return None
-    entries = enumerate(sequence(document.mapping, "regions"))
-    regions = {region["name"]: position for position, region in entries if "name" in mapping(region)}
+    regions = tuple(str(each["name"]) for each in mappings(document.mapping, "regions") if "name" in each)
     waivers = tuple(each for each in mappings(document.mapping, "waivers") if each.keys() >= _WAIVER_KEYS)
-    return RawFleetFile(name=file.as_posix(), root=document.root, regions=regions, waivers=waivers)
+    return RawFleetFile(root=document.root, regions=regions, waivers=waivers)

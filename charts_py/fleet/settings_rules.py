@@ -63,7 +63,6 @@ class BrokenRule(NamedTuple):
 
 
 def settings_findings(settings: Any) -> Iterator[BrokenRule]:
-    """Yield a finding for every rule that `settings` or its nested settings violate."""
     for violation in rule_violations(settings):
         yield BrokenRule(violation.path, violation.message, scope=violation.path[:-1])
     values = tuple(_walk_values(settings, ()))

@@ -58,7 +58,6 @@ class ClusterChange:
         return self.remaining(*kinds)
 
     def deleted(self, *kinds: str) -> Iterator[Manifest]:
-        """Yield the objects of these kinds that the sync deletes."""
         for review in self.changed(*kinds):
             if (
                 review.new is None

@@ -19,8 +19,6 @@ _MAX_EXACT_LINES: Final = 1000
 
 
 class Line(NamedTuple):
-    """One line of a diff."""
-
     sign: str
     """`+`, `-`, a space for context, or `@` for the header of a hunk."""
     text: str
@@ -39,8 +37,6 @@ def object_diff(old: Any, new: Any) -> tuple[Line, ...]:
         sign = "+" if old is None else "-"
         lines = _yaml_lines(new if old is None else old, "", "", "")
         return tuple(Line(sign, line.text, line.path) for line in lines)
-    if not (isinstance(old, dict) and isinstance(new, dict)):
-        return tuple(_diff(*(list(_yaml_lines(side, "", "", "")) for side in (old, new))))
     # Both versions share the values that do not change, such as `spec`, which are then formatted once.
     old_fields = {key: list(_yaml_lines({key: value}, "", "", "")) for key, value in old.items()}
     after: list[Line] = []

@@ -139,7 +139,6 @@ class Builder:
         return replace(built, sources=sources, app_objects=app_objects(output.objects), app_files=app_files)
 
     def argocd(self, manifests_by_file: argocd.Files) -> BuildResult:
-        """Build `argocd/`."""
         header = provenance_header("fleet/")
         objects = ArgoCdChart(empty_app(), manifests_by_file).files()
         files = {

@@ -8,8 +8,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from charts_py.contract.repository import STATE
-
 if TYPE_CHECKING:
     from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
@@ -37,11 +35,6 @@ class Request:
     """
     forget_removed: bool = False
     """Drop what only served to prune the objects that earlier commits removed or moved."""
-
-    @property
-    def state_dir(self) -> Path:
-        """The directory for NovaCron's local state, which Git ignores."""
-        return self.root / STATE
 
 
 @dataclass(kw_only=True)

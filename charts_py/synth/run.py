@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.repository import STATE
 from charts_py.output.run_lock import run_lock
 from charts_py.synth.model import PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import may_build_in_workers
@@ -37,7 +38,7 @@ def run(
     # Workers cannot share a running Node.js, so a large fleet starts it only after they are forked.
     is_deferred = session is None and may_build_in_workers(request.root)
     startup = contextlib.nullcontext(lambda: None) if is_deferred else starting_cdk8s()
-    with run_lock(request.state_dir / "lock", report=progress.log), startup as wait_for_cdk8s:
+    with run_lock(request.root / STATE / "lock", report=progress.log), startup as wait_for_cdk8s:
         # Imported here, so that the import overlaps with the startup of Node, which takes as long.
         from charts_py.synth.synthesis import run_pipeline
 
@@ -45,7 +46,6 @@ def run(
 
 
 def require_fleet(root: Path) -> None:
-    """Raise UserError if `root` is not a fleet repository."""
     if not (root / "fleet").is_dir():
         raise UserError(_no_fleet_message(root.absolute()))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -9,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
@@ -265,17 +267,12 @@ def _has_load_balancer_by_default(path: str, configuration: Configuration) -> bo
 
 def _networks(sources: Iterable[str]) -> list[_Network]:
     """Return the valid networks, merged, so that two halves of the address space count as all of it."""
-    by_version: dict[int, list[Any]] = {}
+    networks: list[Any] = []
     for source in sources:
-        try:
-            network = ipaddress.ip_network(source, strict=False)
-        except ValueError:
-            continue
-        by_version.setdefault(network.version, []).append(network)
-    merged: list[_Network] = []
-    for networks in by_version.values():
-        merged += ipaddress.collapse_addresses(networks)
-    return merged
+        with contextlib.suppress(ValueError):
+            networks.append(ipaddress.ip_network(source, strict=False))
+    by_version = group_by(networks, lambda network: network.version)
+    return [merged for group in by_version.values() for merged in ipaddress.collapse_addresses(group)]
 
 
 def _is_within(source: str, allowed: Iterable[_Network]) -> bool:

@@ -15,7 +15,6 @@ _HALF_PERCENT: Final = 50
 
 
 def data_left_behind(review: ObjectReview) -> Iterator[Risk]:
-    """Yield the risk of a region moving to another cluster without its volumes."""
     if review.other_cluster and review.has_volumes:
         yield Risk(
             RiskRule.DATA_LEFT_BEHIND,
@@ -27,7 +26,6 @@ def data_left_behind(review: ObjectReview) -> Iterator[Risk]:
 
 
 def moved_volumes(review: ObjectReview) -> Iterator[Risk]:
-    """Yield the risks of a region starting in a new cluster with empty volumes, or with another region's."""
     if not review.has_volumes:
         return
     if review.old is None and review.other_cluster:
