@@ -37,9 +37,10 @@ def test_environment_manifests_apply_to_all_regions_and_region_manifests_to_one(
     assert manifest_names(fleet) == {"a": ["banner", "more"], "b": ["banner"]}
 
 
-def test_invalid_fleet_file_causes_no_error_about_its_manifest_directory(fleet: Path) -> None:
+@pytest.mark.parametrize("name", ["A", "[a, b]"])
+def test_invalid_fleet_file_causes_no_error_about_its_manifest_directory(fleet: Path, name: str) -> None:
     (fleet / "manifests/lab/banner.yaml").write_text(BANNER)
-    (fleet / "lab.yaml").write_text("environment: lab\nversion: 3.0.0\nregions: [{name: A}]\n")
+    (fleet / "lab.yaml").write_text(f"environment: lab\nversion: 3.0.0\nregions: [{{name: {name}}}]\n")
     with pytest.raises(FleetError) as caught:
         read_fleet(fleet)
     assert [problem.path for problem in caught.value.problems] == [("regions", 0, "name")]

@@ -13,6 +13,7 @@ from functools import cache, cached_property
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import names
+from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import ARGOCD, INSTALL, layer_directory, path_in_region
 from charts_py.generated_files.argocd_files import instance_of, is_argocd_file, is_rollout_file
@@ -194,15 +195,12 @@ def parse_fleet_clusters(
     A region's own Argo CD stays in its cluster and keeps syncing that region's directory, whatever `cluster`
     is set to.
     """
-    old, new = (
-        {
-            f"{environment}/{each['name']}": each.get("cluster") or each["name"]
-            for each in side.get("regions") or ()
-            if isinstance(each, Mapping) and "name" in each
-        }
-        for side in (before, after)
-    )
-    modes = [(side.get("argocd") or {}).get("mode") for side in (before, after)]
-    if modes == ["per-cluster", "per-cluster"]:
+    old, new = _region_clusters(environment, before), _region_clusters(environment, after)
+    if all(text(side, "argocd", "mode") == "per-cluster" for side in (before, after)):
         new |= {region: cluster for region, cluster in old.items() if region in new}
     return old, new
+
+
+def _region_clusters(environment: str, fleet: Mapping[str, Any]) -> dict[str, str]:
+    regions = [region for region in mappings(fleet, "regions") if "name" in region]
+    return {f"{environment}/{each['name']}": str(each.get("cluster") or each["name"]) for each in regions}

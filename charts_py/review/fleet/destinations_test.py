@@ -334,6 +334,18 @@ def test_manually_applied_object_stays_until_it_is_reapplied_or_deleted() -> Non
     assert removed.effect is Effect.LEFT
 
 
+@pytest.mark.parametrize(
+    ("fleet", "clusters"),
+    [
+        ({"argocd": "hub", "regions": [{"name": "a"}]}, {"lab/a": "a"}),
+        ({"regions": 5}, {}),
+        ({"regions": [{"name": "a", "cluster": ["x"]}]}, {"lab/a": "['x']"}),
+    ],
+)
+def test_values_of_the_wrong_type_in_a_fleet_file_do_not_stop_the_review(fleet, clusters) -> None:
+    assert parse_fleet_clusters("lab", {}, fleet) == ({}, clusters)
+
+
 def test_per_cluster_argo_cd_keeps_its_cluster_when_the_cluster_setting_changes() -> None:
     sides = [
         {"argocd": {"mode": "per-cluster"}, "regions": [{"name": "a", "cluster": name}]} for name in "xy"
