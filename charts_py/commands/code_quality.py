@@ -66,6 +66,10 @@ def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping
     elif "verdicts" in output:
         for verdict in output["verdicts"]:
             yield from _risks(verdict)
+        for risk in output.get("risks", ()):
+            yield risk["rule"], risk["severity"], f"{risk['consequence']}; {risk['fix']}", _FLEET
+        for entry in output.get("not_evaluated", ()):
+            yield "not-evaluated", "danger", f"{entry['reason']}; {entry['remedy']}", entry
     else:
         for problem in output["problems"] if "problems" in output else output["unusable"]:
             yield "invalid-fleet", "error", problem["message"], problem

@@ -46,6 +46,17 @@ def test_each_kind_of_failure_becomes_one_blocker(convert, output, rule, path, l
     assert issue["location"] == {"path": path, "lines": {"begin": line}}
 
 
+def test_unevaluated_files_and_risks_of_the_whole_change_become_issues(convert):
+    risk = {"rule": "manifests-outdated", "severity": "danger", "consequence": "stale", "fix": "run synth"}
+    unevaluated = {"file": "fleet/app/main.py", "application": "", "reason": "not run", "remedy": "run it"}
+    output = {"verdicts": [], "risks": [risk], "not_evaluated": [unevaluated]}
+    issues = json.loads(convert(json.dumps(output))[1].out)
+    assert [(issue["check_name"], issue["severity"], issue["location"]["path"]) for issue in issues] == [
+        ("manifests-outdated", "critical", "fleet"),
+        ("not-evaluated", "critical", "fleet/app/main.py"),
+    ]
+
+
 @pytest.mark.parametrize("text", ["", "[]", "{}", "3 objects", '{"verdicts": [1]}', '{"problems": ["a"]}'])
 def test_other_input_is_rejected_instead_of_giving_an_empty_report(convert, text):
     code, output = convert(text)
