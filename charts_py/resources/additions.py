@@ -41,9 +41,6 @@ _POD_TEMPLATE_PATHS: Final = (
 )
 """The paths at which an object can have a pod template."""
 
-_CLOUDNATIVEPG: Final = "postgresql.cnpg.io"
-_OPENTELEMETRY: Final = "opentelemetry.io"
-_REDIS_OPERATOR: Final = "redis.redis.opstreelabs.in"
 _CLOUDNATIVEPG_AFFINITY_KEYS: Final = {
     "podAffinity": "additionalPodAffinity",
     "podAntiAffinity": "additionalPodAntiAffinity",
@@ -158,7 +155,7 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
         yield {"metadata": {field: dict(values) for field, values in metadata.items() if values}}
     pods = region.pods
     identity = ObjectId.of(manifest)
-    if identity.group == _CLOUDNATIVEPG:
+    if identity.group == "postgresql.cnpg.io":
         pods = replace(pods, env=_cloudnativepg_env(pods.env))
     key = None if user else _PODS_KEYS.get(identity.name)
     layers = [pods, *([getattr(pods, key)] if key else [])]
@@ -184,10 +181,10 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
         "nodeSelector": dict(pods.node_selector),
         "tolerations": [dict(each) for each in pods.tolerations],
     }
-    if (identity.group, identity.kind) == (_CLOUDNATIVEPG, "Cluster"):
+    if identity.qualified_kind == "Cluster.postgresql.cnpg.io":
         affinity = {_CLOUDNATIVEPG_AFFINITY_KEYS.get(key, key): value for key, value in pods.affinity.items()}
         return {"imagePullSecrets": secrets, "env": variables, "affinity": {**placement, **affinity}}
-    if (identity.group, identity.kind) == (_REDIS_OPERATOR, "RedisCluster"):
+    if identity.qualified_kind == "RedisCluster.redis.redis.opstreelabs.in":
         role = {**placement, "affinity": dict(pods.affinity)}
         return {
             "kubernetesConfig": {"imagePullSecrets": secrets},
@@ -195,7 +192,7 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
             "redisLeader": role,
             "redisFollower": role,
         }
-    if (identity.group, identity.kind) == (_OPENTELEMETRY, "OpenTelemetryCollector"):
+    if identity.qualified_kind == "OpenTelemetryCollector.opentelemetry.io":
         annotations = dict(pods.annotations)
         return {**placement, "affinity": dict(pods.affinity), "env": variables, "podAnnotations": annotations}
     return {}

@@ -27,21 +27,23 @@ def match_writes(
     return {"resourceRules": [{**rule, "resourceNames": list(resource_names)} if resource_names else rule]}
 
 
+def forbid_unless(expression: str, message: str) -> dict[str, str]:
+    return {"expression": expression, "message": message, "reason": "Forbidden"}
+
+
 def validating_policy(
     name: str,
     *,
-    component: str,
     requests: Mapping[str, Any],
     validations: Sequence[Mapping[str, str]],
-    app: str = names.PRODUCT,
     conditions: Mapping[str, str] | None = None,
     variables: Mapping[str, str] | None = None,
-    annotations: Mapping[str, str] | None = None,
     namespaces: Sequence[str] = (names.NAMESPACE,),
+    **metadata: Any,
 ) -> list[Manifest]:
     """Return a policy and binding that deny `requests` in `namespaces` unless all `validations` pass.
 
-    `conditions` and `variables` map names to CEL expressions.
+    `conditions` and `variables` map names to CEL expressions. `metadata` is passed to `manifest`.
     """
     policy = {
         "matchConstraints": requests,
@@ -49,24 +51,23 @@ def validating_policy(
         "validations": list(validations),
     }
     binding = {"validationActions": ["Deny"], "matchResources": _match_namespaces(namespaces)}
-    return _with_binding("Validating", name, app, component, annotations, policy, binding)
+    return _with_binding("Validating", name, policy, binding, **metadata)
 
 
 def mutating_policy(
     name: str,
     *,
-    app: str,
-    component: str,
     requests: Mapping[str, Any],
     conditions: Mapping[str, str],
     patch: str,
     param_kind: Mapping[str, str] | None = None,
     param_ref: Mapping[str, str] | None = None,
+    **metadata: Any,
 ) -> list[Manifest]:
     """Return a policy and binding that patch the matching `requests` in the `novacron` namespace.
 
     `patch` is the body of a JSON patch in CEL. `param_kind` and `param_ref` identify the object that it can
-    read as `params`.
+    read as `params`. `metadata` is passed to `manifest`.
     """
     policy = {
         "reinvocationPolicy": "Never",
@@ -77,29 +78,15 @@ def mutating_policy(
     }
     reference = {"paramRef": param_ref} if param_ref else {}
     binding = {**reference, "matchResources": _match_namespaces([names.NAMESPACE])}
-    return _with_binding("Mutating", name, app, component, None, policy, binding)
+    return _with_binding("Mutating", name, policy, binding, **metadata)
 
 
 def _with_binding(
-    kind_prefix: str,
-    name: str,
-    app: str,
-    component: str,
-    annotations: Mapping[str, str] | None,
-    policy: Mapping[str, Any],
-    binding: Mapping[str, Any],
+    prefix: str, name: str, policy: Mapping[str, Any], binding: Mapping[str, Any], **metadata: Any
 ) -> list[Manifest]:
     specs = {"Policy": {"failurePolicy": "Fail", **policy}, "PolicyBinding": {"policyName": name, **binding}}
     return [
-        manifest(
-            "admissionregistration.k8s.io/v1",
-            f"{kind_prefix}Admission{kind}",
-            name,
-            app=app,
-            component=component,
-            annotations=annotations,
-            spec=spec,
-        )
+        manifest("admissionregistration.k8s.io/v1", f"{prefix}Admission{kind}", name, spec=spec, **metadata)
         for kind, spec in specs.items()
     ]
 

@@ -47,7 +47,7 @@ def for_gateway(secret: str, hosts: Sequence[str], issuer: Issuer, *, component:
         "privateKey": _PRIVATE_KEY,
         "usages": ["digital signature", "server auth"],
         "dnsNames": list(hosts),
-        "issuerRef": _reference(issuer),
+        "issuerRef": {"group": ISSUER_GROUP, "kind": issuer.kind, "name": issuer.name},
     }
     return add_on(
         "cert-manager.io/v1",
@@ -70,7 +70,7 @@ def _certificate(request: CertificateRequest, issuer: Issuer, component: str) ->
         "privateKey": _PRIVATE_KEY,
         "usages": ["digital signature", "server auth", "client auth"],
         "dnsNames": list(request.dns_names),
-        "issuerRef": _reference(issuer),
+        "issuerRef": {"group": ISSUER_GROUP, "kind": issuer.kind, "name": issuer.name},
     }
     return manifest(
         "cert-manager.io/v1",
@@ -81,10 +81,6 @@ def _certificate(request: CertificateRequest, issuer: Issuer, component: str) ->
         component=component,
         spec=spec,
     )
-
-
-def _reference(issuer: Issuer) -> dict[str, str]:
-    return {"group": ISSUER_GROUP, "kind": issuer.kind, "name": issuer.name}
 
 
 def _hours(duration: timedelta) -> str:

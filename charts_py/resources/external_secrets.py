@@ -37,10 +37,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def remote_key(region: Region, name: str) -> str:
-    """Return the name of a Secret's entry in the secret store.
-
-    Google does not allow dots, so they are replaced.
-    """
+    """Return the name of a Secret's entry in the secret store. It has no dots, which Google rejects."""
     prefix = region.secrets.prefix if region.secrets is not None else None
     return f"{prefix or f'{names.PRODUCT}_{region.environment}_{region.name}_'}{name.replace('.', '_')}"
 
@@ -66,10 +63,7 @@ def _store(region: Region, settings: Secrets, secrets: tuple[ExternalObject, ...
 
 
 def _provider(region: Region, settings: Secrets) -> dict[str, Any]:
-    """Return the provider configuration.
-
-    It has no credentials, because the operator uses its own identity.
-    """
+    """Return the provider configuration. It has no credentials: the operator uses its own identity."""
     if settings.aws is not None:
         return {"aws": {"service": "SecretsManager", "region": settings.aws.region or region.name}}
     if settings.gcp is not None:

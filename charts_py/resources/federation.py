@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
@@ -23,6 +23,8 @@ from charts_py.resources.api.rollout import DEPLOYMENT
 from charts_py.resources.objects import manifest
 
 _object: Final = partial(manifest, namespace=names.NAMESPACE, app=names.API, component="federation")
+
+_RESOURCE_SELECTOR: Final = {**DEPLOYMENT, "namespace": names.NAMESPACE}
 
 _INITIAL_PREFIX: Final = f"{names.API}-0-initial"
 """Prefix of the OverridePolicies that give a region its own pod template from the moment it joins.
@@ -81,10 +83,7 @@ def _min_replicas(regions: Sequence[FederatedRegion]) -> int:
 
 
 def _namespace() -> Manifest:
-    """Return the Namespace.
-
-    Karmada must not propagate it, because each region's manifests already contain it.
-    """
+    """Return the Namespace. Karmada must not propagate it, because each region already has it."""
     return manifest(
         "v1",
         "Namespace",
@@ -101,7 +100,7 @@ def _propagation_policy(regions: Sequence[FederatedRegion]) -> Manifest:
         for region in regions
     ]
     spec = {
-        "resourceSelectors": [_resource_selector()],
+        "resourceSelectors": [_RESOURCE_SELECTOR],
         # Keep the pods of a region running when it joins or leaves the federation.
         "conflictResolution": "Overwrite",
         "preserveResourcesOnDeletion": True,
@@ -139,7 +138,7 @@ def _override_policy(region: Region, name: str) -> Manifest:
         ],
     }
     spec = {
-        "resourceSelectors": [_resource_selector()],
+        "resourceSelectors": [_RESOURCE_SELECTOR],
         "overrideRules": [{"targetCluster": {"clusterNames": [region.cluster]}, "overriders": overriders}],
     }
     return _object("policy.karmada.io/v1alpha1", "OverridePolicy", name, spec=spec)
@@ -166,7 +165,3 @@ def max_replicas(regions: Sequence[FederatedRegion]) -> int:
     total_min = _min_replicas(regions)
     total_max = min((region.max_replicas * total_min - 1) // region.min_replicas for region in regions)
     return max(total_min, total_max)
-
-
-def _resource_selector() -> dict[str, Any]:
-    return {**DEPLOYMENT, "namespace": names.NAMESPACE}

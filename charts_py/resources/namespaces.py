@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from fractions import Fraction
+from functools import partial
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -35,20 +36,19 @@ SURGE: Final = 1
 """The number of API pods that a rolling update adds to the autoscaler's maximum."""
 
 SYSTEM_PODS: Final = 10
-"""The pod quota of `novacron-system`: two operator pods, their replacements during an update, and debug
-pods.
-"""
+"""The pod quota of `novacron-system`: two operator pods, their replacements, and debug pods."""
 
 _CONFIRM_DELETION: Final = {labels.SYNC_OPTIONS: "Prune=confirm,Delete=confirm"}
-"""Argo CD asks for confirmation before it deletes a namespace, because that deletes all its contents,
-including PVCs.
-"""
+"""Deleting a namespace deletes all its contents, including PVCs, so Argo CD asks for confirmation."""
 
 _NO_FLUX_PRUNING: Final = {"kustomize.toolkit.fluxcd.io/prune": "disabled"}
 """Flux cannot ask for confirmation, so it must never delete a namespace."""
 
 
-@dataclass(frozen=True, kw_only=True)
+_object: Final = partial(manifest, "v1", component="namespace")
+
+
+@dataclass(frozen=True)
 class QuotaShare:
     """The quota that one type of container needs."""
 
@@ -66,68 +66,54 @@ def manifests(region: Region) -> list[Manifest]:
 
     Argo CD, Velero and Istio provide their own namespaces.
     """
+    explanation = host_network.explanation_annotation(region)
     objects = [
-        _namespace(
-            region,
-            names.NAMESPACE,
-            _pod_security_labels(region, enforce=host_network.enforced_level(region)),
-            host_network.explanation_annotation(region),
-        ),
+        _namespace(region, names.NAMESPACE, host_network.enforced_level(region), annotations=explanation),
         *host_network.manifests(region),
         _quota(names.NAMESPACE, quota(region), {labels.EXPLANATION: _quota_explanation(region)}),
         _limit_range(names.NAMESPACE),
-        _namespace(region, names.SYSTEM_NAMESPACE, _pod_security_labels(region, enforce="restricted"), {}),
+        _namespace(region, names.SYSTEM_NAMESPACE, "restricted"),
         _quota(names.SYSTEM_NAMESPACE, {"pods": str(SYSTEM_PODS)}, {}),
         _limit_range(names.SYSTEM_NAMESPACE),
     ]
     if region.drill is not None:
-        objects.append(
-            _namespace(region, names.DRILL_NAMESPACE, _pod_security_labels(region, enforce="restricted"), {})
-        )
+        objects.append(_namespace(region, names.DRILL_NAMESPACE, "restricted"))
     if region.monitoring.prometheus or traces.runs_jaeger(region):
         # Node exporters mount host paths, so a stricter level would prevent the monitoring stack from
         # starting.
-        levels = _pod_security_labels(region, enforce="privileged", warn="baseline")
-        objects.append(_namespace(region, region.monitoring.namespace, levels, {}))
+        objects.append(_namespace(region, region.monitoring.namespace, "privileged", warn="baseline"))
     return objects
 
 
 def shares(region: Region) -> list[QuotaShare]:
     """Return the quota share of every workload in `novacron`, each at its maximum size."""
     result = [
-        QuotaShare(name=names.API, count=_api_pods(region), resources=region.api.resources),
-        QuotaShare(name=names.CONSENSUS, count=max(CONSENSUS_SIZES), resources=region.consensus.resources),
+        QuotaShare(names.API, _api_pods(region), region.api.resources),
+        QuotaShare(names.CONSENSUS, max(CONSENSUS_SIZES), region.consensus.resources),
     ]
     if region.dwcp.enabled:
-        result.append(
-            QuotaShare(name=names.DWCP, count=region.agent.max_nodes, resources=region.agent.resources)
-        )
-        result.append(QuotaShare(name=names.DWCP_STORE, count=1, resources=region.store.resources))
+        result.append(QuotaShare(names.DWCP, region.agent.max_nodes, region.agent.resources))
+        result.append(QuotaShare(names.DWCP_STORE, 1, region.store.resources))
     if spare := spare_capacity.pod_count(region):
-        result.append(QuotaShare(name="spare capacity", count=spare, resources=region.api.resources))
+        result.append(QuotaShare("spare capacity", spare, region.api.resources))
     if region.backup.enabled:
-        result.append(QuotaShare(name=names.CONSENSUS_BACKUP, count=1, resources=consensus_backup.RESOURCES))
+        result.append(QuotaShare(names.CONSENSUS_BACKUP, 1, consensus_backup.RESOURCES))
     if region.postgresql is not None:
         result += _database_shares(region.postgresql)
     if region.redis is not None:
         servers = 2 * region.redis.masters
         result += [
-            QuotaShare(name="redis", count=servers, resources=region.redis.resources),
-            QuotaShare(
-                name="redis sidecars", count=2 * servers, resources=redis.SIDECAR_RESOURCES, is_pod=False
-            ),
+            QuotaShare("redis", servers, region.redis.resources),
+            QuotaShare("redis sidecars", 2 * servers, redis.SIDECAR_RESOURCES, is_pod=False),
         ]
     meshed = sum(share.count for share in result if sidecar.in_mesh(region, share.name))
     if meshed:
-        result.append(QuotaShare(name="sidecars", count=meshed, resources=sidecar.RESOURCES, is_pod=False))
+        result.append(QuotaShare("sidecars", meshed, sidecar.RESOURCES, is_pod=False))
     return result
 
 
 def _api_pods(region: Region) -> int:
-    """Return the maximum number of API pods.
-
-    A canary or blue-green release runs both versions at full size.
-    """
+    """Return the most API pods. A canary or blue-green release runs both versions at full size."""
     maximum = region.api.max_replicas
     return 2 * maximum if region.api.is_judged else maximum + SURGE
 
@@ -137,11 +123,9 @@ def _database_shares(settings: Postgresql) -> list[QuotaShare]:
     servers = 1 + settings.replicas + 1
     poolers = postgresql.POOLER_COUNT + 1
     return [
-        QuotaShare(name="postgresql", count=servers, resources=settings.resources),
-        QuotaShare(
-            name="archivers", count=servers, resources=postgresql_archive.SIDECAR_RESOURCES, is_pod=False
-        ),
-        QuotaShare(name="poolers", count=poolers, resources=postgresql.POOLER_RESOURCES),
+        QuotaShare("postgresql", servers, settings.resources),
+        QuotaShare("archivers", servers, postgresql_archive.SIDECAR_RESOURCES, is_pod=False),
+        QuotaShare("poolers", poolers, postgresql.POOLER_RESOURCES),
     ]
 
 
@@ -166,45 +150,24 @@ def _quota_explanation(region: Region) -> str:
     return f"Sized for {counted} (each at its maximum), plus {int(HEADROOM * 100)}% headroom"
 
 
-def _pod_security_labels(region: Region, *, enforce: str, warn: str = "restricted") -> dict[str, str]:
-    """Return the Pod Security labels, pinned to the Kubernetes version in the fleet file.
+def _namespace(
+    region: Region, name: str, enforce: str, warn: str = "restricted", annotations: Mapping[str, str] = {}
+) -> Manifest:
+    """Return a Namespace whose Pod Security levels are pinned to the Kubernetes version in the fleet file.
 
     A cluster upgrade therefore changes the enforced rules only when the fleet file is updated.
     """
-    result = {}
+    levels = {}
     for mode, level in (("enforce", enforce), ("audit", warn), ("warn", warn)):
-        result[f"pod-security.kubernetes.io/{mode}"] = level
-        result[f"pod-security.kubernetes.io/{mode}-version"] = f"v{region.kubernetes}"
-    return result
-
-
-def _namespace(
-    region: Region, name: str, extra_labels: Mapping[str, str], annotations: Mapping[str, str]
-) -> Manifest:
-    return manifest(
-        "v1",
-        "Namespace",
-        name,
-        component="namespace",
-        labels=extra_labels,
-        annotations={
-            **_CONFIRM_DELETION,
-            **({} if region.synced_by_argocd else _NO_FLUX_PRUNING),
-            **annotations,
-        },
-    )
+        levels[f"pod-security.kubernetes.io/{mode}"] = level
+        levels[f"pod-security.kubernetes.io/{mode}-version"] = f"v{region.kubernetes}"
+    protection = _CONFIRM_DELETION if region.synced_by_argocd else _CONFIRM_DELETION | _NO_FLUX_PRUNING
+    return _object("Namespace", name, labels=levels, annotations={**protection, **annotations})
 
 
 def _quota(namespace: str, hard: Mapping[str, str], annotations: Mapping[str, str]) -> Manifest:
-    return manifest(
-        "v1",
-        "ResourceQuota",
-        QUOTA_NAME,
-        namespace=namespace,
-        component="namespace",
-        annotations=annotations,
-        spec={"hard": dict(hard)},
-    )
+    spec = {"hard": dict(hard)}
+    return _object("ResourceQuota", QUOTA_NAME, namespace=namespace, annotations=annotations, spec=spec)
 
 
 def _limit_range(namespace: str) -> Manifest:
@@ -213,15 +176,6 @@ def _limit_range(namespace: str) -> Manifest:
     A quota rejects pods without requests. There is no default CPU limit, because it would throttle a
     container even on an idle node.
     """
-    spec = {
-        "limits": [
-            {
-                "type": "Container",
-                "defaultRequest": {"cpu": "100m", "memory": "128Mi"},
-                "default": {"memory": "512Mi"},
-            }
-        ]
-    }
-    return manifest(
-        "v1", "LimitRange", LIMIT_RANGE_NAME, namespace=namespace, component="namespace", spec=spec
-    )
+    defaults = {"defaultRequest": {"cpu": "100m", "memory": "128Mi"}, "default": {"memory": "512Mi"}}
+    spec = {"limits": [{"type": "Container", **defaults}]}
+    return _object("LimitRange", LIMIT_RANGE_NAME, namespace=namespace, spec=spec)

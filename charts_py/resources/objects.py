@@ -6,14 +6,12 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.labels import SYNC_WAVE, match_labels, standard
+from charts_py.contract.labels import SYNC_OPTIONS, SYNC_WAVE, match_labels, standard
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.waves import Wave
 
-MAY_BE_MISSING: Final = {"argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true"}
-"""The annotation for an add-on's custom resource. If the cluster lacks its CRD, Argo CD still applies the
-other objects.
-"""
+MAY_BE_MISSING: Final = {SYNC_OPTIONS: "SkipDryRunOnMissingResource=true"}
+"""The annotation for an add-on's custom resource. Without its CRD, Argo CD still applies the rest."""
 
 _EARLY, _LATE = min(Wave), max(Wave)
 

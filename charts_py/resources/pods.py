@@ -53,18 +53,10 @@ def spec(
     volumes: Sequence[dict[str, Any]] = (),
     **extra: Any,
 ) -> dict[str, Any]:
-    """Return a pod spec. Fields whose value is None are omitted.
+    """Return a pod spec with the additional fields `extra`. Fields whose value is None are omitted.
 
-    Args:
-        containers: The containers.
-        account: The name of the ServiceAccount.
-        token: Whether to mount the ServiceAccount token, for pods that call the API server.
-        priority: The name of the PriorityClass.
-        restart: The restart policy.
-        grace_seconds: The time from the termination request until the kubelet kills the pod.
-        security: Fields to use instead of the default securityContext.
-        volumes: The volumes.
-        extra: Additional fields of the pod spec.
+    `token` mounts the token of the ServiceAccount `account`, for pods that call the API server. `security`
+    holds the fields to use instead of the default securityContext.
     """
     fields = {
         "serviceAccountName": account,
@@ -104,29 +96,19 @@ def deployment(
     metadata: Mapping[str, Any],
     pod: Mapping[str, Any],
     *,
-    component: str,
     replicas: int = 1,
     strategy: Mapping[str, Any] | None = None,
     namespace: str = names.NAMESPACE,
-    version: str | None = None,
+    **options: Any,
 ) -> Manifest:
-    """Return a Deployment whose pod template has this `metadata` and the spec `pod`."""
+    """Return a Deployment whose pod template has this `metadata` and the spec `pod`. See `manifest`."""
     spec = {
         "replicas": replicas,
         "selector": labels.match_labels(app),
         **({"strategy": strategy} if strategy else {}),
         "template": {"metadata": metadata, "spec": pod},
     }
-    return manifest(
-        "apps/v1",
-        "Deployment",
-        app,
-        namespace=namespace,
-        app=app,
-        component=component,
-        version=version,
-        spec=spec,
-    )
+    return manifest("apps/v1", "Deployment", app, namespace=namespace, app=app, spec=spec, **options)
 
 
 def container_ports(app: str) -> list[dict[str, Any]]:
@@ -145,10 +127,7 @@ def service_port(port: Port, *, number: int | None = None) -> dict[str, Any]:
 
 
 def service_spec(app: str, *target_ports: Port, headless: bool = False) -> dict[str, Any]:
-    """Return the spec of a ClusterIP Service.
-
-    A `headless` one publishes every pod's address, ready or not.
-    """
+    """Return the spec of a ClusterIP Service. A `headless` one publishes every pod, ready or not."""
     headless_fields = {"clusterIP": "None", "publishNotReadyAddresses": True} if headless else {}
     entries = [service_port(port) for port in target_ports]
     return {"type": "ClusterIP", **headless_fields, "selector": labels.selector(app), "ports": entries}
@@ -244,18 +223,24 @@ def prefer_apart(selector: dict[str, Any], same_label: str) -> dict[str, Any]:
     return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}}
 
 
+def variables(values: Mapping[str, str]) -> list[dict[str, Any]]:
+    return [{"name": name, "value": value} for name, value in values.items()]
+
+
 def environment(region: Region) -> list[dict[str, Any]]:
+    """Return the variables that tell a process its environment, region, pod and namespace."""
     return [
         {"name": commands.ENVIRONMENT_VARIABLE, "value": region.environment},
         {"name": commands.REGION_VARIABLE, "value": region.name},
+        *downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
     ]
 
 
-def downward_api_env(*variables: str) -> list[dict[str, Any]]:
+def downward_api_env(*variable_names: str) -> list[dict[str, Any]]:
     """Return Downward API variables, such as `commands.POD_NAME_VARIABLE`, that describe the pod."""
     return [
         {"name": name, "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": _FIELD_PATHS[name]}}}
-        for name in variables
+        for name in variable_names
     ]
 
 
@@ -276,13 +261,16 @@ def with_ephemeral_storage(resources: Resources, size: str) -> dict[str, dict[st
 
 
 def tmp_mount() -> dict[str, Any]:
-    """Return the mount of the writable scratch directory."""
     return {"name": TMP_VOLUME, "mountPath": "/tmp"}
 
 
-def tmp_volume(size: str = "64Mi") -> dict[str, Any]:
-    """Return the volume for `tmp_mount`, limited to `size` on the node's disk."""
-    return {"name": TMP_VOLUME, "emptyDir": {"sizeLimit": size}}
+def tmp_volume() -> dict[str, Any]:
+    return {"name": TMP_VOLUME, "emptyDir": {"sizeLimit": "64Mi"}}
+
+
+def secret_volume(name: str, secret: str, *, optional: bool) -> dict[str, Any]:
+    """Return a volume with a whole Secret, so that the pod sees updates."""
+    return {"name": name, "secret": {"secretName": secret, "optional": optional, "defaultMode": 0o440}}
 
 
 def tls_mount() -> dict[str, Any]:

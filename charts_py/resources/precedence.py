@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, text
+from charts_py.contract.accessors import mapping, mappings, text
 
 _CONTAINERS: Final = ("containers", "initContainers")
 _NAMED_LISTS: Final = ("env", "imagePullSecrets")
@@ -58,8 +58,7 @@ def _list_gaps(field: str, defaults: list[Any], existing: list[Any], neighbors: 
 
 
 def _loaded_variables(container: Mapping[str, Any], neighbors: Neighbors) -> Iterator[str]:
-    sources = container.get("envFrom")
-    for source in sources if isinstance(sources, list) and _is_list_of_mappings(sources) else ():
+    for source in mappings(container, "envFrom"):
         for field, kind in _SOURCES.items():
             neighbor = neighbors.get((kind, text(source, field, "name")))
             for key in (*mapping(neighbor, "data"), *mapping(neighbor, "stringData")):

@@ -16,7 +16,6 @@ SERVING = 500_000
 
 def manifests(region: Region) -> list[Manifest]:
     """Return the two PriorityClasses. Their values are immutable, so they do not depend on any setting."""
-    del region
     return [
         _priority_class(
             names.PRIORITY_CRITICAL,

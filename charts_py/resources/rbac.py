@@ -74,6 +74,12 @@ def role_and_binding(
     ]
 
 
+def service_account(name: str, namespace: str, **metadata: Any) -> Manifest:
+    """Return a ServiceAccount whose token is mounted only in the pods that request it."""
+    metadata |= {"namespace": namespace, "automountServiceAccountToken": False}
+    return manifest("v1", "ServiceAccount", name, **metadata)
+
+
 def service_account_with_roles(
     name: str,
     rules_by_namespace: Mapping[str | None, Sequence[Rule]],
@@ -83,19 +89,11 @@ def service_account_with_roles(
 ) -> list[Manifest]:
     """Return the ServiceAccount `name`, with a role and binding for each entry of `rules_by_namespace`.
 
-    The key None grants cluster-wide permissions. The token is mounted only in pods that request it.
+    The key None grants cluster-wide permissions.
     """
     metadata: dict[str, Any] = {"app": name, "component": component}
-    service_account = manifest(
-        "v1",
-        "ServiceAccount",
-        name,
-        namespace=account_namespace,
-        automountServiceAccountToken=False,
-        **metadata,
-    )
-    pairs = (
-        role_and_binding(name, rules, account(name, account_namespace), namespace=namespace, **metadata)
-        for namespace, rules in rules_by_namespace.items()
-    )
-    return [service_account, *(each for pair in pairs for each in pair)]
+    subject = account(name, account_namespace)
+    objects = [service_account(name, account_namespace, **metadata)]
+    for namespace, rules in rules_by_namespace.items():
+        objects += role_and_binding(name, rules, subject, namespace=namespace, **metadata)
+    return objects

@@ -104,7 +104,7 @@ def configuration(settings: Redis) -> str:
 
     A fifth of the memory is reserved for replication and client buffers.
     """
-    memory = parse(settings.resources.requests.memory).nano // 10**9
+    memory = parse(settings.resources.requests.memory).units
     directives = {
         "maxmemory": f"{memory * 4 // 5 // 1024**2}mb",
         "maxmemory-policy": "allkeys-lru",

@@ -204,14 +204,9 @@ LAYERS: Final = _only_with_runtime(_LAYERS)
 
 def manifests(region: Region) -> dict[str, dict[str, list[Manifest]]]:
     """Return the objects of a region by layer and component, omitting empty layers and components."""
-    return {
-        layer: by_component
-        for layer, components in LAYERS.items()
-        if (
-            by_component := {
-                name: objects
-                for name, component in components.items()
-                if (objects := additions.with_additions(region, component.manifests(region)))
-            }
-        )
-    }
+    result: dict[str, dict[str, list[Manifest]]] = {}
+    for layer, components in LAYERS.items():
+        for name, component in components.items():
+            if objects := additions.with_additions(region, component.manifests(region)):
+                result.setdefault(layer, {})[name] = objects
+    return result

@@ -11,7 +11,7 @@ and the permissions of a monitoring stack are unknown, so operators may use `exe
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from charts_py.contract import names
@@ -19,7 +19,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources import rbac
-from charts_py.resources.admission import match_writes, validating_policy
+from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.monitoring import traces
 from charts_py.resources.rbac import READ, rule
 
@@ -86,15 +86,6 @@ OPERATOR_RULES: Final = (
     rule("velero.io", ("backups",), ("create",)),
 )
 
-POD_ACCESS: Final[Mapping[str, Sequence[str]]] = {
-    names.NAMESPACE: ("pods/exec", "pods/portforward"),
-}
-"""The pod subresources that operators may use, by namespace."""
-
-_MONITORING_POD_ACCESS: Final = ("pods/portforward",)
-"""The pod subresources for the monitoring namespace. Port forwarding is the only way to reach Prometheus and
-Jaeger.
-"""
 
 CLUSTER_RULES: Final = (
     rule("", ("namespaces", "nodes", "persistentvolumes"), READ),
@@ -122,7 +113,9 @@ def manifests(region: Region) -> list[Manifest]:
                 for namespace in namespaces
             ]
     if operators:
-        pod_access = {**POD_ACCESS, region.monitoring.namespace: _MONITORING_POD_ACCESS}
+        # Port forwarding is the only way to reach Prometheus and Jaeger.
+        pod_access = {names.NAMESPACE: ["pods/exec", "pods/portforward"]}
+        pod_access[region.monitoring.namespace] = ["pods/portforward"]
         for namespace in namespaces:
             if namespace in pod_access:
                 # WebSocket clients start with a GET request.
@@ -156,9 +149,6 @@ def _namespaces(region: Region) -> list[str]:
     return [*namespaces, *([names.VELERO_NAMESPACE] if region.backup.enabled else [])]
 
 
-_HOOK_STEPS: Final = "(hook.?pre.orValue([]) + hook.?post.orValue([]))"
-
-
 def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
     """Return an admission policy that restricts the backup hooks that members of `groups` can request.
 
@@ -170,6 +160,15 @@ def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
         "authorizer.group('velero.io').resource('restores')"
         f".namespace('{names.VELERO_NAMESPACE}').check('create').allowed()"
     )
+    only_saves = (
+        "object.spec.?hooks.?resources.orValue([]).all(hook, (hook.?pre.orValue([]) + hook.?post.orValue([]))"
+        f".all(step, step.exec.command == {json.dumps(list(SAVE_COMMAND))}))"
+    )
+    message = (
+        "Velero runs backup hooks with its own permissions, so the hooks of an operator's backup may only "
+        f"run `{' '.join(SAVE_COMMAND)}`. Create the backup from a schedule instead: velero backup create "
+        f"--from-schedule {names.HOURLY_BACKUP}"
+    )
     return validating_policy(
         names.ACCESS_BACKUPS,
         component="access",
@@ -179,16 +178,5 @@ def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
             "by-an-operator": f"request.userInfo.groups.exists(group, group in {json.dumps(list(groups))})",
             "who-may-not-restore": f"!{may_restore}",
         },
-        validations=[
-            {
-                "expression": "object.spec.?hooks.?resources.orValue([]).all(hook, "
-                f"{_HOOK_STEPS}.all(step, step.exec.command == {json.dumps(list(SAVE_COMMAND))}))",
-                "message": (
-                    "Velero runs backup hooks with its own permissions, so the hooks of an operator's "
-                    f"backup may only run `{' '.join(SAVE_COMMAND)}`. Create the backup from a schedule "
-                    f"instead: velero backup create --from-schedule {names.HOURLY_BACKUP}"
-                ),
-                "reason": "Forbidden",
-            }
-        ],
+        validations=[forbid_unless(only_saves, message)],
     )

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import names
+from charts_py.resources.rbac import READ
 
 _SENSITIVE_RESOURCES: Final = [
     {"group": "", "resources": ["secrets", "configmaps", "serviceaccounts/token"]},
@@ -26,7 +27,7 @@ _PLATFORM_NAMESPACES: Final = [
     names.ARGOCD_NAMESPACE,
 ]
 _WRITES: Final = ["create", "update", "patch", "delete", "deletecollection"]
-_READS: Final = ["get", "list", "watch"]
+_PROGRAMS: Final = ["system:nodes", "system:serviceaccounts"]
 _CONTROL_PLANE: Final = [
     "system:apiserver",
     "system:kube-controller-manager",
@@ -57,8 +58,8 @@ def policy() -> dict[str, Any]:
                 ],
             },
             # Controllers and kubelets repeat the same reads all day.
-            {"level": "None", "users": _CONTROL_PLANE, "verbs": _READS},
-            {"level": "None", "userGroups": ["system:nodes"], "verbs": _READS},
+            {"level": "None", "users": _CONTROL_PLANE, "verbs": list(READ)},
+            {"level": "None", "userGroups": ["system:nodes"], "verbs": list(READ)},
             {"level": "Metadata", "resources": _SENSITIVE_RESOURCES},
             # The command is part of the request URL.
             {
@@ -82,10 +83,8 @@ def policy() -> dict[str, Any]:
             },
             # Log the metadata of writes by programs, but not their reads.
             {"level": "Metadata", "users": _CONTROL_PLANE},
-            *(
-                {"level": level, "userGroups": ["system:nodes", "system:serviceaccounts"], **verbs}
-                for level, verbs in (("None", {"verbs": _READS}), ("Metadata", {}))
-            ),
+            {"level": "None", "userGroups": _PROGRAMS, "verbs": list(READ)},
+            {"level": "Metadata", "userGroups": _PROGRAMS},
             # The remaining requests come from human users.
             {"level": "Request", "verbs": _WRITES, "namespaces": _PLATFORM_NAMESPACES},
             {"level": "Metadata"},

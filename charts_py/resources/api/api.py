@@ -32,11 +32,13 @@ TOKENS_VOLUME: Final = "tokens"
 
 
 def manifests(region: Region) -> list[Manifest]:
+    new_version = api_rollout.new_version_service(region)
     return [
         *rbac.service_account_with_roles(names.API, {}, component=COMPONENT),
-        _service(),
+        _service(names.API, selector=labels.selector(names.API)),
         *(certificates.for_app(region, names.API, component=COMPONENT) if _has_client_cert(region) else []),
-        *_new_version_service(region),
+        # Argo Rollouts sets the selector of the canary or preview Service.
+        *([] if new_version is None else [_service(new_version)]),
         # In a federation, Karmada provides the pods and scales them.
         *([] if region.federation is not None else [workload(region), autoscaler(region)]),
         *api_rollout.manifests(region),
@@ -47,10 +49,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _has_client_cert(region: Region) -> bool:
-    """Return whether the API authenticates to consensus with its own certificate.
-
-    In a mesh, sidecars do that.
-    """
+    """Return whether the API authenticates to etcd with its own certificate. In a mesh, sidecars do that."""
     return not in_mesh(region, names.API)
 
 
@@ -60,9 +59,7 @@ def scales_by_requests(region: Region) -> bool:
 
 
 def workload(region: Region) -> Manifest:
-    """Return the Deployment.
-
-    It omits `replicas`, because the autoscaler owns that field from the first commit.
+    """Return the Deployment. It omits `replicas`, which the autoscaler owns from the first commit.
 
     An update adds one pod at a time, and removes an old pod only after its replacement has been ready for
     `minReadySeconds`.
@@ -79,36 +76,19 @@ def workload(region: Region) -> Manifest:
         },
     }
     return _object(
-        api_rollout.DEPLOYMENT["apiVersion"],
-        api_rollout.DEPLOYMENT["kind"],
-        api_rollout.DEPLOYMENT["name"],
+        "apps/v1",
+        "Deployment",
+        names.API,
         version=region.version,
         annotations=pods.certificate_annotations(region, names.API) if _has_client_cert(region) else {},
         spec=spec,
     )
 
 
-def _service() -> Manifest:
-    return _object(
-        "v1",
-        "Service",
-        names.API,
-        spec={"type": "ClusterIP", "selector": labels.selector(names.API), "ports": _service_ports()},
-    )
-
-
-def _new_version_service(region: Region) -> list[Manifest]:
-    """Return the canary or preview Service, if the strategy has one. Argo Rollouts sets its selector."""
-    name = api_rollout.new_version_service(region)
-    spec = {"type": "ClusterIP", "ports": _service_ports()}
-    return [] if name is None else [_object("v1", "Service", name, spec=spec)]
-
-
-def _service_ports() -> list[dict[str, Any]]:
-    return [
-        pods.service_port(ports.API_HTTP, number=ports.API_SERVICE_PORT),
-        pods.service_port(ports.API_METRICS),
-    ]
+def _service(name: str, **fields: Any) -> Manifest:
+    http = pods.service_port(ports.API_HTTP, number=ports.API_SERVICE_PORT)
+    spec = {"type": "ClusterIP", **fields, "ports": [http, pods.service_port(ports.API_METRICS)]}
+    return _object("v1", "Service", name, spec=spec)
 
 
 def _pod(region: Region) -> dict[str, Any]:
@@ -122,7 +102,8 @@ def _pod(region: Region) -> dict[str, Any]:
         tolerations=[*(spot.tolerations(region.cloud) if on_spot else []), *lost_node.tolerations()],
         topologySpreadConstraints=[_spread(labels.ZONE), _spread(labels.HOSTNAME)],
         volumes=[
-            _tokens_volume(),
+            # Without the Secret, the server starts but authenticates no client.
+            pods.secret_volume(TOKENS_VOLUME, names.API_TOKENS, optional=True),
             *([agent_pod.token_volume(optional=True)] if region.dwcp.enabled else []),
             *([pods.tls_volume(names.API, optional=True)] if _has_client_cert(region) else []),
             pods.tmp_volume(),
@@ -151,10 +132,8 @@ def _container(region: Region) -> dict[str, Any]:
         args=commands.role_arguments("api"),
         env=[
             *pods.environment(region),
-            *pods.downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
             _cores_variable(),
-            *([] if region.dwcp.enabled else [_no_agents_variable()]),
-            *_sso_variables(region),
+            *pods.variables(_feature_variables(region)),
             *traces.environment(region, names.API),
         ],
         ports=pods.container_ports(names.API),
@@ -180,34 +159,15 @@ def _cores_variable() -> dict[str, Any]:
     return {"name": commands.CORES_VARIABLE, "valueFrom": {"resourceFieldRef": source}}
 
 
-def _no_agents_variable() -> dict[str, Any]:
-    """Return the variable that tells the API that DWCP is disabled.
-
-    The API then does not report agents as missing.
-    """
-    return {"name": commands.AGENTS_VARIABLE, "value": commands.NO_AGENTS}
-
-
-def _sso_variables(region: Region) -> list[dict[str, Any]]:
-    sign_on = region.api.sign_on
-    if sign_on is None:
-        return []
-    # Kubernetes expands $(NAME) and $$ in a variable's value, but not JSON's escape for the dollar sign.
-    return [
-        {
-            "name": commands.SIGN_ON_VARIABLE,
-            "value": json.dumps(to_plain_data(sign_on)).replace("$", "\\u0024"),
-        }
-    ]
-
-
-def _tokens_volume() -> dict[str, Any]:
-    """Return the volume with the API tokens. It is mounted as a directory, so that the pod sees updates.
-
-    Without the Secret, the server starts but authenticates no client.
-    """
-    secret = {"secretName": names.API_TOKENS, "optional": True, "defaultMode": 0o440}
-    return {"name": TOKENS_VOLUME, "secret": secret}
+def _feature_variables(region: Region) -> dict[str, str]:
+    variables = {}
+    if not region.dwcp.enabled:  # The API then does not report agents as missing.
+        variables[commands.AGENTS_VARIABLE] = commands.NO_AGENTS
+    if region.api.sign_on is not None:
+        # Kubernetes expands $(NAME) and $$ in a variable's value, but not JSON's escape for the dollar sign.
+        sign_on = json.dumps(to_plain_data(region.api.sign_on))
+        variables[commands.SIGN_ON_VARIABLE] = sign_on.replace("$", "\\u0024")
+    return variables
 
 
 def autoscaler(region: Region) -> Manifest:
@@ -220,28 +180,11 @@ def autoscaler(region: Region) -> Manifest:
     cannot read one of its metrics never scales down, and Argo CD reports it as Degraded and blocks later
     regions. It therefore uses only CPU unless the fleet file sets `api.requestsPerSecond`.
     """
-    metrics: list[dict[str, Any]] = [
-        {
-            "type": "Resource",
-            "resource": {
-                "name": "cpu",
-                "target": {"type": "Utilization", "averageUtilization": region.api.cpu_utilization},
-            },
-        }
-    ]
+    utilization = {"type": "Utilization", "averageUtilization": region.api.cpu_utilization}
+    metrics: list[dict[str, Any]] = [{"type": "Resource", "resource": {"name": "cpu", "target": utilization}}]
     if scales_by_requests(region):
-        metrics.append(
-            {
-                "type": "Pods",
-                "pods": {
-                    "metric": {"name": REQUESTS_METRIC},
-                    "target": {
-                        "type": "AverageValue",
-                        "averageValue": canonical(str(region.api.requests_per_second)),
-                    },
-                },
-            }
-        )
+        rate = {"type": "AverageValue", "averageValue": canonical(str(region.api.requests_per_second))}
+        metrics.append({"type": "Pods", "pods": {"metric": {"name": REQUESTS_METRIC}, "target": rate}})
     spec = {
         "scaleTargetRef": api_rollout.scale_target(region),
         "minReplicas": region.api.min_replicas,
@@ -267,10 +210,7 @@ def autoscaler(region: Region) -> Manifest:
 
 
 def _recommender(region: Region) -> Manifest:
-    """Return a VerticalPodAutoscaler that only recommends.
-
-    Two autoscalers that act on CPU usage would conflict.
-    """
+    """Return a VerticalPodAutoscaler that only recommends, because it would conflict with the HPA."""
     return _object(
         "autoscaling.k8s.io/v1",
         "VerticalPodAutoscaler",

@@ -17,7 +17,7 @@ from charts_py.contract.processes import metrics
 from charts_py.contract.region import Region
 from charts_py.resources.admission import match_writes, mutating_policy
 from charts_py.resources.monitoring import service_levels
-from charts_py.resources.objects import MAY_BE_MISSING, add_on, manifest
+from charts_py.resources.objects import MAY_BE_MISSING, add_on
 
 API_VERSION: Final = "argoproj.io/v1alpha1"
 DEPLOYMENT: Final = {"apiVersion": "apps/v1", "kind": "Deployment", "name": names.API}
@@ -33,14 +33,10 @@ HASH_LABEL: Final = "rollouts-pod-template-hash"
 ROUTES: Final = ("download", "read", "write")
 """The VirtualService routes whose weights Argo Rollouts sets."""
 
-_object: Final = partial(manifest, app=names.API, component="api")
+_object: Final = partial(add_on, API_VERSION, namespace=names.NAMESPACE, app=names.API, component="api")
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """Return the Rollout, its AnalysisTemplate and its admission policy.
-
-    The rolling strategy needs none of them.
-    """
     if not region.api.is_judged:
         return []
     return [
@@ -82,22 +78,12 @@ def _rollout(region: Region) -> Manifest:
         "workloadRef": {**DEPLOYMENT, "scaleDown": "progressively"},
         "strategy": _blue_green() if region.api.strategy == "blueGreen" else _canary(region),
     }
-    return _object(
-        API_VERSION,
-        "Rollout",
-        names.API,
-        namespace=names.NAMESPACE,
-        version=region.version,
-        annotations={labels.SYNC_OPTIONS: options},
-        spec=spec,
-    )
+    annotations = {labels.SYNC_OPTIONS: options}
+    return _object("Rollout", names.API, version=region.version, annotations=annotations, spec=spec)
 
 
 def _blue_green() -> dict[str, Any]:
-    """Return the blue-green strategy.
-
-    The old pods stay until the analysis ends, so a rollback is immediate.
-    """
+    """Return a strategy that keeps the old pods until the analysis ends, so that a rollback is immediate."""
     return {
         "blueGreen": {
             "activeService": names.API,
@@ -131,9 +117,7 @@ def _initial_replicas_policy(region: Region) -> list[Manifest]:
         names.API_SIZE_POLICY,
         app=names.API,
         component="api",
-        requests=match_writes(
-            "argoproj.io/v1alpha1", "rollouts", operations=["CREATE"], resource_names=[names.API]
-        ),
+        requests=match_writes(API_VERSION, "rollouts", operations=["CREATE"], resource_names=[names.API]),
         conditions={"no-size": "!has(object.spec.replicas)"},
         patch=f"op: 'add', path: '/spec/replicas', value: {replicas}",
         param_kind={"apiVersion": DEPLOYMENT["apiVersion"], "kind": DEPLOYMENT["kind"]},
@@ -172,15 +156,7 @@ def analysis_template(namespace: str) -> Manifest:
             _metric("p95-seconds", p95_latency_query(), address, service_levels.MAX_P95_SECONDS),
         ],
     }
-    return add_on(
-        API_VERSION,
-        "AnalysisTemplate",
-        names.API,
-        namespace=names.NAMESPACE,
-        app=names.API,
-        component="api",
-        spec=spec,
-    )
+    return _object("AnalysisTemplate", names.API, spec=spec)
 
 
 def error_rate_query() -> str:

@@ -16,8 +16,7 @@ from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.backup import locations as backup_locations
-from charts_py.resources.backup.locations import API_VERSION, snapshot_location_names
-from charts_py.resources.objects import add_on
+from charts_py.resources.backup.locations import snapshot_location_names, velero_object
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -85,7 +84,8 @@ def cron(plan: BackupPlan, position: int) -> str:
 
 
 def _schedule(region: Region, plan: BackupPlan) -> Manifest:
-    template: dict[str, Any] = {
+    locations = snapshot_location_names(region)
+    template = {
         "includedNamespaces": [names.NAMESPACE, names.SYSTEM_NAMESPACE],
         "excludedResources": list(EXCLUDED_RESOURCES),
         "labelSelector": _backup_selector(),
@@ -94,21 +94,17 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         # The server may default to file system backups of all volumes, including pods' scratch space.
         "defaultVolumesToFsBackup": False,
         "storageLocation": plan.location,
-        "volumeSnapshotLocations": snapshot_location_names(region),
+        **({"volumeSnapshotLocations": locations} if locations else {}),
         "ttl": f"{plan.retention_days * 24}h0m0s",
         "hooks": {"resources": [_consensus_hook()]},
     }
-    if not template["volumeSnapshotLocations"]:
-        del template["volumeSnapshotLocations"]
     spec = {
         "schedule": cron(plan, region.position),
         # Backups must outlive the schedule that created them.
         "useOwnerReferencesInBackup": False,
         "template": template,
     }
-    return add_on(
-        API_VERSION, "Schedule", plan.name, component="backup", namespace=names.VELERO_NAMESPACE, spec=spec
-    )
+    return velero_object("Schedule", plan.name, spec=spec)
 
 
 def _backup_selector() -> dict[str, Any]:
@@ -130,10 +126,7 @@ def _backup_selector() -> dict[str, Any]:
 
 
 def _consensus_hook() -> dict[str, Any]:
-    """Return the pre-backup hook that takes the backup's etcd snapshot.
-
-    See `consensus.py` in this package.
-    """
+    """Return the pre-backup hook that takes the etcd snapshot in the pod of `consensus.py`."""
     return {
         "name": "consensus-snapshot",
         "includedNamespaces": [names.NAMESPACE],

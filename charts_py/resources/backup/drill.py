@@ -16,7 +16,7 @@ from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import pods, rbac
-from charts_py.resources.admission import match_writes, validating_policy
+from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.objects import manifest
 from charts_py.resources.rbac import rule
 
@@ -69,6 +69,8 @@ def _restore_policy() -> list[Manifest]:
     """Return a policy that rejects a drill's Restore unless it restores only into the drill namespace."""
     required = snapshot_restore.restore_spec(names.DRILL_NAMESPACE)
     fields = [f"object.spec.?{key}.orValue(null) == {json.dumps(value)}" for key, value in required.items()]
+    fields.append("!has(object.spec.existingResourcePolicy)")
+    message = f"a restore test may only restore the etcd snapshot into the namespace {names.DRILL_NAMESPACE}"
     return validating_policy(
         names.DRILL,
         app=names.DRILL,
@@ -76,16 +78,7 @@ def _restore_policy() -> list[Manifest]:
         namespaces=[names.VELERO_NAMESPACE],
         requests=match_writes("velero.io/v1", "restores"),
         conditions={"by-a-drill": f"request.userInfo.username == '{_USER}'"},
-        validations=[
-            {
-                "expression": " && ".join([*fields, "!has(object.spec.existingResourcePolicy)"]),
-                "message": (
-                    "a restore test may only restore the etcd snapshot into the namespace "
-                    f"{names.DRILL_NAMESPACE}"
-                ),
-                "reason": "Forbidden",
-            }
-        ],
+        validations=[forbid_unless(" && ".join(fields), message)],
     )
 
 

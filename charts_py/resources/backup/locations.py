@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -13,6 +14,8 @@ from charts_py.resources.objects import add_on
 
 API_VERSION: Final = "velero.io/v1"
 
+velero_object: Final = partial(add_on, API_VERSION, component="backup", namespace=names.VELERO_NAMESPACE)
+
 
 def manifests(region: Region) -> list[Manifest]:
     """Return the region's writable BackupStorageLocations and its VolumeSnapshotLocation.
@@ -23,21 +26,12 @@ def manifests(region: Region) -> list[Manifest]:
     regions.
     """
     locations: list[Manifest] = []
-    backup = region.backup
-    prefix = f"{region.environment}/{region.name}"
-    if backup.bucket is not None:
-        locations.append(
-            _storage_location(
-                names.BACKUP_LOCATION, region.provider, backup.bucket, prefix, "ReadWrite", default=True
-            )
-        )
-        locations += _snapshot_locations(region.provider, backup.bucket)
-    if backup.cross_region is not None:
-        locations.append(
-            _storage_location(
-                names.CROSS_REGION_LOCATION, region.provider, backup.cross_region, prefix, "ReadWrite"
-            )
-        )
+    provider, own, remote = region.provider, region.backup.bucket, region.backup.cross_region
+    if own is not None:
+        locations.append(_storage_location(names.BACKUP_LOCATION, provider, own, region.path, default=True))
+        locations += _snapshot_locations(provider, own)
+    if remote is not None:
+        locations.append(_storage_location(names.CROSS_REGION_LOCATION, provider, remote, region.path))
     return locations
 
 
@@ -55,7 +49,7 @@ def snapshot_location_names(region: Region) -> list[str]:
 
 
 def _storage_location(
-    name: str, provider: str, bucket: Bucket, prefix: str, access: str, *, default: bool = False
+    name: str, provider: str, bucket: Bucket, prefix: str, access: str = "ReadWrite", *, default: bool = False
 ) -> Manifest:
     store = CLOUDS[provider].object_store
     spec: dict[str, Any] = {
@@ -72,7 +66,7 @@ def _storage_location(
             spec["config"] |= {"s3Url": bucket.endpoint, "s3ForcePathStyle": "true"}
     elif store is AZURE_BLOBS and bucket.account is not None:
         spec["config"] = {"storageAccount": bucket.account, "useAAD": "true"}
-    return _object("BackupStorageLocation", name, spec)
+    return velero_object("BackupStorageLocation", name, spec=spec)
 
 
 def _snapshot_locations(provider: str, bucket: Bucket) -> list[Manifest]:
@@ -83,8 +77,4 @@ def _snapshot_locations(provider: str, bucket: Bucket) -> list[Manifest]:
     if not config:
         return []
     spec = {"provider": provider, "config": config}
-    return [_object("VolumeSnapshotLocation", names.BACKUP_LOCATION, spec)]
-
-
-def _object(kind: str, name: str, spec: dict[str, Any]) -> Manifest:
-    return add_on(API_VERSION, kind, name, component="backup", namespace=names.VELERO_NAMESPACE, spec=spec)
+    return [velero_object("VolumeSnapshotLocation", names.BACKUP_LOCATION, spec=spec)]

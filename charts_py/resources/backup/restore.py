@@ -8,7 +8,7 @@ source backups, with the location's name as their schedule name.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
@@ -31,11 +31,27 @@ class Step:
     command: str
 
 
-def preferred_backups(region: Region) -> Copies | None:
-    """Return the backups of `region` to restore in another cluster, or None if it has no backups.
+CREATE_NAMESPACE: Final = Step(
+    why="create a separate namespace for the restore",
+    command=f"kubectl create namespace {names.RESTORE_NAMESPACE}",
+)
 
-    The cross-region bucket is preferred over the region's own bucket.
-    """
+
+def wait_for_restore(name: str) -> Step:
+    return Step(
+        why="wait for the restore to complete",
+        command=f"kubectl wait -n {names.VELERO_NAMESPACE} restores.velero.io/{name} "
+        "--for=jsonpath='{.status.phase}'=Completed --timeout=30m",
+    )
+
+
+def restore_object(name: str, component: str, spec: dict[str, Any]) -> Manifest:
+    namespace = names.VELERO_NAMESPACE
+    return manifest(API_VERSION, "Restore", name, component=component, namespace=namespace, spec=spec)
+
+
+def preferred_backups(region: Region) -> Copies | None:
+    """Return the backups to restore in another cluster, if any. The cross-region bucket is preferred."""
     bucket = region.backup.cross_region or region.backup.bucket
     if not region.backup.enabled or bucket is None:
         return None
@@ -46,14 +62,8 @@ def manifests(environment: str, backups: Copies) -> tuple[Manifest, Manifest]:
     """Return the storage location and a Restore of the newest snapshot in it."""
     location = read_only_location(environment, backups)
     name = location["metadata"]["name"]
-    return location, manifest(
-        API_VERSION,
-        "Restore",
-        name,
-        component=RESTORE_COMPONENT,
-        namespace=names.VELERO_NAMESPACE,
-        spec=snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, scheduleName=name),
-    )
+    spec = snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, scheduleName=name)
+    return location, restore_object(name, RESTORE_COMPONENT, spec)
 
 
 def steps(backups: Copies, file: str) -> tuple[Step, ...]:
@@ -73,14 +83,7 @@ def steps(backups: Copies, file: str) -> tuple[Step, ...]:
             command=f"kubectl label {velero} backups.velero.io -l velero.io/storage-location={name} "
             f"velero.io/schedule-name={name} --overwrite",
         ),
-        Step(
-            why="create a separate namespace for the restore",
-            command=f"kubectl create namespace {names.RESTORE_NAMESPACE}",
-        ),
+        CREATE_NAMESPACE,
         Step(why="restore the latest etcd snapshot", command=f"{apply}={RESTORE_COMPONENT}"),
-        Step(
-            why="wait for the restore to complete",
-            command=f"kubectl wait {velero} restores.velero.io/{name} "
-            "--for=jsonpath='{.status.phase}'=Completed --timeout=30m",
-        ),
+        wait_for_restore(name),
     )

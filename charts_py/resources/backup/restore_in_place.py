@@ -13,9 +13,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import snapshot_restore
 from charts_py.contract.region import Region
-from charts_py.resources.backup.locations import API_VERSION
-from charts_py.resources.backup.restore import Step
-from charts_py.resources.objects import manifest
+from charts_py.resources.backup.restore import CREATE_NAMESPACE, Step, restore_object, wait_for_restore
 
 Loss = Literal["cluster", "namespace", "data"]
 """What a region has lost: its whole cluster, the objects in its namespace, or the integrity of its data."""
@@ -27,17 +25,7 @@ _IN_NAMESPACE: Final = f"-n {names.NAMESPACE}"
 
 def manifests(region: Region, loss: Loss, backup: str | None) -> list[Manifest]:
     """Return the Restores that this loss requires, from `backup` or by default from the newest one."""
-    return [
-        manifest(
-            API_VERSION,
-            "Restore",
-            name,
-            component=name,
-            namespace=names.VELERO_NAMESPACE,
-            spec=spec,
-        )
-        for name, spec in _restore_specs(region, loss, backup).items()
-    ]
+    return [restore_object(name, name, spec) for name, spec in _restore_specs(region, loss, backup).items()]
 
 
 def steps(region: Region, loss: Loss, file: str) -> list[Step]:
@@ -56,16 +44,9 @@ def steps(region: Region, loss: Loss, file: str) -> list[Step]:
         first_steps += _store_steps(apply(_FILES))
     return [
         *first_steps,
-        Step(
-            why="create a separate namespace for the restore",
-            command=f"kubectl create namespace {names.RESTORE_NAMESPACE}",
-        ),
+        CREATE_NAMESPACE,
         Step(why="restore the etcd snapshot into that namespace", command=apply(_STATE)),
-        Step(
-            why="wait for the restore to complete",
-            command=f"kubectl wait -n {names.VELERO_NAMESPACE} restores.velero.io/{_STATE} "
-            "--for=jsonpath='{.status.phase}'=Completed --timeout=30m",
-        ),
+        wait_for_restore(_STATE),
     ]
 
 
@@ -95,7 +76,7 @@ def _store_steps(apply_restore: str) -> list[Step]:
     The replica store starts before Velero has finished, because a volume that waits for its first consumer is
     not provisioned until a pod uses it. The pod stays Pending until the data is complete.
     """
-    wait_for_restore = f"kubectl wait -n {names.VELERO_NAMESPACE} restores.velero.io/{_FILES}"
+    wait = f"kubectl wait -n {names.VELERO_NAMESPACE} restores.velero.io/{_FILES}"
     return [
         Step(why="stop the replica store", command=f"kubectl scale {_STORE} {_IN_NAMESPACE} --replicas=0"),
         Step(
@@ -114,12 +95,11 @@ def _store_steps(apply_restore: str) -> list[Step]:
         Step(why="start the replica store", command=f"kubectl scale {_STORE} {_IN_NAMESPACE} --replicas=1"),
         Step(
             why="wait until Velero has copied the data",
-            command=f"{wait_for_restore} --for=jsonpath='{{.status.completionTimestamp}}' "
-            f"--timeout={_FILES_TIMEOUT}",
+            command=f"{wait} --for=jsonpath='{{.status.completionTimestamp}}' --timeout={_FILES_TIMEOUT}",
         ),
         Step(
             why=f"check that the restore succeeded; if it did not, run `velero restore describe {_FILES}`",
-            command=f"{wait_for_restore} --for=jsonpath='{{.status.phase}}'=Completed --timeout=10s",
+            command=f"{wait} --for=jsonpath='{{.status.phase}}'=Completed --timeout=10s",
         ),
     ]
 

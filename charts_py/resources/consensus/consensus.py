@@ -29,14 +29,10 @@ PRE_STOP_SECONDS: Final = 5
 """How long a member keeps serving after its pod is removed from the Services."""
 
 GRACE_SECONDS: Final = 60
-"""The termination grace period. It covers the preStop sleep, the leadership transfer and closing the
-database.
-"""
+"""Covers the preStop sleep, the leadership transfer and closing the database."""
 
 QUORUM_PERCENT: Final = "51%"
-"""The share of members that must stay available. Kubernetes rounds it up, which gives a quorum for up to 49
-members.
-"""
+"""The share of members that must stay available. Rounded up, it is a quorum for up to 49 members."""
 
 _AGENTS_CONFIG: Final = "agents-config"
 
@@ -52,10 +48,10 @@ _BOOTSTRAP_RULES: Final[list[rbac.Rule]] = [
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """Return the objects of the etcd cluster.
-
-    It has no autoscaler, which could choose an even member count.
-    """
+    """Return the objects of the etcd cluster. It has no autoscaler, which could choose an even size."""
+    # Members must find each other by name before they are ready.
+    headless = pods.service_spec(names.CONSENSUS, *ports.CONTAINER_PORTS[names.CONSENSUS], headless=True)
+    client = pods.service_spec(names.CONSENSUS, ports.CONSENSUS_HTTP, ports.ETCD_CLIENT)
     return [
         *scaling_policy(),
         *volumes.pvc_template_policy(region),
@@ -63,8 +59,8 @@ def manifests(region: Region) -> list[Manifest]:
             names.CONSENSUS, {names.NAMESPACE: _BOOTSTRAP_RULES}, component=COMPONENT
         ),
         *certificates.for_app(region, names.CONSENSUS, component=COMPONENT),
-        _headless_service(),
-        _client_service(),
+        _object("v1", "Service", names.CONSENSUS_HEADLESS, spec=headless),
+        _object("v1", "Service", names.CONSENSUS_CLIENT, spec=client),
         _stateful_set(region),
         *_disruption_budget(region),
     ]
@@ -76,21 +72,6 @@ def allows_plaintext(region: Region) -> bool:
     In a mesh, the sidecars handle mutual TLS and authorization, and forward requests in plaintext.
     """
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
-
-
-def _headless_service() -> Manifest:
-    """Return the Service that gives each member a DNS name.
-
-    Members must find each other before they are ready.
-    """
-    spec = pods.service_spec(names.CONSENSUS, *ports.CONTAINER_PORTS[names.CONSENSUS], headless=True)
-    return _object("v1", "Service", names.CONSENSUS_HEADLESS, spec=spec)
-
-
-def _client_service() -> Manifest:
-    """Return the Service that routes clients to ready members."""
-    spec = pods.service_spec(names.CONSENSUS, ports.CONSENSUS_HTTP, ports.ETCD_CLIENT)
-    return _object("v1", "Service", names.CONSENSUS_CLIENT, spec=spec)
 
 
 def _stateful_set(region: Region) -> Manifest:
@@ -150,11 +131,8 @@ def _container(region: Region) -> dict[str, Any]:
         args=commands.role_arguments("consensus"),
         env=[
             *pods.environment(region),
-            *pods.downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
             *traces.environment(region, names.CONSENSUS),
-            *([{"name": commands.PLAIN_KEYS_VARIABLE, "value": "true"}] if allows_plaintext(region) else []),
-            *_acl_variables(region),
-            *_size_limit_variables(region),
+            *pods.variables(_feature_variables(region)),
         ],
         ports=pods.container_ports(names.CONSENSUS),
         resources=region.consensus.resources.manifest(),
@@ -178,18 +156,15 @@ def _needs_host_list(region: Region) -> bool:
     return bool(region.store.hosts) and region.dwcp.enabled and not allows_plaintext(region)
 
 
-def _size_limit_variables(region: Region) -> list[dict[str, str]]:
-    limit = region.consensus.store_limit
-    return (
-        [] if limit == commands.KEY_STORE_LIMIT else [{"name": commands.KEY_STORE_VARIABLE, "value": limit}]
-    )
-
-
-def _acl_variables(region: Region) -> list[dict[str, str]]:
-    acl = region.consensus.rights
-    if acl is None or allows_plaintext(region):
-        return []
-    return [{"name": commands.KEY_PERMISSIONS_VARIABLE, "value": " ".join(map(str, acl))}]
+def _feature_variables(region: Region) -> dict[str, str]:
+    variables = {}
+    if allows_plaintext(region):
+        variables[commands.PLAIN_KEYS_VARIABLE] = "true"
+    elif region.consensus.rights is not None:
+        variables[commands.KEY_PERMISSIONS_VARIABLE] = " ".join(map(str, region.consensus.rights))
+    if region.consensus.store_limit != commands.KEY_STORE_LIMIT:
+        variables[commands.KEY_STORE_VARIABLE] = region.consensus.store_limit
+    return variables
 
 
 def _disruption_budget(region: Region) -> list[Manifest]:

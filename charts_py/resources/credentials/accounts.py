@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
@@ -11,11 +12,13 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.patterns import DNS_LABEL
 from charts_py.contract.schema.setting import matches
 from charts_py.resources import rbac
-from charts_py.resources.objects import add_on, manifest
+from charts_py.resources.objects import add_on
 
 API_VERSION: Final = "external-secrets.io/v1"
 _GENERATOR_API_VERSION: Final = "generators.external-secrets.io/v1alpha1"
 COMPONENT: Final = "credentials"
+credential_object: Final = partial(add_on, component=COMPONENT)
+
 _CA_KEY: Final = "ca.crt"
 _REFRESH_INTERVAL: Final = "10m"
 """The longest time until a new password or a renewed CA reaches the team's Secret."""
@@ -75,16 +78,10 @@ def credentials(
     generated = [{"sourceRef": {"generatorRef": generator}}]
     password = {"username": account.username, "password": "{{ .password }}"}
     ca_source = {"secret": {"name": ca_secret, "items": [{"key": _CA_KEY, "templateAs": "Values"}]}}
+    # Without symbols, the password needs no escaping in a URI.
+    spec = {"length": 40, "symbols": 0, "noUpper": False, "allowRepeat": True}
     return [
-        add_on(
-            _GENERATOR_API_VERSION,
-            "Password",
-            name,
-            namespace=names.NAMESPACE,
-            component=COMPONENT,
-            # Without symbols, the password needs no escaping in a URI.
-            spec={"length": 40, "symbols": 0, "noUpper": False, "allowRepeat": True},
-        ),
+        credential_object(_GENERATOR_API_VERSION, "Password", name, namespace=names.NAMESPACE, spec=spec),
         external_secret(
             name,
             names.NAMESPACE,
@@ -126,24 +123,11 @@ def secret_reader(name: str, namespace: str, role_name: str, rule: rbac.Rule) ->
         "auth": {"serviceAccount": {"name": name}},
     }
     subject = rbac.account(name, namespace)
+    spec = {"provider": {"kubernetes": provider}}
     return [
-        manifest(
-            "v1",
-            "ServiceAccount",
-            name,
-            namespace=namespace,
-            component=COMPONENT,
-            automountServiceAccountToken=False,
-        ),
+        rbac.service_account(name, namespace, component=COMPONENT),
         *rbac.role_and_binding(role_name, [rule], subject, namespace=names.NAMESPACE, component=COMPONENT),
-        add_on(
-            API_VERSION,
-            "SecretStore",
-            name,
-            namespace=namespace,
-            component=COMPONENT,
-            spec={"provider": {"kubernetes": provider}},
-        ),
+        credential_object(API_VERSION, "SecretStore", name, namespace=namespace, spec=spec),
     ]
 
 
@@ -157,4 +141,4 @@ def external_secret(
     """Return an ExternalSecret whose Secret is not backed up, because the cluster can generate it again."""
     metadata = {"labels": {labels.NO_BACKUP: "true", **(secret_labels or {})}}
     spec = {**source, "target": {"template": {"metadata": metadata, **template}}}
-    return add_on(API_VERSION, "ExternalSecret", name, namespace=namespace, component=COMPONENT, spec=spec)
+    return credential_object(API_VERSION, "ExternalSecret", name, namespace=namespace, spec=spec)

@@ -7,8 +7,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
-from charts_py.resources.credentials.accounts import COMPONENT, Account, credentials
-from charts_py.resources.objects import add_on
+from charts_py.resources.credentials.accounts import Account, credential_object, credentials
 
 _RESERVED_PREFIXES: Final = ("pg_", "cnpg_", "streaming_")
 """PostgreSQL and CloudNativePG have roles with these prefixes."""
@@ -48,12 +47,7 @@ def manifests(account: Account) -> list[Manifest]:
     ]
 
 
-def _in_cluster(kind: str, account: Account, spec: dict[str, Any]) -> Manifest:
-    return add_on(
-        "postgresql.cnpg.io/v1",
-        kind,
-        account.platform_name,
-        namespace=names.NAMESPACE,
-        component=COMPONENT,
-        spec={"cluster": {"name": names.POSTGRESQL}, "name": account.username, **spec},
-    )
+def _in_cluster(kind: str, account: Account, fields: dict[str, Any]) -> Manifest:
+    name = account.platform_name
+    spec = {"cluster": {"name": names.POSTGRESQL}, "name": account.username, **fields}
+    return credential_object("postgresql.cnpg.io/v1", kind, name, namespace=names.NAMESPACE, spec=spec)

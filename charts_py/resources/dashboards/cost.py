@@ -99,10 +99,7 @@ def _reserved(resource: str) -> str:
 
 
 def _volumes() -> str:
-    """Return the query for volume sizes by workload.
-
-    An unmounted PVC costs money too, and is listed by name.
-    """
+    """Return the query for volume sizes by workload. An unmounted PVC also costs, and is listed by name."""
     owned = f"{_PVC_SIZE} * on (namespace, persistentvolumeclaim) group_left (workload) {_WORKLOAD_OF_PVC}"
     unused = f"{_PVC_SIZE} unless on (namespace, persistentvolumeclaim) {_MOUNTED}"
     named = f'label_replace({unused}, "workload", "$1 (no pod)", "persistentvolumeclaim", "(.+)")'

@@ -18,9 +18,7 @@ class Panel:
 
     title: str
     queries: Mapping[str, str]
-    """PromQL expressions by legend text. In the legend, `{{peer}}` is replaced with the value of that
-    label.
-    """
+    """PromQL expressions by legend text, in which `{{peer}}` stands for the value of that label."""
     unit: str = "none"
     """A Grafana unit ID, such as `s`, `bytes` or `percentunit`."""
     view: Literal["graph", "figure", "bars"] = "graph"

@@ -19,6 +19,16 @@ _INTER_REGION_PANEL: Final = Panel(
 )
 
 
+def _certificate_panel(expiry: metrics.Metric) -> Panel:
+    queries = {"remaining": f"min({series(expiry)}) - time()"}
+    return Panel("Time until the next certificate expires", queries, "s", "figure", no_data_text="no TLS")
+
+
+def _latency_panel(title: str, duration: metrics.Metric, *shares: float) -> Panel:
+    queries = {f"p{share * 100:g}": quantile(share, duration, window=WINDOW) for share in shares}
+    return Panel(title, queries, "s")
+
+
 def overview(*, has_agents: bool) -> Dashboard:
     alerts = select("ALERTS", 'alertname=~"NovaCron.+"')
     up = select("up", 'job=~"novacron-.+"')
@@ -125,14 +135,7 @@ CONSENSUS: Final = Dashboard(
             "Members by role and reachability",
             {"{{role}}, reachable: {{reachable}}": f"max by (role, reachable) ({series(metrics.MEMBERS)})"},
         ),
-        Panel(
-            "Commit latency",
-            {
-                f"p{share * 100:g}": quantile(share, metrics.COMMIT_DURATION, window=WINDOW)
-                for share in (0.5, 0.99)
-            },
-            "s",
-        ),
+        _latency_panel("Commit latency", metrics.COMMIT_DURATION, 0.5, 0.99),
         Panel("Commit rate", {"all members": f"sum(rate({_COMMITS}[{WINDOW}]))"}, "ops"),
         Panel(
             "Member lag behind the leader (Raft entries)",
@@ -163,13 +166,7 @@ CONSENSUS: Final = Dashboard(
             view="figure",
             no_data_text="no snapshot",
         ),
-        Panel(
-            "Time until the next certificate expires",
-            {"remaining": f"min({series(metrics.CONSENSUS_CERTIFICATE_EXPIRY)}) - time()"},
-            "s",
-            view="figure",
-            no_data_text="no TLS",
-        ),
+        _certificate_panel(metrics.CONSENSUS_CERTIFICATE_EXPIRY),
     ),
 )
 
@@ -203,14 +200,7 @@ API: Final = Dashboard(
             "percentunit",
             view="figure",
         ),
-        Panel(
-            "Request latency",
-            {
-                f"p{share * 100:g}": quantile(share, metrics.HTTP_DURATION, window=WINDOW)
-                for share in (0.5, 0.95, 0.99)
-            },
-            "s",
-        ),
+        _latency_panel("Request latency", metrics.HTTP_DURATION, 0.5, 0.95, 0.99),
         Panel(
             "Request latency by method (p95)",
             {"{{method}}": quantile(0.95, metrics.HTTP_DURATION, window=WINDOW, by="method")},
@@ -296,12 +286,6 @@ DWCP: Final = Dashboard(
             "s",
             no_data_text="no replicated VMs",
         ),
-        Panel(
-            "Time until the next certificate expires",
-            {"remaining": f"min({series(metrics.AGENT_CERTIFICATE_EXPIRY)}) - time()"},
-            "s",
-            view="figure",
-            no_data_text="no TLS",
-        ),
+        _certificate_panel(metrics.AGENT_CERTIFICATE_EXPIRY),
     ),
 )

@@ -7,7 +7,6 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
-from charts_py.contract.settings.compute import Resources
 from charts_py.resources import pods
 
 CONFIG_VOLUME: Final = "config"
@@ -23,10 +22,7 @@ allows them.
 
 
 def security_fields(region: Region) -> dict[str, Any]:
-    """Return the `security` argument for `pods.spec`.
-
-    In host network mode, the namespace allows no sysctls.
-    """
+    """Return the `security` argument for `pods.spec`. In host network mode, no sysctls are allowed."""
     context = pods.pod_security()
     if not region.dwcp.networking.host_network:
         context["sysctls"] = [{"name": name, "value": value} for name, value in SYSCTLS]
@@ -38,17 +34,12 @@ def container(
     *,
     arguments: list[str],
     ports: list[dict[str, Any]],
-    resources: Resources,
-    node_disk: str | None = None,
+    resources: dict[str, dict[str, str]],
     lifecycle: dict[str, Any] | None = None,
     environment: tuple[dict[str, Any], ...] = (),
     mounts: tuple[dict[str, Any], ...] = (),
 ) -> dict[str, Any]:
-    """Return the agent container.
-
-    `node_disk` is the ephemeral storage to request for the data. `mounts` are added to the mounts for the
-    standard `volumes`.
-    """
+    """Return the agent container. `mounts` are added to the mounts for the standard `volumes`."""
     return pods.container(
         names.DWCP_CONTAINER,
         region.image("dwcp-network"),
@@ -58,9 +49,7 @@ def container(
             *environment,
         ],
         ports=ports,
-        resources=resources.manifest()
-        if node_disk is None
-        else pods.with_ephemeral_storage(resources, node_disk),
+        resources=resources,
         **pods.probes(names.DWCP, startup_seconds=60),
         **({"lifecycle": lifecycle} if lifecycle else {}),
         mounts=[
@@ -95,10 +84,5 @@ def token_mount() -> dict[str, Any]:
 
 
 def token_volume(*, optional: bool) -> dict[str, Any]:
-    """Return the volume with the token that authorizes the API's requests to the replica store.
-
-    It is mounted as a directory, so that the pod sees updates. With `optional`, the pod starts without the
-    Secret.
-    """
-    secret = {"secretName": names.DWCP_TOKEN, "optional": optional, "defaultMode": 0o440}
-    return {"name": _TOKEN_VOLUME, "secret": secret}
+    """Return the volume with the token that authorizes the API's requests to the replica store."""
+    return pods.secret_volume(_TOKEN_VOLUME, names.DWCP_TOKEN, optional=optional)

@@ -14,6 +14,7 @@ import yaml
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
@@ -45,7 +46,7 @@ def manifests(region: Region) -> list[Manifest]:
     return [
         _object("v1", "ServiceAccount", names.DWCP, automountServiceAccountToken=False),
         *certificates.for_app(region, names.DWCP, component=COMPONENT),
-        _config_map(_config_text(region)),
+        _object("v1", "ConfigMap", names.DWCP_CONFIG, data={names.DWCP_CONFIG_FILE: _config_text(region)}),
         _daemon_set(region),
         _admin_service(),
         _gateway(region),
@@ -73,11 +74,8 @@ def agent_config(region: Region) -> AgentConfig:
 
 def _host_groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
     """Return the host names in each group that has more than one host."""
-    groups: dict[str, list[str]] = {}
-    for host in hosts:
-        if host.group is not None:
-            groups.setdefault(host.group, []).append(host.name)
-    return tuple(tuple(names) for names in groups.values() if len(names) > 1)
+    groups = group_by((host for host in hosts if host.group is not None), lambda host: host.group)
+    return tuple(tuple(host.name for host in group) for group in groups.values() if len(group) > 1)
 
 
 def _host_quotas(store: Store) -> tuple[HostQuota, ...]:
@@ -89,10 +87,7 @@ def _host_quotas(store: Store) -> tuple[HostQuota, ...]:
 
 
 def _config_text(region: Region) -> str:
-    """Return the agent configuration as YAML.
-
-    Peers are cached, because each region is a peer of all others.
-    """
+    """Return the agent configuration as YAML. Peers are cached, because each region lists all others."""
     config = agent_config(region)
     if not config.peers:
         return _yaml(config)
@@ -107,10 +102,6 @@ def _peer_yaml(peer: Peer) -> str:
 
 def _yaml(settings: object) -> str:
     return str(yaml.dump(to_plain_data(settings), Dumper=_Dumper, sort_keys=False, default_flow_style=False))
-
-
-def _config_map(config: str) -> Manifest:
-    return _object("v1", "ConfigMap", names.DWCP_CONFIG, data={names.DWCP_CONFIG_FILE: config})
 
 
 def _daemon_set(region: Region) -> Manifest:
@@ -144,16 +135,14 @@ def _daemon_set(region: Region) -> Manifest:
 
 
 def _pod(region: Region) -> dict[str, Any]:
-    """Return the agent's pod spec.
-
-    It tolerates all taints, because each node needs an agent for its own VMs.
-    """
+    """Return a pod spec that tolerates all taints, because each node needs an agent for its own VMs."""
+    resources, volume = region.agent.resources, region.agent.volume
+    with_node_disk = pods.with_ephemeral_storage(resources, volume.capacity)
     container = agent_pod.container(
         region,
         arguments=commands.role_arguments("network"),
         ports=host_network.container_ports(region, names.DWCP),
-        resources=region.agent.resources,
-        node_disk=region.agent.volume.capacity if region.agent.volume.size is None else None,
+        resources=resources.manifest() if volume.size else with_node_disk,
         environment=(
             {"name": commands.STORE_VARIABLE, "value": STORE_ADDRESS},
             *traces.environment(region, names.DWCP),
@@ -167,14 +156,12 @@ def _pod(region: Region) -> dict[str, Any]:
         grace_seconds=shutdown_timing.agent_grace_seconds(region.cloud),
         security={**host_network.pod_fields(region), **agent_pod.security_fields(region)},
         tolerations=[{"operator": "Exists"}],
-        volumes=agent_pod.volumes(_data_volume(region.agent.volume)),
+        volumes=agent_pod.volumes(_data_volume(volume)),
     )
 
 
 def _data_volume(volume: AgentVolume) -> dict[str, Any]:
-    """Return the volume from which files are sent.
-
-    It survives container restarts but is deleted with the pod.
+    """Return the volume from which files are sent. It survives container restarts, but not its pod.
 
     Pod Security `restricted` forbids volumes that would stay on the node. The PVCs are excluded from backups,
     because their files are only copies and one disk per node would be backed up every hour.

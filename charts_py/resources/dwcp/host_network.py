@@ -15,7 +15,7 @@ from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources import pods
-from charts_py.resources.admission import match_writes, validating_policy
+from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 
 EXPLANATION: Final = (
     "dwcp.networking.hostNetwork is enabled. The agents share their node's network, so NetworkPolicies do "
@@ -95,21 +95,11 @@ def pod_fields(region: Region) -> dict[str, Any]:
 
 
 def container_ports(region: Region, app: str) -> list[dict[str, Any]]:
-    """Return `pods.container_ports`.
-
-    In host network mode, they include the host ports that the API server would add.
-    """
+    """Return `pods.container_ports`, in host network mode with the host ports that the API server adds."""
     declared = pods.container_ports(app)
     if not _is_enabled(region):
         return declared
-    return [
-        {
-            "name": p["name"],
-            "hostPort": p["containerPort"],
-            **{k: p[k] for k in ("containerPort", "protocol")},
-        }
-        for p in declared
-    ]
+    return [{"name": port["name"], "hostPort": port["containerPort"], **port} for port in declared]
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -122,9 +112,9 @@ def manifests(region: Region) -> list[Manifest]:
         annotations=explanation_annotation(region),
         requests=match_writes("v1", "pods", "pods/ephemeralcontainers"),
         validations=[
-            *(_validation(message, check) for message, check in _POD_RULES.items()),
+            *(forbid_unless(check, message) for message, check in _POD_RULES.items()),
             *(
-                _validation(message, f"{_CONTAINERS}.all(c, {check}) && {_EPHEMERAL}.all(c, {check})")
+                forbid_unless(f"{_CONTAINERS}.all(c, {check}) && {_EPHEMERAL}.all(c, {check})", message)
                 for message, check in _CONTAINER_RULES.items()
             ),
         ],
@@ -133,7 +123,3 @@ def manifests(region: Region) -> list[Manifest]:
 
 def _is_enabled(region: Region) -> bool:
     return region.dwcp.enabled and region.dwcp.networking.host_network
-
-
-def _validation(message: str, expression: str) -> dict[str, str]:
-    return {"expression": expression, "message": message, "reason": "Forbidden"}

@@ -39,21 +39,14 @@ def manifests(region: Region) -> list[Manifest]:
     It has no disruption budget, because a budget for a single pod would block every drain of its node
     indefinitely. Transfers wait until the pod has been rescheduled.
     """
+    # A headless Service includes the pod while it drains, so that the pod can tell senders to retry.
+    service = pods.service_spec(names.DWCP_STORE, *ports.CONTAINER_PORTS[names.DWCP_STORE], headless=True)
     return [
         _object("v1", "ServiceAccount", names.DWCP_STORE, automountServiceAccountToken=False),
         *certificates.for_requests(region, *host_certificates(region), component=COMPONENT),
-        _service(),
+        _object("v1", "Service", names.DWCP_STORE, spec=service),
         _stateful_set(region),
     ]
-
-
-def _service() -> Manifest:
-    """Return the headless Service.
-
-    It includes the pod while it drains, so that it can tell senders to retry.
-    """
-    spec = pods.service_spec(names.DWCP_STORE, *ports.CONTAINER_PORTS[names.DWCP_STORE], headless=True)
-    return _object("v1", "Service", names.DWCP_STORE, spec=spec)
 
 
 def _stateful_set(region: Region) -> Manifest:
@@ -83,7 +76,7 @@ def _pod(region: Region) -> dict[str, Any]:
         region,
         arguments=list(ARGUMENTS),
         ports=pods.container_ports(names.DWCP_STORE),
-        resources=region.store.resources,
+        resources=region.store.resources.manifest(),
         environment=(*([variable] if hosts else []), *traces.environment(region, names.DWCP_STORE)),
         mounts=(agent_pod.token_mount(), *([mount] if hosts else [])),
     )
@@ -102,10 +95,7 @@ _HOSTS_VOLUME: Final = "hosts"
 
 
 def host_certificate_annotations(region: Region) -> dict[str, str]:
-    """Return the DaemonSet annotation that asks the operator to issue certificates for hypervisor hosts.
-
-    The result is empty if cert-manager issues the certificates.
-    """
+    """Return the annotation that has the operator issue the host certificates, or {} with cert-manager."""
     if region.security.certificates == "cert-manager":
         return {}
     return {labels.ISSUE_FOR_HOSTS: names.DWCP_HOSTS}
@@ -118,8 +108,7 @@ def _host_certificate_volumes(region: Region) -> list[dict[str, Any]]:
     cert-manager creates one Secret per host.
     """
     if region.security.certificates != "cert-manager":
-        secret = {"secretName": names.DWCP_HOSTS, "optional": True, "defaultMode": 0o440}
-        return [{"name": _HOSTS_VOLUME, "secret": secret}]
+        return [pods.secret_volume(_HOSTS_VOLUME, names.DWCP_HOSTS, optional=True)]
     sources = [_host_secret_source(host.name) for host in region.store.hosts]
     return (
         [{"name": _HOSTS_VOLUME, "projected": {"defaultMode": 0o440, "sources": sources}}] if sources else []

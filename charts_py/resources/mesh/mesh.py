@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
@@ -14,6 +15,9 @@ from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
 from charts_py.resources.objects import add_on
 
 TRUST_DOMAIN: Final = "cluster.local"
+
+_object: Final = partial(add_on, component="mesh")
+_policy: Final = partial(_object, "security.istio.io/v1")
 NAMESPACES: Final = (names.NAMESPACE, names.SYSTEM_NAMESPACE)
 
 
@@ -32,14 +36,7 @@ def _telemetry() -> Manifest:
             {"providers": [{"name": "envoy"}], "filter": {"expression": "response.code >= 400"}}
         ],
     }
-    return add_on(
-        "telemetry.istio.io/v1",
-        "Telemetry",
-        names.PRODUCT,
-        component="mesh",
-        namespace=names.NAMESPACE,
-        spec=spec,
-    )
+    return _object("telemetry.istio.io/v1", "Telemetry", names.PRODUCT, namespace=names.NAMESPACE, spec=spec)
 
 
 def security_policies(region: Region) -> list[Manifest]:
@@ -49,16 +46,17 @@ def security_policies(region: Region) -> list[Manifest]:
     """
     policies: list[Manifest] = []
     for namespace in NAMESPACES:
-        policies.append(
-            _security_object("PeerAuthentication", names.PRODUCT, namespace, {"mtls": {"mode": "STRICT"}})
-        )
+        strict = {"mtls": {"mode": "STRICT"}}
+        policies.append(_policy("PeerAuthentication", names.PRODUCT, namespace=namespace, spec=strict))
         # An ALLOW policy without rules matches nothing, so Istio denies whatever no other policy allows.
-        policies.append(_security_object("AuthorizationPolicy", "default-deny", namespace, {}))
+        policies.append(_policy("AuthorizationPolicy", "default-deny", namespace=namespace, spec={}))
     for workload in WORKLOADS:
         rules = [rule for flow in FLOWS if flow.target == workload for rule in _rules(region, workload, flow)]
         if rules:
             spec = {"selector": labels.match_labels(workload.app), "action": "ALLOW", "rules": rules}
-            policies.append(_security_object("AuthorizationPolicy", workload.app, workload.namespace, spec))
+            policies.append(
+                _policy("AuthorizationPolicy", workload.app, namespace=workload.namespace, spec=spec)
+            )
     return policies
 
 
@@ -96,7 +94,3 @@ def _source(region: Region, flow: Flow) -> dict[str, Any]:
     raise ValueError(
         f"{flow.source} has no identity in the mesh, so its traffic to {flow.target} cannot be authorized"
     )
-
-
-def _security_object(kind: str, name: str, namespace: str, spec: dict[str, Any]) -> Manifest:
-    return add_on("security.istio.io/v1", kind, name, component="mesh", namespace=namespace, spec=spec)

@@ -7,7 +7,6 @@ redirection and the pod (not just its containers) has the RuntimeDefault seccomp
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Final
 
 from charts_py.contract import names
@@ -22,9 +21,7 @@ EXCLUDE_INBOUND: Final = "traffic.sidecar.istio.io/excludeInboundPorts"
 EXCLUDE_OUTBOUND: Final = "traffic.sidecar.istio.io/excludeOutboundPorts"
 
 RESOURCES: Final = compute("100m", "128Mi", memory_limit="1Gi")
-"""The resources of each sidecar. They are set by annotation, so that the namespace quota matches what
-runs.
-"""
+"""The resources of each sidecar. Annotations set them, so that the namespace quota matches what runs."""
 
 _WITHOUT_SIDECAR: Final = frozenset(
     {
@@ -49,16 +46,13 @@ def in_mesh(region: Region, app: str) -> bool:
     return region.service_mesh.enabled and app not in _WITHOUT_SIDECAR
 
 
-def bypass_ports(app: str) -> tuple[Port, ...]:
-    """Return the ports of `app` that bypass the sidecar, sorted by number.
+def bypass_ports(app: str) -> set[Port]:
+    """Return the ports of `app` that bypass the sidecar.
 
     These are the ports with their own mutual TLS, and the metrics port: Prometheus has no sidecar, so STRICT
     mode would reject it. Only NetworkPolicies restrict access to these ports.
     """
-    by_number = {
-        port.number: port for port in (*ports.NATIVE_MTLS_PORTS.get(app, ()), ports.METRICS_PORTS[app])
-    }
-    return tuple(by_number[number] for number in sorted(by_number))
+    return {*ports.NATIVE_MTLS_PORTS.get(app, ()), ports.METRICS_PORTS[app]}
 
 
 def pod_labels(region: Region, app: str) -> dict[str, str]:
@@ -74,19 +68,16 @@ def pod_annotations(region: Region, app: str) -> dict[str, str]:
     """
     if not in_mesh(region, app):
         return {}
+    bypassed = ",".join(map(str, sorted(port.number for port in bypass_ports(app))))
     annotations = {
         NATIVE_SIDECAR: "true",
         "sidecar.istio.io/proxyCPU": RESOURCES.requests.cpu,
         "sidecar.istio.io/proxyMemory": RESOURCES.requests.memory,
         "sidecar.istio.io/proxyMemoryLimit": RESOURCES.limits.memory or RESOURCES.requests.memory,
-        EXCLUDE_INBOUND: _port_list(bypass_ports(app)),
+        EXCLUDE_INBOUND: bypassed,
     }
     if app in ports.NATIVE_MTLS_PORTS:
         # Members call each other on these ports, and measure round-trip times on the metrics port. If the
         # local sidecar accepted the connection, they would measure only the time to that sidecar.
-        annotations[EXCLUDE_OUTBOUND] = _port_list(bypass_ports(app))
+        annotations[EXCLUDE_OUTBOUND] = bypassed
     return annotations
-
-
-def _port_list(selected: Iterable[Port]) -> str:
-    return ",".join(str(number) for number in sorted({port.number for port in selected}))

@@ -9,6 +9,7 @@ has its own state.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
@@ -19,7 +20,7 @@ from charts_py.resources.api import rollout as api_rollout
 from charts_py.resources.network import dns
 from charts_py.resources.objects import add_on
 
-API_VERSION: Final = "networking.istio.io/v1"
+_object: Final = partial(add_on, "networking.istio.io/v1", component="mesh", namespace=names.NAMESPACE)
 REQUEST_TIMEOUT: Final = "30s"
 """The timeout of a request, including all retries."""
 
@@ -106,7 +107,7 @@ def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
     return _object(
         "Gateway",
         name,
-        {
+        spec={
             "selector": {"istio": region.service_mesh.gateway},
             "servers": [https, redirect] if terminates_tls else [redirect],
         },
@@ -143,14 +144,11 @@ def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
         "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
     }
     spec = {"hosts": list(hosts.values()), "gateways": list(hosts), "http": [downloads, reads, writes]}
-    return _object("VirtualService", names.API, spec)
+    return _object("VirtualService", names.API, spec=spec)
 
 
 def _destinations(region: Region) -> list[dict[str, Any]]:
-    """Return the API's route destinations.
-
-    For a canary, there are two, with weights that Argo Rollouts changes.
-    """
+    """Return the API's route destinations. A canary has two, with weights that Argo Rollouts changes."""
 
     def destination(service: str) -> dict[str, Any]:
         return {"destination": {"host": service_host(service), "port": {"number": ports.API_SERVICE_PORT}}}
@@ -192,24 +190,8 @@ _DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}}
 _HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _DIRECT_POOL}
 """Clients address each member by name, so there is no load balancing or ejection."""
 _AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_POOL}
-"""Agents have no sidecar. Behind a headless Service, the client's proxy cannot detect that and would use
-TLS.
-"""
+"""Agents have no sidecar. Behind a headless Service, a proxy cannot detect that and would use TLS."""
 
 
 def _destination_rule(service: str, policy: dict[str, Any]) -> Manifest:
-    return _object("DestinationRule", service, {"host": service_host(service), "trafficPolicy": policy})
-
-
-def _object(
-    kind: str, name: str, spec: dict[str, Any], annotations: Mapping[str, str] | None = None
-) -> Manifest:
-    return add_on(
-        API_VERSION,
-        kind,
-        name,
-        component="mesh",
-        namespace=names.NAMESPACE,
-        annotations=annotations,
-        spec=spec,
-    )
+    return _object("DestinationRule", service, spec={"host": service_host(service), "trafficPolicy": policy})

@@ -20,16 +20,19 @@ _rate: Final = partial(rate, window="5m")
 _quantile: Final = partial(quantile, window="5m")
 
 _CONTAINER: Final = "namespace, pod, container"
-_MEMORY: Final = (
-    f"max by ({_CONTAINER}) ("
-    + select("container_memory_working_set_bytes", IN_PLATFORM, 'container!=""')
-    + ")"
-)
-_CACHED_FILES: Final = (
-    f"max by ({_CONTAINER}) ("
-    + select("container_memory_total_active_file_bytes", IN_PLATFORM, 'container!=""')
-    + ")"
-)
+
+
+def _by_container(metric: str, matcher: str) -> str:
+    return f"max by ({_CONTAINER}) ({select(metric, IN_PLATFORM, matcher)})"
+
+
+_MEMORY: Final = _by_container("container_memory_working_set_bytes", 'container!=""')
+_MEMORY_LIMIT: Final = _by_container("kube_pod_container_resource_limits", 'resource="memory"')
+_CPU_USED: Final = select("container_cpu_usage_seconds_total", IN_PLATFORM, 'container!=""')
+_CPU_REQUEST: Final = _by_container("kube_pod_container_resource_requests", 'resource="cpu"')
+_RESTARTS: Final = select("kube_pod_container_status_restarts_total", IN_PLATFORM)
+_OOM_KILLED: Final = _by_container("kube_pod_container_status_last_terminated_reason", 'reason="OOMKilled"')
+_CACHED_FILES: Final = _by_container("container_memory_total_active_file_bytes", 'container!=""')
 """The part of the working set that the kernel reclaims before it kills a process. Databases fill their memory
 limit with this page cache. Not every kubelet exports the metric.
 """
@@ -299,9 +302,8 @@ ALERTS: Final = (
         "0.85",
         for_duration="15m",
         summary="The etcd database is almost full",
-        description="The etcd database on {{ $labels.pod }} is at "
-        + _PERCENT
-        + " of its size limit. At the limit, etcd rejects all writes except deletions.",
+        description=f"The etcd database on {{{{ $labels.pod }}}} is at {_PERCENT} of its size limit. At the "
+        "limit, etcd rejects all writes except deletions.",
         triage_args=f"exec $POD {triage_command.IN_NAMESPACE} -c {names.CONSENSUS_CONTAINER} "
         "-- dwcp-runtime consensus status",
     ),
@@ -446,9 +448,7 @@ ALERTS: Final = (
     ),
     Alert(
         name="NovaCronMemoryHigh",
-        expression=f"(({_MEMORY} - {_CACHED_FILES}) or {_MEMORY}) / max by ({_CONTAINER}) ("
-        + select("kube_pod_container_resource_limits", IN_PLATFORM, 'resource="memory"')
-        + ") > 0.9",
+        expression=f"(({_MEMORY} - {_CACHED_FILES}) or {_MEMORY}) / {_MEMORY_LIMIT} > 0.9",
         for_duration="10m",
         summary="A container is close to its memory limit",
         description=f"{_WHERE} is using {_PERCENT} of its memory limit, excluding the page cache. At 100%, "
@@ -460,11 +460,7 @@ ALERTS: Final = (
         # If the kernel kills only a child process, Kubernetes reports neither a restart nor a reason. The
         # consensus members count such kills themselves.
         expression=f"max by ({_CONTAINER}) (increase({series(metrics.MEMORY_KILLS)}[1h])) > 0 "
-        f"or max by ({_CONTAINER}) (increase("
-        + select("kube_pod_container_status_restarts_total", IN_PLATFORM)
-        + f"[1h])) > 0 and max by ({_CONTAINER}) ("
-        + select("kube_pod_container_status_last_terminated_reason", IN_PLATFORM, 'reason="OOMKilled"')
-        + ") == 1",
+        f"or max by ({_CONTAINER}) (increase({_RESTARTS}[1h])) > 0 and {_OOM_KILLED} == 1",
         for_duration="0m",
         summary="A container ran out of memory",
         description=f"{_WHERE} exceeded its memory limit in the last hour, and the kernel killed one of "
@@ -473,11 +469,7 @@ ALERTS: Final = (
     ),
     Alert(
         name="NovaCronCpuHigh",
-        expression=f"sum by ({_CONTAINER}) (rate("
-        + select("container_cpu_usage_seconds_total", IN_PLATFORM, 'container!=""')
-        + f"[5m])) / max by ({_CONTAINER}) ("
-        + select("kube_pod_container_resource_requests", IN_PLATFORM, 'resource="cpu"')
-        + ") > 0.9",
+        expression=f"sum by ({_CONTAINER}) (rate({_CPU_USED}[5m])) / {_CPU_REQUEST} > 0.9",
         for_duration="15m",
         summary="A container is using more than 90% of its CPU request",
         description=f"{_WHERE} is using {_PERCENT} of its CPU request. It can slow down if its node has no "
@@ -548,9 +540,8 @@ ALERTS: Final = (
         + " < 0.15",
         for_duration="10m",
         summary="A volume is almost full",
-        description="PVC {{ $labels.persistentvolumeclaim }} has "
-        + _PERCENT
-        + " free space. When it is full, its pod can no longer write data.",
+        description=f"PVC {{{{ $labels.persistentvolumeclaim }}}} has {_PERCENT} free space. When it is "
+        "full, its pod can no longer write data.",
         triage_args="describe pvc $CLAIM -n $NAMESPACE",
     ),
     Alert(

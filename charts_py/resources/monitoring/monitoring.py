@@ -45,10 +45,7 @@ def manifests(region: Region) -> list[Manifest]:
         return []
     velero = [_velero_monitor(region)] if region.backup.enabled else []
     scraped = [workload for workload in region_workloads(region) if workload.app in METRICS_PORTS]
-    objects = [*(_pod_monitor(region, workload) for workload in scraped), *velero, _rules(region)]
-    for obj in objects:
-        obj["metadata"]["labels"] |= region.monitoring.labels
-    return objects
+    return [*(_pod_monitor(region, workload) for workload in scraped), *velero, _rules(region)]
 
 
 def _pod_monitor(region: Region, workload: Workload) -> Manifest:
@@ -85,5 +82,5 @@ def _rules(region: Region) -> Manifest:
 
 
 def _object(region: Region, kind: str, name: str, spec: dict[str, Any], app: str = names.PRODUCT) -> Manifest:
-    namespace = region.monitoring.namespace
-    return manifest(API_VERSION, kind, name, app=app, component=COMPONENT, namespace=namespace, spec=spec)
+    metadata: dict[str, Any] = {"namespace": region.monitoring.namespace, "labels": region.monitoring.labels}
+    return manifest(API_VERSION, kind, name, app=app, component=COMPONENT, spec=spec, **metadata)

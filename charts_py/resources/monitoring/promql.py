@@ -25,10 +25,7 @@ def series(metric: Metric, *matchers: str) -> str:
 
 
 def job(metric: Metric) -> str:
-    """Return a matcher for the jobs that export `metric`.
-
-    The replica store also exports the agents' metrics.
-    """
+    """Return a matcher for the jobs that export `metric`. The replica store exports those of the agents."""
     return f'job=~"{names.DWCP}|{names.DWCP_STORE}"' if metric.app == names.DWCP else f'job="{metric.app}"'
 
 

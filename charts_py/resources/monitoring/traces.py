@@ -21,9 +21,7 @@ MAX_TRACES: Final = 20_000
 """The number of traces to keep. A trace with ten spans takes about 20 KB."""
 
 DECISION_WAIT_SECONDS: Final = 10
-"""The time from a trace's first span to the sampling decision, which also applies to spans that arrive
-later.
-"""
+"""The time from a trace's first span to the sampling decision, which also applies to later spans."""
 
 SLOW_MILLISECONDS: Final = 1000
 
@@ -38,48 +36,29 @@ _STORAGE: Final = "memory"
 def manifests(region: Region) -> list[Manifest]:
     if region.traces is None or not runs_jaeger(region):
         return []
-    accounts = [] if region.pods.image_pull_secrets == () else [_account(region)]
-    account = {"serviceAccount": names.TRACES} if accounts else {}
-    return [
-        *accounts,
-        add_on(
-            "opentelemetry.io/v1beta1",
-            "OpenTelemetryCollector",
-            names.TRACES,
-            namespace=region.monitoring.namespace,
-            app=names.TRACES,
-            component="traces",
-            spec={
-                "mode": "deployment",
-                # With several replicas, each one would receive only part of a trace.
-                "replicas": 1,
-                "image": region.images.of_others(region.traces.image),
-                **account,
-                # Otherwise the operator would rewrite the configuration for its own collector releases.
-                "upgradeStrategy": "none",
-                # Otherwise the operator would add a policy that opens every port, including the UI's, to all.
-                "networkPolicy": {"enabled": False},
-                "resources": region.traces.resources.manifest(),
-                "podSecurityContext": pods.pod_security(),
-                "securityContext": pods.container_security(),
-                "ports": [{"name": ports.JAEGER.name, "port": ports.JAEGER.number}],
-                "config": configuration(region.traces),
-            },
-        ),
-    ]
-
-
-def _account(region: Region) -> Manifest:
-    """Return a ServiceAccount with the image pull Secrets. The operator has no other way to set them."""
-    return manifest(
-        "v1",
-        "ServiceAccount",
-        names.TRACES,
-        namespace=region.monitoring.namespace,
-        app=names.TRACES,
-        component="traces",
-        imagePullSecrets=[{"name": name} for name in region.pods.image_pull_secrets],
-    )
+    # Only a ServiceAccount can give image pull Secrets to the pods that the operator creates.
+    secrets = [{"name": name} for name in region.pods.image_pull_secrets]
+    spec = {
+        "mode": "deployment",
+        # With several replicas, each one would receive only part of a trace.
+        "replicas": 1,
+        "image": region.images.of_others(region.traces.image),
+        **({"serviceAccount": names.TRACES} if secrets else {}),
+        # Otherwise the operator would rewrite the configuration for its own collector releases.
+        "upgradeStrategy": "none",
+        # Otherwise the operator would add a policy that opens every port, including the UI's, to all.
+        "networkPolicy": {"enabled": False},
+        "resources": region.traces.resources.manifest(),
+        "podSecurityContext": pods.pod_security(),
+        "securityContext": pods.container_security(),
+        "ports": [{"name": ports.JAEGER.name, "port": ports.JAEGER.number}],
+        "config": configuration(region.traces),
+    }
+    name, namespace = names.TRACES, region.monitoring.namespace
+    metadata: dict[str, Any] = {"namespace": namespace, "app": name, "component": "traces"}
+    accounts = [manifest("v1", "ServiceAccount", name, imagePullSecrets=secrets, **metadata)]
+    collector = add_on("opentelemetry.io/v1beta1", "OpenTelemetryCollector", name, spec=spec, **metadata)
+    return [*accounts, collector] if secrets else [collector]
 
 
 def runs_jaeger(region: Region) -> bool:
@@ -93,10 +72,7 @@ def endpoint_port(region: Region) -> int:
 
 
 def environment(region: Region, app: str) -> list[dict[str, str]]:
-    """Return the variables that set the OTLP endpoint and the identity of `app`.
-
-    Without them, tracing is off.
-    """
+    """Return the variables that enable tracing: the OTLP endpoint and the identity of `app`."""
     if region.traces is None:
         return []
     jaeger_url = f"http://{names.TRACES_SERVICE}.{region.monitoring.namespace}.svc:{ports.OTLP_HTTP.number}"

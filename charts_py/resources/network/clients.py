@@ -113,11 +113,8 @@ def manifests(region: Region, server: Server, client: Client, *, egress: bool) -
     client_name = f"{workload.name}.{workload.kind.lower()}"
     inbound = f"{server.name}-from-{client_name}.{workload.namespace}"
     pods = {"matchLabels": dict(client.selector)}
-    source = {
-        "namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: workload.namespace}},
-        "podSelector": pods,
-    }
-    rule = {"from": [source], "ports": [{"protocol": server.port.protocol, "port": server.port.number}]}
+    source = policies.pod_peer(workload.namespace, dict(client.selector))
+    rule = policies.traffic_rule([source], [server.port], "from")
     ingress = {"podSelector": dict(server.selector), "policyTypes": ["Ingress"], "ingress": [rule]}
     objects = [_object("networking.k8s.io/v1", "NetworkPolicy", server.namespace, inbound, ingress)]
     if egress:

@@ -29,9 +29,7 @@ IGNORE_ANNOTATIONS: Final = _annotation("controller", "none")
 """Annotations that make external-dns ignore an object."""
 
 TTL_SECONDS: Final = 60
-"""The TTL of the shared record. Clients can keep using a region for this long after its health check
-fails.
-"""
+"""The TTL of the shared record. Clients can use a region for this long after its health check fails."""
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -42,14 +40,8 @@ def manifests(region: Region) -> list[Manifest]:
     if settings.shared is not None:
         objects.append(_shared_record(region, settings.shared, region_host))
     if settings.issuer is not None and region.service_mesh.enabled:
-        objects.append(
-            certificates.for_gateway(
-                region.service_mesh.gateway_secret,
-                list(api_hosts(region).values()),
-                settings.issuer,
-                component="dns",
-            )
-        )
+        secret, hosts = region.service_mesh.gateway_secret, list(api_hosts(region).values())
+        objects.append(certificates.for_gateway(secret, hosts, settings.issuer, component="dns"))
     return objects
 
 

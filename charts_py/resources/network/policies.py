@@ -6,6 +6,7 @@ Each flow is allowed at both ends: as egress at its source and as ingress at its
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -33,6 +34,8 @@ _DNS_PODS: Final = {
 
 _POLICY_TYPES: Final = ("Ingress", "Egress")
 
+_object: Final = partial(manifest, "networking.k8s.io/v1", "NetworkPolicy", component="security")
+
 Peer = dict[str, Any]
 Rule = dict[str, Any]
 
@@ -40,16 +43,15 @@ Rule = dict[str, Any]
 def manifests(region: Region) -> list[Manifest]:
     """Return a default deny for each NovaCron namespace, one policy for each workload, and one for Jaeger."""
     flows = region_flows(region)
+    namespaces = [names.NAMESPACE, names.SYSTEM_NAMESPACE]
+    if region.drill is not None:
+        namespaces.append(names.DRILL_NAMESPACE)
+    deny = {"podSelector": {}, "policyTypes": list(_POLICY_TYPES)}
     return [
-        *(_default_deny(namespace) for namespace in _namespaces(region)),
+        *(_object(DEFAULT_DENY, namespace=namespace, spec=deny) for namespace in namespaces),
         *(_policy(region, workload, flows) for workload in region_workloads(region)),
         *_jaeger_policy(region, flows),
     ]
-
-
-def _namespaces(region: Region) -> list[str]:
-    drills = [names.DRILL_NAMESPACE] if region.drill is not None else []
-    return [names.NAMESPACE, names.SYSTEM_NAMESPACE, *drills]
 
 
 def region_flows(region: Region) -> list[Flow]:
@@ -133,17 +135,17 @@ def _policy(region: Region, workload: Workload, flows: list[Flow]) -> Manifest:
         "policyTypes": list(_POLICY_TYPES),
     }
     ingress = _ingress(region, workload, flows)
-    egress = [
-        rule for flow in flows if flow.source == workload for rule in _rules(region, flow, flow.target, "to")
-    ]
-    if any(flow.source == workload and _leaves_cluster(region, flow) for flow in flows):
+    outgoing = [flow for flow in flows if flow.source == workload]
+    egress = egress_rules(region, outgoing)
+    if any(_leaves_cluster(region, flow) for flow in outgoing):
         egress += _proxy_egress_rules(additions.environment(region, workload.app))
     if ingress:
         spec["ingress"] = _merged(ingress, "from")
     if egress:
         spec["egress"] = _merged(egress, "to")
     explanation = host_network.explanation_annotation(region) if workload.app == names.DWCP else None
-    return _object(workload.app, workload.app, workload.namespace, spec, annotations=explanation)
+    app = workload.app
+    return _object(app, app=app, namespace=workload.namespace, annotations=explanation, spec=spec)
 
 
 def egress_rules(region: Region, flows: Iterable[Flow]) -> list[Rule]:
@@ -178,7 +180,7 @@ def _proxy_egress_rules(environment: Mapping[str, str]) -> Iterator[Rule]:
         if host.endswith((".svc", ".svc.cluster.local")):
             # Some network plugins do not match pods by IP address.
             targets.append({"namespaceSelector": {}})
-        yield _rule(targets, [port], "to")
+        yield traffic_rule(targets, [port], "to")
 
 
 def _parse_proxy(value: str) -> Iterator[tuple[str, int]]:
@@ -202,12 +204,13 @@ def client_ingress_policy(workloads: Sequence[Workload], port: Port, label: str)
     spec = {
         "podSelector": {"matchExpressions": [{"key": labels.APP, "operator": "In", "values": apps}]},
         "policyTypes": ["Ingress"],
-        "ingress": [_rule([clients], [port], "from")],
+        "ingress": [traffic_rule([clients], [port], "from")],
     }
     annotations = {
         labels.SELECTS_NOTHING: "the clients are user pods, which are not in the generated manifests"
     }
-    return _object(f"{first.app}-clients", first.app, first.namespace, spec, annotations=annotations)
+    name = f"{first.app}-clients"
+    return _object(name, app=first.app, namespace=first.namespace, annotations=annotations, spec=spec)
 
 
 def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
@@ -223,44 +226,23 @@ def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
         "policyTypes": ["Ingress"],
         "ingress": _ingress(region, "traces", flows),
     }
-    return [_object(names.TRACES, names.TRACES, region.monitoring.namespace, spec)]
-
-
-def _default_deny(namespace: str) -> Manifest:
-    return _object(
-        DEFAULT_DENY, names.PRODUCT, namespace, {"podSelector": {}, "policyTypes": list(_POLICY_TYPES)}
-    )
-
-
-def _object(
-    name: str, app: str, namespace: str, spec: dict[str, Any], *, annotations: dict[str, str] | None = None
-) -> Manifest:
-    return manifest(
-        "networking.k8s.io/v1",
-        "NetworkPolicy",
-        name,
-        namespace=namespace,
-        app=app,
-        component="security",
-        annotations=annotations,
-        spec=spec,
-    )
+    return [_object(names.TRACES, app=names.TRACES, namespace=region.monitoring.namespace, spec=spec)]
 
 
 def _rules(region: Region, flow: Flow, other: Workload | ExternalPeer, direction: str) -> Iterator[Rule]:
     if other == "peer-regions" and direction == "to":
         yield from _peer_egress_rules(region)
     elif other == "peer-regions":
-        yield _rule(_ip_blocks(peers.sender_cidrs(region) or peers.ANYWHERE), flow.ports, direction)
+        yield traffic_rule(_ip_blocks(peers.sender_cidrs(region) or peers.ANYWHERE), flow.ports, direction)
     elif other == "traces" and not traces.runs_jaeger(region):
-        yield _rule(_ip_blocks(peers.ANYWHERE), [traces.endpoint_port(region)], direction)
+        yield traffic_rule(_ip_blocks(peers.ANYWHERE), [traces.endpoint_port(region)], direction)
     elif other == "object-stores":
-        yield _rule(_ip_blocks(peers.ANYWHERE), postgresql_archive.store_ports(region), direction)
+        yield traffic_rule(_ip_blocks(peers.ANYWHERE), postgresql_archive.store_ports(region), direction)
     else:
-        yield _rule(_peers(region, other), flow.ports, direction)
+        yield traffic_rule(_peers(region, other), flow.ports, direction)
 
 
-def _rule(rule_peers: list[Peer], ports: Iterable[Port | int], direction: str) -> Rule:
+def traffic_rule(rule_peers: list[Peer], ports: Iterable[Port | int], direction: str) -> Rule:
     """Return one rule. Each port is a declared `Port`, or the number of a third-party TCP port."""
     numbers = (("TCP", each) if isinstance(each, int) else (each.protocol, each.number) for each in ports)
     return {
@@ -276,14 +258,14 @@ def _peer_egress_rules(region: Region) -> Iterator[Rule]:
         by_port.setdefault(peers.gateway_port(peer), set()).update(peers.gateway_cidrs(peer))
     for number, networks in sorted(by_port.items()):
         everywhere = networks.issuperset(peers.ANYWHERE)
-        yield _rule(_ip_blocks(peers.ANYWHERE if everywhere else sorted(networks)), [number], "to")
+        yield traffic_rule(_ip_blocks(peers.ANYWHERE if everywhere else sorted(networks)), [number], "to")
 
 
 def _peers(region: Region, other: Workload | ExternalPeer) -> list[Peer]:
     if isinstance(other, Workload):
         if other.app == names.DWCP and region.dwcp.networking.host_network:
             return _ip_blocks(peers.ANYWHERE)
-        return [_pod_peer(other.namespace, labels.selector(other.app))]
+        return [pod_peer(other.namespace, labels.selector(other.app))]
     if other == "cluster":
         return [{"namespaceSelector": {}}, *_ip_blocks(region.network.api_cidrs)]
     if other == "kube-api":
@@ -291,10 +273,10 @@ def _peers(region: Region, other: Workload | ExternalPeer) -> list[Peer]:
     namespace, _, _, pod_labels = _third_party_pods(region)[other]
     if other == "dns":
         return [_DNS_PODS, *_ip_blocks(region.network.dns_cidrs)]
-    return [_pod_peer(namespace, pod_labels)]
+    return [pod_peer(namespace, pod_labels)]
 
 
-def _pod_peer(namespace: str, pod_labels: dict[str, str]) -> Peer:
+def pod_peer(namespace: str, pod_labels: dict[str, str]) -> Peer:
     """Return one peer with both selectors. Two peers would match these pods or any pod in the namespace."""
     return {
         "namespaceSelector": {"matchLabels": {labels.NAMESPACE_NAME: namespace}},

@@ -6,7 +6,6 @@ run their own autoscaler, and a second one would undo its decisions.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names, third_party
@@ -21,7 +20,6 @@ from charts_py.resources.rbac import READ, rule
 HEALTH_ENDPOINT: Final = {"path": "/health-check", "port": 8085}
 
 _CONFIG_MAPS: Final = ("cluster-autoscaler-status", "cluster-autoscaler-priority-expander")
-_object: Final = partial(manifest, app=names.NODE_AUTOSCALER, component="nodes")
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -31,12 +29,11 @@ def manifests(region: Region) -> list[Manifest]:
     role = {} if nodes.role is None else {"eks.amazonaws.com/role-arn": nodes.role}
     app, namespace = names.NODE_AUTOSCALER, names.KUBE_NAMESPACE
     account = rbac.account(app, namespace)
+    metadata: dict[str, Any] = {"app": app, "component": "nodes"}
     return [
-        _object("v1", "ServiceAccount", app, namespace=namespace, annotations=role),
-        *rbac.role_and_binding(app, _cluster_rules(), account, app=app, component="nodes"),
-        *rbac.role_and_binding(
-            app, _namespace_rules(), account, namespace=namespace, app=app, component="nodes"
-        ),
+        manifest("v1", "ServiceAccount", app, namespace=namespace, annotations=role, **metadata),
+        *rbac.role_and_binding(app, _cluster_rules(), account, **metadata),
+        *rbac.role_and_binding(app, _namespace_rules(), account, namespace=namespace, **metadata),
         _deployment(region, nodes),
     ]
 

@@ -32,26 +32,20 @@ def node_pools(region: Region) -> list[Manifest]:
 def externals(region: Region) -> tuple[ExternalObject, ...]:
     if not node_pools(region) or region.nodes is None:
         return ()
-    return (
-        ExternalObject.create(
-            "EC2NodeClass.karpenter.k8s.aws", region.nodes.node_class, "your Karpenter administrator"
-        ),
-    )
+    kind = "EC2NodeClass.karpenter.k8s.aws"
+    return (ExternalObject.create(kind, region.nodes.node_class, "your Karpenter administrator"),)
 
 
 def _pool(nodes: Nodes, group: NodeGroup) -> Manifest:
     capacity = KARPENTER_SPOT
+    capacity_type = capacity.value if group.spot else "on-demand"
     node: dict[str, Any] = {
         # Karpenter ignores budgets when nodes expire, so it would replace all nodes of the same age at once.
         # Drifted nodes, such as those with an old image, are still replaced within the budgets.
         "expireAfter": "Never",
         "nodeClassRef": {"group": "karpenter.k8s.aws", "kind": "EC2NodeClass", "name": nodes.node_class},
         "requirements": [
-            {
-                "key": capacity.key,
-                "operator": "In",
-                "values": [capacity.value if group.spot else "on-demand"],
-            },
+            {"key": capacity.key, "operator": "In", "values": [capacity_type]},
             {"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]},
             {"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]},
         ],

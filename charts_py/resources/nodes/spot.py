@@ -23,10 +23,7 @@ def preferred_affinity(cloud: Cloud) -> dict[str, Any]:
 
 
 def excluding_affinity(cloud: Cloud) -> dict[str, Any]:
-    """Return an affinity that excludes spot nodes, or {} if the provider has none.
-
-    It is needed because not every cloud taints its spot nodes.
-    """
+    """Return an affinity that excludes spot nodes, if any, because not every cloud taints them."""
     terms = [{"key": each.key, "operator": "NotIn", "values": [each.value]} for each in cloud.spot_labels]
     if not terms:
         return {}

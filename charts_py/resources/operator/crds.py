@@ -281,25 +281,15 @@ def _version(crd: Crd) -> dict[str, Any]:
 
 
 def _status(properties: dict[str, Any]) -> dict[str, Any]:
-    return {
-        "type": "object",
-        "description": "State that the operator last observed.",
-        "properties": {
-            "observedGeneration": {
-                "type": "integer",
-                "format": "int64",
-                "description": "The `metadata.generation` that this status describes.",
-            },
-            "conditions": {
-                "type": "array",
-                "description": "Standard Kubernetes conditions: Ready, Progressing and Degraded.",
-                "x-kubernetes-list-type": "map",
-                "x-kubernetes-list-map-keys": ["type"],
-                "items": _condition(),
-            },
-            **properties,
+    generation = "The `metadata.generation` that this status describes."
+    common = {
+        "observedGeneration": {"type": "integer", "format": "int64", "description": generation},
+        "conditions": {
+            **_list("Standard Kubernetes conditions: Ready, Progressing and Degraded.", {}, keys=("type",)),
+            "items": _condition(),
         },
     }
+    return _object("State that the operator last observed.", {**common, **properties})
 
 
 def _condition() -> dict[str, Any]:

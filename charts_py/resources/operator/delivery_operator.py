@@ -53,9 +53,7 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def _cluster_rules() -> list[dict[str, Any]]:
-    """Return the rules for updating status and the finalizer.
-
-    The finalizer keeps a NovaCronCluster until its regions are gone.
+    """Return the rules for the status, and for the finalizer that keeps a NovaCronCluster with regions.
 
     The rules are cluster-wide for two reasons. When a namespace is deleted, its Roles disappear before the
     objects that have a finalizer. The operator also reports on objects that were applied in the wrong

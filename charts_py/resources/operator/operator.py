@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import names
@@ -25,6 +26,10 @@ COMPONENT: Final = "operator"
 
 REPLICAS: Final = 2
 RESOURCES: Final = compute("100m", "256Mi")
+
+_resource: Final = partial(
+    manifest, names.API_VERSION, namespace=names.NAMESPACE, app=names.OPERATOR, component=COMPONENT
+)
 
 _WATCH: Final = ["list", "watch"]
 _LEASES: Final = ("coordination.k8s.io", ["leases"])
@@ -59,7 +64,8 @@ def manifests(region: Region) -> list[Manifest]:
             component=COMPONENT,
             version=region.version,
         ),
-        *custom_resources(region),
+        *([novacron_cluster(region)] if region.members else []),
+        novacron_region(region),
     ]
 
 
@@ -71,6 +77,7 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
     store's token, and issues certificates unless cert-manager does.
     """
     plurals = [crd.plural for crd in crds.CRDS if crd.kind != "DWCPFederation"]
+    read_member_certificate = rule("", ["secrets"], ["get"], names.tls_secret(names.CONSENSUS))
     return [
         rule(names.API_GROUP, plurals, _WATCH),
         rule(names.API_GROUP, [f"{plural}/status" for plural in plurals], ["patch"]),
@@ -85,15 +92,8 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
         *_secret_rules(
             [secret.name for secret in operator_issued_secrets(region)], creates_token=region.dwcp.enabled
         ),
-        *_member_certificate_rules(region),
+        *([] if consensus.allows_plaintext(region) else [read_member_certificate]),
     ]
-
-
-def _member_certificate_rules(region: Region) -> list[dict[str, Any]]:
-    """Return the rule for reading the members' certificate, if they require it for membership changes."""
-    if consensus.allows_plaintext(region):
-        return []
-    return [rule("", ["secrets"], ["get"], names.tls_secret(names.CONSENSUS))]
 
 
 def _system_namespace_rules(region: Region) -> list[dict[str, Any]]:
@@ -152,7 +152,6 @@ def pod(region: Region) -> dict[str, Any]:
         args=commands.role_arguments("operator"),
         env=[
             *pods.environment(region),
-            *pods.downward_api_env(commands.POD_NAME_VARIABLE, commands.POD_NAMESPACE_VARIABLE),
             *([{"name": commands.DRILL_VARIABLE, "value": "true"}] if region.drill is not None else []),
         ],
         ports=pods.container_ports(names.OPERATOR),
@@ -172,12 +171,6 @@ def pod(region: Region) -> dict[str, Any]:
     )
 
 
-def custom_resources(region: Region) -> list[Manifest]:
-    """Return the NovaCronRegion, preceded by the NovaCronCluster if this region hosts it."""
-    cluster = [novacron_cluster(region)] if region.members else []
-    return [*cluster, novacron_region(region)]
-
-
 def novacron_region(region: Region) -> Manifest:
     settings = {field.name: getattr(region, field.name) for field in dataclasses.fields(RegionSettings)}
     spec = RegionSpec(
@@ -187,31 +180,16 @@ def novacron_region(region: Region) -> Manifest:
         version=region.version,
         management="GitOps",
     )
-    return _custom_resource("NovaCronRegion", region.name, region.version, to_plain_data(spec))
+    return _resource("NovaCronRegion", region.name, version=region.version, spec=to_plain_data(spec))
 
 
-def novacron_cluster(home_region: Region) -> Manifest:
+def novacron_cluster(home: Region) -> Manifest:
     spec = NovaCronClusterSpec(
-        version=home_region.version,
+        version=home.version,
         management="GitOps",
-        regions=home_region.members,
-        dwcp=home_region.dwcp,
-        monitoring=ClusterMonitoring(prometheus=home_region.monitoring.prometheus),
-        service_mesh=ClusterMesh(enabled=home_region.service_mesh.enabled),
+        regions=home.members,
+        dwcp=home.dwcp,
+        monitoring=ClusterMonitoring(prometheus=home.monitoring.prometheus),
+        service_mesh=ClusterMesh(enabled=home.service_mesh.enabled),
     )
-    return _custom_resource(
-        "NovaCronCluster", home_region.environment, home_region.version, to_plain_data(spec)
-    )
-
-
-def _custom_resource(kind: str, name: str, version: str, spec: object) -> Manifest:
-    return manifest(
-        names.API_VERSION,
-        kind,
-        name,
-        namespace=names.NAMESPACE,
-        app=names.OPERATOR,
-        component="operator",
-        version=version,
-        spec=spec,
-    )
+    return _resource("NovaCronCluster", home.environment, version=home.version, spec=to_plain_data(spec))

@@ -6,6 +6,7 @@ point-in-time recovery to any moment in the last 30 days.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 from urllib.parse import urlsplit
 
@@ -31,6 +32,10 @@ PARALLEL_WAL_FILES: Final = 4
 A replica also runs them before it streams from a new primary, and commits wait for that replica meanwhile.
 """
 
+database_object: Final = partial(
+    add_on, namespace=names.NAMESPACE, app=names.POSTGRESQL, component="database", labels={NO_BACKUP: "true"}
+)
+
 _BACKUP_HOUR: Final = 1
 _MINUTES_BETWEEN_REGIONS: Final = 7
 
@@ -47,9 +52,15 @@ def local_archive(region: Region) -> Archive | None:
     )
 
 
+def _archives(region: Region) -> dict[str, Archive]:
+    """Return the archives that the database writes or reads, by the name of their ObjectStore and Secret."""
+    local, origin = local_archive(region), region.postgresql_origin
+    used = {names.POSTGRESQL_ARCHIVE: local, names.POSTGRESQL_ORIGIN: origin}
+    return {name: archive for name, archive in used.items() if archive is not None}
+
+
 def is_used(region: Region) -> bool:
-    """Return whether the database writes an archive or is bootstrapped from one."""
-    return local_archive(region) is not None or region.postgresql_origin is not None
+    return bool(_archives(region))
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -64,22 +75,15 @@ def manifests(region: Region) -> list[Manifest]:
 
 def secrets(region: Region) -> dict[str, tuple[str, ...]]:
     """Return the required keys of each Secret with object storage credentials, by Secret name."""
-    local, origin = local_archive(region), region.postgresql_origin
-    used = {names.POSTGRESQL_ARCHIVE: local, names.POSTGRESQL_ORIGIN: origin}
     return {
         name: tuple(CLOUDS[archive.provider].object_store.secret_keys.values())
-        for name, archive in used.items()
-        if archive is not None
+        for name, archive in _archives(region).items()
     }
 
 
 def store_ports(region: Region) -> list[int]:
     """Return the ports of the object storage endpoints that the database reads or writes, if any."""
-    endpoints = [
-        archive.bucket.endpoint
-        for archive in (local_archive(region), region.postgresql_origin)
-        if archive is not None
-    ]
+    endpoints = [archive.bucket.endpoint for archive in _archives(region).values()]
     return sorted({ports.url_port(urlsplit(endpoint or "https:")) for endpoint in endpoints})
 
 
@@ -115,10 +119,7 @@ def _plugin(store: str, rebuilds: int) -> dict[str, Any]:
 
 
 def _server_name(rebuilds: int) -> str:
-    """Return the archive directory.
-
-    Each rebuild needs a new one, because the plugin rejects a non-empty archive.
-    """
+    """Return the archive directory. The plugin rejects a non-empty one, so each rebuild has its own."""
     return f"{names.POSTGRESQL}-{rebuilds}"
 
 
@@ -144,44 +145,23 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
             variables["AWS_REQUEST_CHECKSUM_CALCULATION"] = "when_required"
             variables["AWS_RESPONSE_CHECKSUM_VALIDATION"] = "when_required"
         sidecar["env"] = [{"name": key, "value": value} for key, value in variables.items()]
-    return _object(
-        "barmancloud.cnpg.io/v1",
-        "ObjectStore",
-        name,
-        {
-            "configuration": configuration,
-            "retentionPolicy": f"{RETENTION_DAYS}d",
-            "instanceSidecarConfiguration": sidecar,
-        },
-    )
+    spec = {
+        "configuration": configuration,
+        "retentionPolicy": f"{RETENTION_DAYS}d",
+        "instanceSidecarConfiguration": sidecar,
+    }
+    return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, spec=spec)
 
 
 def _scheduled_backup(region: Region) -> Manifest:
     """Return the daily backup. The first one runs immediately, because WAL files are useless without it."""
     minute = _MINUTES_BETWEEN_REGIONS * region.position % 60
-    return _object(
-        "postgresql.cnpg.io/v1",
-        "ScheduledBackup",
-        names.POSTGRESQL,
-        {
-            # CloudNativePG's cron format begins with a seconds field.
-            "schedule": f"0 {minute} {_BACKUP_HOUR} * * *",
-            "immediate": True,
-            "cluster": {"name": names.POSTGRESQL},
-            "method": "plugin",
-            "pluginConfiguration": {"name": PLUGIN},
-        },
-    )
-
-
-def _object(api_version: str, kind: str, name: str, spec: dict[str, Any]) -> Manifest:
-    return add_on(
-        api_version,
-        kind,
-        name,
-        namespace=names.NAMESPACE,
-        app=names.POSTGRESQL,
-        component="database",
-        labels={NO_BACKUP: "true"},
-        spec=spec,
-    )
+    spec = {
+        # CloudNativePG's cron format begins with a seconds field.
+        "schedule": f"0 {minute} {_BACKUP_HOUR} * * *",
+        "immediate": True,
+        "cluster": {"name": names.POSTGRESQL},
+        "method": "plugin",
+        "pluginConfiguration": {"name": PLUGIN},
+    }
+    return database_object("postgresql.cnpg.io/v1", "ScheduledBackup", names.POSTGRESQL, spec=spec)

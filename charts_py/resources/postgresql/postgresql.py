@@ -21,7 +21,7 @@ from charts_py.resources import pods
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import lost_node
-from charts_py.resources.objects import add_on, disruption_budget
+from charts_py.resources.objects import disruption_budget
 from charts_py.resources.postgresql import archive as postgresql_archive
 
 DATABASE: Final = "app"
@@ -91,7 +91,7 @@ def parameters(settings: Postgresql) -> dict[str, str]:
     A quarter of the memory is used for shared buffers, and three quarters are assumed to be cached by
     PostgreSQL and the kernel together. CloudNativePG sets the remaining parameters.
     """
-    memory = parse(settings.resources.requests.memory).nano // 10**9
+    memory = parse(settings.resources.requests.memory).units
     derived = {
         "max_connections": str(SERVER_CONNECTIONS),
         "shared_buffers": _format_size(memory // 4),
@@ -124,10 +124,7 @@ def synchronous_replication(servers: int, zones: int = ZONES) -> dict[str, Any]:
 
 
 def pooler_parameters(settings: Postgresql) -> dict[str, str]:
-    """Return the `pgbouncer.ini` parameters.
-
-    Each pooler accepts all clients, in case the other one is down.
-    """
+    """Return the `pgbouncer.ini` parameters. Each pooler accepts all clients, in case the other is down."""
     return {
         "max_client_conn": str(settings.max_connections),
         "default_pool_size": str(POOLED_CONNECTIONS),
@@ -146,10 +143,8 @@ def _format_size(amount: int) -> str:
 
 
 def _cluster(region: Region, settings: Postgresql) -> Manifest:
-    local_archive, source = (
-        postgresql_archive.local_archive(region),
-        postgresql_archive.bootstrap_source(region),
-    )
+    source = postgresql_archive.bootstrap_source(region)
+    pooler, namespace = names.POSTGRESQL_POOLER, names.NAMESPACE
     storage = {"size": settings.volume.size, "storageClass": settings.volume.storage_class}
     spec: dict[str, Any] = {
         "instances": 1 + settings.replicas,
@@ -168,12 +163,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
         "affinity": {"topologyKey": labels.HOSTNAME, "podAntiAffinityType": "preferred"},
         "topologySpreadConstraints": [pods.spread_over_zones(region, names.POSTGRESQL)],
         # The poolers present the servers' certificate, so clients must find their name in it.
-        "certificates": {
-            "serverAltDNSNames": [
-                f"{names.POSTGRESQL_POOLER}{suffix}"
-                for suffix in ("", f".{names.NAMESPACE}", f".{names.NAMESPACE}.svc")
-            ]
-        },
+        "certificates": {"serverAltDNSNames": [pooler, f"{pooler}.{namespace}", f"{pooler}.{namespace}.svc"]},
         "primaryUpdateMethod": "switchover",
         "smartShutdownTimeout": SMART_SHUTDOWN_SECONDS,
         "postgresql": {
@@ -189,7 +179,7 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
     if origin is not None:
         # A promoted server reads its source's archive to the end. Without a source, it would read its own.
         spec["replica"] = {"enabled": settings.replica_of is not None, "source": origin["name"]}
-    if local_archive is not None:
+    if local_archive := postgresql_archive.local_archive(region):
         spec["plugins"] = [postgresql_archive.archiver_plugin(local_archive)]
     return _add_on("Cluster", names.POSTGRESQL, spec)
 
@@ -234,13 +224,4 @@ def _pooler(region: Region, settings: Postgresql) -> Manifest:
 
 
 def _add_on(kind: str, name: str, spec: dict[str, Any]) -> Manifest:
-    return add_on(
-        "postgresql.cnpg.io/v1",
-        kind,
-        name,
-        namespace=names.NAMESPACE,
-        app=name,
-        component="database",
-        labels={labels.NO_BACKUP: "true"},
-        spec=spec,
-    )
+    return postgresql_archive.database_object("postgresql.cnpg.io/v1", kind, name, app=name, spec=spec)

@@ -57,8 +57,8 @@ class AddOn:
         return self.field is not None and dict(setting_keys(AddOns))[self.field] in region.listed_add_ons
 
 
-def _apis(*versions: str) -> Callable[[Region], tuple[str, ...]]:
-    return lambda _: tuple(f"/apis/{version}" for version in versions)
+def _apis(version: str) -> Callable[[Region], tuple[str, ...]]:
+    return lambda _: (f"/apis/{version}",)
 
 
 def _needs_csi_driver(region: Region) -> bool:

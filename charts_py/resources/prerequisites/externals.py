@@ -46,10 +46,7 @@ def user_provided_secrets(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def _with_existing(region: Region, dependencies: Iterable[ExternalObject]) -> Iterator[ExternalObject]:
-    """Yield `dependencies` and the objects in `existing`.
-
-    The owner of such an object also provides its content.
-    """
+    """Yield `dependencies` and the objects in `existing`, whose owners also provide their content."""
     owners = {ObjectId.read(text): owner for text, owner in region.existing.items()}
     for dependency in dependencies:
         owner = owners.pop(dependency.identity, None)

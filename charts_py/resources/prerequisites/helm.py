@@ -14,10 +14,6 @@ from charts_py.resources.api import api
 Values = Mapping[str, Any]
 
 
-def _no_values(_: Region) -> Values:
-    return {}
-
-
 COMMON_KINDS: Final = (
     *("Namespace", "MutatingWebhookConfiguration.admissionregistration.k8s.io"),
     "ValidatingWebhookConfiguration.admissionregistration.k8s.io",
@@ -46,12 +42,10 @@ class Chart:
     extra_kinds: tuple[str, ...] = ()
     """The kinds that the chart creates in addition to `COMMON_KINDS`, as `Kind.group`."""
     ignore_differences: tuple[Mapping[str, Any], ...] = ()
-    """Argo CD `ignoreDifferences` entries for fields that change with every render. The live values are
-    kept.
-    """
+    """Argo CD `ignoreDifferences` entries that keep the live values of fields that every render changes."""
     required_value: tuple[str, ...] = ()
     """The path of a value that the fleet file must set if NovaCron cannot derive it."""
-    values: Callable[[Region], Values] = _no_values
+    values: Callable[[Region], Values] = lambda _: {}
     has_privileged_pods: Callable[[Values], bool] = lambda _: False
     """Returns whether these values create pods that the `baseline` Pod Security level rejects."""
 
@@ -126,12 +120,9 @@ def _sets_load_balancer_scheme(region: Region) -> bool:
     top-level `annotations`, and so would expose a gateway that was made internal on purpose.
     """
     values = region.add_ons.istio.values.get("gateway", {}) if region.add_ons else {}
-    return any(
-        str(key).endswith(("/aws-load-balancer-internal", "/aws-load-balancer-scheme"))
-        for holder in (values, values.get("service"))
-        if isinstance(holder, Mapping) and isinstance(holder.get("annotations"), Mapping)
-        for key in holder["annotations"]
-    )
+    keys = (*mapping(values, "annotations"), *mapping(values, "service", "annotations"))
+    suffixes = ("/aws-load-balancer-internal", "/aws-load-balancer-scheme")
+    return any(str(key).endswith(suffixes) for key in keys)
 
 
 def metrics_server(region: Region) -> Values:
@@ -150,10 +141,7 @@ _CLOUDFLARE_TOKEN: Final[Values] = {
 
 
 def external_dns(region: Region) -> Values:
-    """Return the external-dns values.
-
-    An unknown provider is left unset, because the chart defaults to AWS.
-    """
+    """Return the external-dns values. An unknown provider is unset, because the chart defaults to AWS."""
     providers = {"route53": "aws", "cloudflare": "cloudflare", "google": "google"}
     provider = providers.get(region.dns.provider) if region.dns else None
     # external-dns exits if the cluster lacks a kind that it should watch.
@@ -185,15 +173,12 @@ def prometheus(region: Region) -> Values:
             "ports": [{"name": "http-web", "port": 9090, "targetPort": "http-web"}],
         },
     }
+    # The chart's alerts would report these components as down.
+    hidden = _MANAGED_CONTROL_PLANE if region.cloud.is_cloud else ()
     return {
         "prometheus": {"prometheusSpec": {f"{name}SelectorNilUsesHelmValues": False for name in selectors}},
         "extraManifests": [service],
-        # The chart's alerts would report these components as down.
-        **(
-            {component: {"enabled": False} for component in _MANAGED_CONTROL_PLANE}
-            if region.cloud.is_cloud
-            else {}
-        ),
+        **{component: {"enabled": False} for component in hidden},
     }
 
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import Any, Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.access import ports
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
@@ -30,7 +30,6 @@ OPTION: Final = "--try-policies"
 POD_DEADLINE_SECONDS: Final = 600
 """The pods stop by themselves after this time, in case the command does not delete them."""
 
-_APP: Final = "app"
 _IMAGE_ERRORS: Final = ("ImagePullBackOff", "InvalidImageName")
 
 
@@ -101,7 +100,7 @@ def deny_policy() -> Manifest:
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
         "metadata": {"name": SERVER, "namespace": NAMESPACE},
-        "spec": {"podSelector": {"matchLabels": {_APP: SERVER}}, "policyTypes": ["Ingress"]},
+        "spec": {"podSelector": labels.match_labels(SERVER), "policyTypes": ["Ingress"]},
     }
 
 
@@ -118,7 +117,7 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {_APP: name}},
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels.selector(name)},
         "spec": pods.spec(
             container,
             restart="Never",

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import quote, unquote
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.access.certificates import OPERATOR
+from charts_py.contract.accessors import mappings, text, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.region import Region
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER, YOU
@@ -27,8 +28,6 @@ NODES_PATH: Final = "/api/v1/nodes"
 
 REGIONS_PATH: Final = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions"
 
-TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
-"""Argo CD's ownership annotation. Its value is the Application's name, a colon, and the object's ID."""
 
 CILIUM_MODE: Final = "policyCIDRMatchMode: nodes"
 """The value of the Cilium chart that makes CIDR rules match node addresses."""
@@ -95,8 +94,7 @@ def check_prerequisites(region: Region, responses: Mapping[str, LookupResult]) -
     cilium_config = responses[CILIUM_PATH]
     if region.runtime and isinstance(cilium_config, Mapping):
         yield _check_cilium(cilium_config, responses[API_SERVERS_PATH], responses[NODES_PATH])
-    if isinstance(regions := responses[REGIONS_PATH], Mapping):
-        yield from _check_other_regions(region, regions.get("items") or ())
+    yield from _check_other_regions(region, mappings(responses[REGIONS_PATH], "items"))
     for add_on in ADD_ONS:
         if add_on.is_required(region):
             advice = "install it, or let Argo CD sync the add-ons"
@@ -117,10 +115,7 @@ def check_prerequisites(region: Region, responses: Mapping[str, LookupResult]) -
 
 
 def api_path(item: ExternalObject) -> str:
-    """Return the API path of an external object.
-
-    A workload is found by its pod labels, as its name can vary.
-    """
+    """Return an external object's API path. A workload is found by its pod labels, as its name can vary."""
     group = f"/apis/{item.group}/v1" if item.group else "/api/v1"
     kind = item.kind.lower()
     plural = f"{kind[:-1]}ies" if kind.endswith("y") else f"{kind}es" if kind.endswith("s") else f"{kind}s"
@@ -170,7 +165,7 @@ def _problem(response: Mapping[str, Any] | None) -> str:
 
 def _is_healthy(obj: Mapping[str, Any]) -> bool:
     """Return whether an object's Ready and Available conditions are true, if it has any."""
-    conditions = obj.get("status", {}).get("conditions") or ()
+    conditions = mappings(obj, "status", "conditions")
     return all(each["status"] == "True" for each in conditions if each["type"] in ("Ready", "Available"))
 
 
@@ -192,10 +187,8 @@ def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any
     """Yield a failure for each other region in the cluster, because regions use the same object names."""
     expected = names.region_application(region.environment, region.name, "core")
     for live_region in live_regions:
-        metadata = live_region.get("metadata", {})
-        name = metadata.get("name", region.name)
-        tracked = (metadata.get("annotations") or {}).get(TRACKING_ID, "")
-        application = tracked.partition(":")[0]
+        name = text(live_region, "metadata", "name") or region.name
+        application = text(live_region, "metadata", "annotations", labels.TRACKING_ID).partition(":")[0]
         if name == region.name and application in ("", expected):
             continue
         synced_by = f", synced by Application {application}" if application else ""
@@ -211,16 +204,9 @@ def _check_other_regions(region: Region, live_regions: Sequence[Mapping[str, Any
 
 def _check_cilium(config: Mapping[str, Any], slices: LookupResult, nodes: LookupResult) -> Prerequisite:
     """Check that Cilium lets NovaCron's pods reach API servers that run on the cluster's nodes."""
-    servers = {
-        address
-        for each in _items(slices)
-        for endpoint in each.get("endpoints") or ()
-        for address in endpoint["addresses"]
-    }
-    node_addresses = {
-        each["address"] for node in _items(nodes) for each in node["status"].get("addresses") or ()
-    }
-    matches = "nodes" in str((config.get("data") or {}).get("policy-cidr-match-mode", ""))
+    servers = {address for _, address in walk(slices, "items[].endpoints[].addresses[]")}
+    node_addresses = {address for _, address in walk(nodes, "items[].status.addresses[].address")}
+    matches = "nodes" in text(config, "data", "policy-cidr-match-mode")
     known = matches or not any(isinstance(each, AccessDenied) for each in (slices, nodes))
     ok = matches or (known and servers.isdisjoint(node_addresses))
     return Prerequisite(
@@ -233,7 +219,3 @@ def _check_cilium(config: Mapping[str, Any], slices: LookupResult, nodes: Lookup
         "does not match API servers on nodes by address, and blocks the etcd members and the "
         "operator",
     )
-
-
-def _items(response: LookupResult) -> Sequence[Mapping[str, Any]]:
-    return (response.get("items") or ()) if isinstance(response, Mapping) else ()

@@ -3,6 +3,7 @@ from typing import Any
 
 import pytest
 
+from charts_py.contract.labels import TRACKING_ID
 from charts_py.contract.region import Region
 from charts_py.contract.settings.nodes import NodeGroup, Nodes
 from charts_py.contract.settings.platform import (
@@ -22,7 +23,6 @@ from charts_py.resources.prerequisites.prerequisites import (
     API_SERVERS_PATH,
     CILIUM_PATH,
     NODES_PATH,
-    TRACKING_ID,
     VERSION_PATH,
     AccessDenied,
     LookupResult,

@@ -20,7 +20,7 @@ from charts_py.contract.settings.compute import compute
 from charts_py.contract.settings.dwcp import Peer
 from charts_py.contract.settings.vms import ProtectedVMSpec
 from charts_py.resources import certificates, pods, rbac
-from charts_py.resources.admission import match_writes, validating_policy
+from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
 from charts_py.resources.objects import manifest
 from charts_py.resources.operator import crds
 from charts_py.resources.rbac import rule
@@ -65,15 +65,10 @@ def manifests(region: Region) -> list[Manifest]:
         namespace_peers = receivers.setdefault(each.select.namespace, [])
         if peer not in namespace_peers:
             namespace_peers.append(peer)
-    return [
-        crds.crd_manifest(_CRD),
-        *_replication_policy(sorted(receivers)),
-        *(
-            each
-            for namespace, peers in receivers.items()
-            for each in _namespace_objects(region, namespace, peers)
-        ),
-    ]
+    objects = [crds.crd_manifest(_CRD), *_replication_policy(sorted(receivers))]
+    for namespace, peers in receivers.items():
+        objects += _namespace_objects(region, namespace, peers)
+    return objects
 
 
 _OPERATOR: Final = names.service_account_user(names.SYSTEM_NAMESPACE, names.OPERATOR)
@@ -103,6 +98,10 @@ def _replication_policy(namespaces: list[str]) -> list[Manifest]:
     Without it, the operator could use a pod to read every Secret in the namespace, or a privileged pod to
     read every Secret on the node. It could also impersonate other accounts with a Secret of another type.
     """
+    is_safe = (
+        f"request.resource.resource == 'secrets' ? object.type == 'Opaque' && {_OWN_SECRET} : {_POD_IS_SAFE}"
+    )
+    message = "in a VM namespace, the operator may only create replication pods"
     return validating_policy(
         names.VMS,
         app=names.VMS,
@@ -110,14 +109,7 @@ def _replication_policy(namespaces: list[str]) -> list[Manifest]:
         namespaces=namespaces,
         requests=match_writes("v1", "pods", "secrets", operations=["CREATE"]),
         conditions={"by-the-operator": f"request.userInfo.username == '{_OPERATOR}'"},
-        validations=[
-            {
-                "expression": "request.resource.resource == 'secrets' "
-                f"? object.type == 'Opaque' && {_OWN_SECRET} : {_POD_IS_SAFE}",
-                "message": "in a VM namespace, the operator may only create replication pods",
-                "reason": "Forbidden",
-            }
-        ],
+        validations=[forbid_unless(is_safe, message)],
     )
 
 
@@ -167,10 +159,7 @@ def rules(receivers: list[str]) -> list[rbac.Rule]:
 
 
 def _pod_template(region: Region, namespace: str, peer: Peer) -> Manifest:
-    """Return the template of the pod that sends one recovery point.
-
-    The operator adds the disks and their details.
-    """
+    """Return the template of the pod that sends one recovery point. The operator adds the disks."""
     template = {
         "metadata": pods.metadata(region, names.VMS, component=COMPONENT),
         "spec": _pod(region, peer),
