@@ -55,15 +55,15 @@ class ObjectId:
         kind, group, namespace, name = match.groups()
         return cls(group=group or "", kind=kind, namespace=namespace or "", name=name)
 
-    @property
-    def qualified_kind(self) -> str:
-        """The kind with its API group, such as `Deployment.apps` or `Service`."""
-        return f"{self.kind}.{self.group}" if self.group else self.kind
-
     def __str__(self) -> str:
         """Format the identity in kubectl's notation: `Deployment.apps novacron/novacron-api`."""
-        kind = self.qualified_kind
+        kind = qualified_kind(self)
         return f"{kind} {self.namespace}/{self.name}" if self.namespace else f"{kind} {self.name}"
+
+
+def qualified_kind(identity: ObjectId) -> str:
+    """Return the kind with its API group, such as `Deployment.apps` or `Service`."""
+    return f"{identity.kind}.{identity.group}" if identity.group else identity.kind
 
 
 @lru_cache(maxsize=1 << 14)

@@ -12,7 +12,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import value_at
 from charts_py.contract.data_holders import with_confirmed_deletion, with_ignored_removal
 from charts_py.contract.kinds import is_sops_encrypted
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import Additions, PodAdditions, patch_keys
 from charts_py.resources.nodes import lost_node
@@ -181,10 +181,10 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
         "nodeSelector": dict(pods.node_selector),
         "tolerations": [dict(each) for each in pods.tolerations],
     }
-    if identity.qualified_kind == "Cluster.postgresql.cnpg.io":
+    if qualified_kind(identity) == "Cluster.postgresql.cnpg.io":
         affinity = {_CLOUDNATIVEPG_AFFINITY_KEYS.get(key, key): value for key, value in pods.affinity.items()}
         return {"imagePullSecrets": secrets, "env": variables, "affinity": {**placement, **affinity}}
-    if identity.qualified_kind == "RedisCluster.redis.redis.opstreelabs.in":
+    if qualified_kind(identity) == "RedisCluster.redis.redis.opstreelabs.in":
         role = {**placement, "affinity": dict(pods.affinity)}
         return {
             "kubernetesConfig": {"imagePullSecrets": secrets},
@@ -192,7 +192,7 @@ def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, 
             "redisLeader": role,
             "redisFollower": role,
         }
-    if identity.qualified_kind == "OpenTelemetryCollector.opentelemetry.io":
+    if qualified_kind(identity) == "OpenTelemetryCollector.opentelemetry.io":
         annotations = dict(pods.annotations)
         return {**placement, "affinity": dict(pods.affinity), "env": variables, "podAnnotations": annotations}
     return {}

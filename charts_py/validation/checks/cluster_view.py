@@ -10,7 +10,7 @@ from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, value_at, walk
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.validation.checks.label_index import LabelIndex
@@ -80,7 +80,7 @@ class ClusterView:
         self.external: Final = {item.identity: item for item in external}
         self.used_externals: Final[set[ObjectId]] = set()
         self.by_id: Final[dict[ObjectId, Manifest]] = dict(self.objects)
-        self._by_kind: Final = group_by(self.objects, lambda entry: entry[0].qualified_kind)
+        self._by_kind: Final = group_by(self.objects, lambda entry: qualified_kind(entry[0]))
         self._pods_by_owner: Final[dict[ObjectId, PodTemplate]] = {}
         self._namespaces_by_selector: Final[dict[str, list[str]]] = {}
         self._pods_by_selector: Final[dict[str, dict[str, list[PodTemplate]]]] = {}
@@ -152,14 +152,14 @@ class ClusterView:
             for item in (*self.by_id, *self.external)
             if (item.kind, item.group, item.namespace) == (target.kind, target.group, target.namespace)
         }
-        if target.qualified_kind == "Secret":
+        if qualified_kind(target) == "Secret":
             available |= {name for namespace, name in self.secrets if namespace == target.namespace}
         return suggest(target.name, sorted(available))
 
     def reference_problem(self, kind: str, namespace: str, name: str) -> str:
         """Return an error message if the referenced object does not exist, or an empty string if it does."""
         target = object_id(kind, namespace, name)
-        is_created = target.qualified_kind == "Secret" and (namespace, name) in self.secrets
+        is_created = qualified_kind(target) == "Secret" and (namespace, name) in self.secrets
         return "" if is_created or self.exists(target) else self.missing_message(target)
 
     def fleet_advice(self, advice: str) -> str:
@@ -172,7 +172,7 @@ class ClusterView:
             f'{{"{target}": OWNER}}.'
         )
         similar = self.suggestion(target)
-        if target.qualified_kind == "Secret":
+        if qualified_kind(target) == "Secret":
             return (
                 f"no manifest creates {target}{similar}. Add a Certificate with that secretName, or an "
                 f"ExternalSecret with that target, in the same namespace.{hint}"
@@ -199,7 +199,7 @@ class ClusterView:
         """The labels of every namespace that exists, including the name label that the API server adds."""
         by_name: dict[str, dict[str, str]] = {name: {} for name in BUILT_IN_NAMESPACES}
         for identity, item in self.external.items():
-            if identity.qualified_kind == "Namespace":
+            if qualified_kind(identity) == "Namespace":
                 by_name[identity.name] = dict(item.labels)
         for identity, manifest in self.of_kinds("Namespace"):
             by_name[identity.name] = string_map(manifest, "metadata", "labels")
@@ -288,7 +288,7 @@ def _pod_template(manifest: Manifest, owner: ObjectId) -> PodTemplate | None:
 
 @lru_cache(maxsize=1 << 14)
 def object_id(kind: str, namespace: str, name: str) -> ObjectId:
-    """Return the identity of an object whose kind is in the form of `ObjectId.qualified_kind`."""
+    """Return the identity of an object whose kind is in the form of `qualified_kind`."""
     kind, _, group = kind.partition(".")
     return ObjectId(group=group, kind=kind, namespace=namespace, name=name)
 
@@ -296,7 +296,7 @@ def object_id(kind: str, namespace: str, name: str) -> ObjectId:
 def _is_built_in(identity: ObjectId) -> bool:
     if identity.group == "rbac.authorization.k8s.io" and identity.name.startswith("system:"):
         return True
-    kind, name = identity.qualified_kind, identity.name
+    kind, name = qualified_kind(identity), identity.name
     return (kind, name) in BUILT_IN or (kind, identity.namespace, name) in _BUILT_IN_BY_NAMESPACE
 
 

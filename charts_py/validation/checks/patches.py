@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Final
 
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.settings.additions import ANY_NAMESPACE, PATCHES, patch_keys
 from charts_py.validation.checks.severity import PATCH_AMBIGUOUS
 from charts_py.validation.finding import Finding
@@ -51,7 +51,7 @@ def _unmatched_message(kind: str, objects: Collection[ObjectId]) -> str:
 
 def _ambiguous_message(targets: list[ObjectId]) -> str:
     first = targets[0]
-    kind = first.kind if len({each.group for each in targets}) == 1 else first.qualified_kind
+    kind = first.kind if len({each.group for each in targets}) == 1 else qualified_kind(first)
     return (
         f"the patch changes {len(targets)} objects: {', '.join(map(str, targets))}. To patch one of them, "
         f"use a key such as {_patch_key(first, kind)}. To patch all of them, use "

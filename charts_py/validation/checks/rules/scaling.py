@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, rule
 
@@ -46,7 +46,7 @@ def scale_target_missing(view: ClusterView) -> Iterator[Problem]:
             # Mark the APIService as referenced, for external-unused. A user's autoscaler need not declare it.
             view.exists(object_id("APIService.apiregistration.k8s.io", "", CUSTOM_METRICS))
         target = scale_target(identity, manifest)
-        kind = target.qualified_kind
+        kind = qualified_kind(target)
         yield from view.check_reference(identity, target_field(identity), kind, target.namespace, target.name)
 
 
