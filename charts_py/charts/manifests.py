@@ -211,11 +211,7 @@ class Synthesized(NamedTuple):
 
 
 def synthesize(scope: cdk8s.App | cdk8s.Chart) -> list[Synthesized]:
-    """Validate and synthesize a chart, or all charts of an app.
-
-    Raises:
-        RenderError: A validation or a `JsonPatch` failed.
-    """
+    """Validate and synthesize a chart or an app. Raise RenderError if a validation or `JsonPatch` fails."""
     _SYNTHESES.append(object())
     try:
         return _fetch_objects("synthesize", scope)

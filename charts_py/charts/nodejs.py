@@ -13,9 +13,7 @@ _CACHE_SETTINGS = {"JSII_RUNTIME_PACKAGE_CACHE", "JSII_RUNTIME_PACKAGE_CACHE_ROO
 _NODE_SETTINGS = ("JSII_NODE", "NODE_OPTIONS")
 
 _SET_BY_USER = tuple(name for name in _NODE_SETTINGS if os.environ.get(name))
-"""The Node.js variables that the user set. They are read at import time, before `configure` sets
-`JSII_NODE`.
-"""
+"""These are read at import time, before `configure` sets `JSII_NODE`."""
 
 
 def node_executable() -> Path:
@@ -87,11 +85,7 @@ def _private_cache() -> Path | None:
 
 
 def version(node: Path) -> str:
-    """Return the version that `node` reports, such as `v24.3.0`.
-
-    Raises:
-        NodeMissingError: `node` is not a working Node.js executable.
-    """
+    """Return the version that `node` reports, such as `v24.3.0`. Raise NodeMissingError if it fails."""
     try:
         result = subprocess.run(
             [os.fspath(node), "-p", "process.version"],

@@ -193,10 +193,7 @@ _COLLECTIONS: Final = (dict, list)
 
 
 def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
-    """Return a unique name for every entry of each list, all from the same field.
-
-    The result is None if no field qualifies.
-    """
+    """Return a unique name for every entry of each list, all from one field, or None if none qualifies."""
     if not any(sides) or not all(isinstance(entry, dict) for side in sides for entry in side):
         return None
     first = next(filter(None, sides))[0]

@@ -66,21 +66,15 @@ class Cloud:
     """
     object_store: ObjectStore = S3
     snapshot_config: Mapping[str, str] = field(default_factory=dict)
-    """Velero's configuration for snapshots of volumes that CSI cannot snapshot. Empty without a provider
-    API.
-    """
+    """Velero's configuration for volumes that CSI cannot snapshot. Empty without a provider API."""
     csi_driver: str = ""
     """The CSI driver of the provider's disks."""
     ssd_parameters: Mapping[str, str] = field(default_factory=dict)
-    """The CSI driver's parameters for encrypted SSDs. Disk latency matters, because every commit waits for
-    its write.
-    """
+    """The CSI parameters for encrypted SSDs. Latency matters, because every commit waits for its write."""
     spot_labels: tuple[NodeLabel, ...] = ()
     """The labels that spot nodes carry, for each tool that can create them."""
     no_autoscaler_message: str = ""
-    """Error message that says what to do instead, if NovaCron configures no node autoscaler for the
-    provider.
-    """
+    """What to do instead, if NovaCron configures no node autoscaler for the provider."""
     built_in_add_ons: frozenset[str] = frozenset()
     """The add-ons that the provider's clusters already include, by their field names in `AddOns`."""
     istio_platform: str = ""

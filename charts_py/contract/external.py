@@ -44,12 +44,7 @@ class ExternalObject:
     def create(
         cls, kind: str, name: str, owner: str, *, labels: Mapping[str, str] | None = None, **fields: Any
     ) -> ExternalObject:
-        """Describe an external object.
-
-        Args:
-            kind: The kind with its API group, such as `Deployment.apps`.
-            **fields: The remaining fields of the class.
-        """
+        """Describe an external object. `kind` includes the API group, as in `Deployment.apps`."""
         kind, _, group = kind.partition(".")
         defaults = {"group": group, "kind": kind, "namespace": "", **fields}
         return cls(name=name, owner=owner, labels=tuple((labels or {}).items()), **defaults)

@@ -44,9 +44,7 @@ _BUNDLED: Final = {
 CLUSTER_SCOPED: Final = frozenset(
     (group, kind) for group, kinds in (_KUBERNETES | _BUNDLED).items() for kind in kinds.split()
 )
-"""The group and kind of each known cluster-scoped kind. For other custom resources, only the CRD states the
-scope.
-"""
+"""The known kinds, as (group, kind). For other custom resources, only the CRD states the scope."""
 
 
 def is_built_in(group: str) -> bool:

@@ -15,9 +15,7 @@ ENVIRONMENT: Final = "novacron.io/environment"
 PART: Final = "novacron.io/part"
 
 ISSUE_CERTIFICATE: Final = "novacron.io/issue-certificate"
-"""On a workload: the name of the TLS Secret that the operator issues and renews if cert-manager is not
-used.
-"""
+"""On a workload without cert-manager: the name of the TLS Secret that the operator issues and renews."""
 
 DELIVERED_BY: Final = "novacron.io/delivered-by"
 """On an object that the operator applied: the name of the NovaCronCluster that owns it."""
@@ -74,9 +72,7 @@ USES_REDIS: Final = "novacron.io/uses-redis"
 """On user pods: with the value `true`, they may connect to the region's Redis."""
 
 CONFIGURATION: Final = "novacron.io/configuration"
-"""Identifies the configuration that a pod reads at startup, so that a configuration change replaces the
-pods.
-"""
+"""Identifies the configuration that a pod reads at startup, so that a change replaces the pods."""
 
 RESTART_ON_CONFIG_CHANGE: Final = "novacron.io/restart-on-config-change"
 """An annotation on a workload or its pod template: with the value `true`, synth sets `CONFIG_CHECKSUM`."""

@@ -12,10 +12,7 @@ Manifest = dict[str, Any]
 """One Kubernetes object as JSON-compatible data. Keys are written in the dictionary's order."""
 
 MAX_DEPTH: Final = 200
-"""Maximum nesting depth, which catches self-referential values.
-
-The deepest CRD schemas have about 60 levels.
-"""
+"""The limit catches self-referential values. The deepest CRD schemas have about 60 levels."""
 
 _OBJECT_ID_PATTERN: Final = re.compile(r"([^\s./]+)(?:\.(\S+))? (?:([^\s/]+)/)?(\S+)")
 
@@ -68,9 +65,6 @@ def qualified_kind(identity: ObjectId) -> str:
 
 @lru_cache(maxsize=1 << 14)
 def identity_of(api_version: str, kind: str, namespace: str, name: str) -> ObjectId:
-    """Return the identity for these values.
-
-    Equal identities share one instance, because regions hold thousands.
-    """
-    group, slash, _ = api_version.rpartition("/")
-    return ObjectId(group=group if slash else "", kind=kind, namespace=namespace, name=name)
+    """Return one shared instance for equal identities, because regions hold thousands of them."""
+    group = api_version.rpartition("/")[0]
+    return ObjectId(group=group, kind=kind, namespace=namespace, name=name)

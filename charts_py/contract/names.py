@@ -48,9 +48,7 @@ CONSENSUS_DATA: Final = "data"
 OPERATOR_FALLBACK_RBAC: Final = "novacron-operator-away"
 """The RBAC objects that the consensus agents use while no operator is reconciling the region."""
 ETCD_CLUSTER_RECORD: Final = "novacron-consensus-group"
-"""The ConfigMap, in the operator's namespace, in which the operator records the identity of the region's etcd
-cluster.
-"""
+"""The ConfigMap in the operator's namespace that records the identity of the region's etcd cluster."""
 CONSENSUS_BOOTSTRAP_LEASE: Final = "novacron-consensus-founding"
 """The Lease that records that the region's etcd cluster has been bootstrapped. It outlives pods and volumes,
 so a member that lost its volume joins the existing cluster instead of bootstrapping a second one.
@@ -91,9 +89,7 @@ POSTGRESQL_POOLER: Final = "novacron-postgresql-pooler"
 POSTGRESQL_ARCHIVE: Final = "novacron-postgresql-archive"
 """The archive of the region's PostgreSQL, and the Secret with the credentials of its bucket."""
 POSTGRESQL_ORIGIN: Final = "novacron-postgresql-origin"
-"""The archive of the region that a PostgreSQL replica follows, and the Secret with the credentials of its
-bucket.
-"""
+"""The archive that a PostgreSQL replica follows, and the Secret with the credentials of its bucket."""
 POSTGRESQL_OPERATOR_NAMESPACE: Final = "cnpg-system"
 
 REDIS: Final = "novacron-redis"
@@ -140,9 +136,7 @@ SNAPSHOT_CLASS: Final = "novacron-snapshots"
 
 NODE_AUTOSCALER: Final = "cluster-autoscaler"
 SPARE_ROOM: Final = "novacron-spare-room"
-"""The placeholder pods that reserve spare capacity, and the PriorityClass that lets other pods preempt
-them.
-"""
+"""The placeholder pods that reserve spare capacity, and the PriorityClass that lets pods preempt them."""
 
 CONSENSUS_SCALE_POLICY: Final = "novacron-consensus-scale"
 CONSENSUS_VOLUMES_POLICY: Final = "novacron-consensus-volumes"
@@ -158,9 +152,7 @@ ACCESS_INSIDE: Final = "novacron-access-inside"
 more permissions than that group.
 """
 ACCESS_BACKUPS: Final = "novacron-access-backups"
-"""The admission policy that prevents backups created by the operators group from running arbitrary
-commands.
-"""
+"""The admission policy that keeps the backups of the operators group from running arbitrary commands."""
 ACCESS_CLUSTER: Final = "novacron-access-cluster"
 """The role that gives the viewers and operators groups read access to cluster-scoped objects."""
 ACCESS_BREAK_GLASS: Final = "novacron-access-break-glass"
@@ -256,10 +248,7 @@ def copies_location(region: str) -> str:
 
 
 def fleet_project(part: str) -> str:
-    """Return the AppProject name of a layer's root Application.
-
-    The regions use `argocd_application(part)`.
-    """
+    """Return the AppProject of a layer's root Application. The regions use `argocd_application(part)`."""
     return f"{PRODUCT}-{part}-fleet"
 
 

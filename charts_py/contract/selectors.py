@@ -91,6 +91,6 @@ def render(selector: Selector) -> str:
     """Format the selector for a message, in the style of `kubectl get -l`."""
     parts = [f"{key}={value}" for key, value in string_map(selector, "matchLabels").items()]
     for requirement in mappings(selector, "matchExpressions"):
-        values = ",".join(value for value in texts(requirement, "values"))
+        values = ",".join(texts(requirement, "values"))
         parts.append(f"{text(requirement, 'key')} {requirement.get('operator')} ({values})")
     return ", ".join(parts) or "everything"

@@ -36,9 +36,7 @@ CLUSTER_AUTOSCALER: Final = {
     "1.36": _AUTOSCALER_1_36,
     "1.37": _AUTOSCALER_1_36,
 }
-"""The image for each Kubernetes version. The versions should match, because the autoscaler simulates the
-scheduler.
-"""
+"""The image by Kubernetes version. They should match, because the autoscaler simulates the scheduler."""
 
 KUBERNETES_VERSIONS: Final = tuple(CLUSTER_AUTOSCALER)
 """The Kubernetes versions that a region can use."""

@@ -1,7 +1,4 @@
-"""Argo CD sync waves, which set the order in which a region's objects are applied.
-
-Each object carries its wave as an annotation.
-"""
+"""Argo CD sync waves: the annotation that sets the order in which a region's objects are applied."""
 
 from __future__ import annotations
 
@@ -42,6 +39,4 @@ class Wave(IntEnum):
     OPERATIONS = _LAST
     CLUSTERS = _LAST
     ADD_ONS = _LAST
-    """Objects whose CRDs a cluster may lack. The sync then fails, but only after it has applied everything
-    else.
-    """
+    """Objects whose CRDs a cluster may lack. The sync then fails, but only after applying all others."""

@@ -20,10 +20,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.yaml_scalar import is_unambiguous_string
 
 _MAX_SIMPLE_KEY_LENGTH = 128
-"""In characters.
-
-YAML requires `?` before a longer key, because parsers limit their lookahead for the colon.
-"""
+"""YAML requires `?` before a longer key, because parsers limit their lookahead for the colon."""
 
 
 @cache
@@ -161,11 +158,7 @@ class NotSerializableError(Exception):
 
 @lru_cache(maxsize=_STRING_CACHE_SIZE)
 def format_string(text: str) -> str:
-    """Format `text` on one line, for use as a key or a value.
-
-    Raises:
-        NotSerializableError: The text contains an unpaired surrogate.
-    """
+    """Format a key or value on one line. Raise NotSerializableError for an unpaired surrogate."""
     if _SURROGATE.search(text):
         raise NotSerializableError(f"{text!r} contains an unpaired surrogate, which UTF-8 cannot encode")
     quoted = _needs_quotes(text) or text[-1].isspace() or "\n" in text
@@ -193,10 +186,7 @@ def _needs_quotes(text: str) -> bool:
 
 
 def format_non_string(value: object) -> str:
-    """Format null, a boolean or a number.
-
-    Raise NotSerializableError for any value that JSON does not have.
-    """
+    """Format null, a boolean or a number. Raise NotSerializableError for any value that JSON lacks."""
     # Accept exact types only. An enum or a str subclass formats itself, and that may change between versions.
     if value is None:
         return "null"

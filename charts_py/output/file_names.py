@@ -5,16 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from functools import lru_cache
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.user_error import UserError
 
 MAX_NAME_BYTES = 255
 """The file name limit of ext4, XFS, APFS and NTFS."""
 
 _KIND = re.compile(r"[A-Za-z][A-Za-z0-9]*")
-_SAFE_CHARACTERS = re.compile(r"[A-Za-z0-9.-]*")
 _SUFFIX = ".yaml"
 
 
@@ -39,7 +38,7 @@ def file_name(identity: ObjectId) -> str:
         )
     if not identity.name:
         raise UserError(f"{identity}: the object has no name")
-    kind = f"{identity.kind}.{identity.group}" if identity.group else identity.kind
+    kind = qualified_kind(identity)
     parts = (kind, identity.namespace, identity.name) if identity.namespace else (kind, identity.name)
     name = "_".join(map(_encode, parts)) + _SUFFIX
     if len(name) > MAX_NAME_BYTES:
@@ -52,8 +51,8 @@ def file_name(identity: ObjectId) -> str:
 def identity_of_file(path: str) -> ObjectId | None:
     """Return the object that a `file_name`, or a Jsonnet file named like it, stands for. Otherwise None."""
     stem, _, suffix = path.rpartition("/")[2].rpartition(".")
-    qualified_kind, *parts = map(unquote, stem.split("_"))
-    kind, _, group = qualified_kind.partition(".")
+    kind_and_group, *parts = map(unquote, stem.split("_"))
+    kind, _, group = kind_and_group.partition(".")
     if suffix not in ("yaml", "jsonnet") or len(parts) not in (1, 2) or not _KIND.fullmatch(kind):
         return None
     return ObjectId(group=group, kind=kind, namespace="".join(parts[:-1]), name=parts[-1])
@@ -106,8 +105,4 @@ def check_case(paths: Iterable[str]) -> None:
 
 
 def _encode(text: str) -> str:
-    if _SAFE_CHARACTERS.fullmatch(text):
-        return text
-    return "".join(
-        c if _SAFE_CHARACTERS.fullmatch(c) else "".join(f"%{b:02X}" for b in c.encode()) for c in text
-    )
+    return quote(text, safe="").replace("_", "%5F").replace("~", "%7E")

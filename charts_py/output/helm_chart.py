@@ -159,10 +159,7 @@ def _invalid_file(name: str) -> UserError:
 
 
 def in_federation(region_files: Iterable[str]) -> bool:
-    """Return whether Karmada deploys the API of the region with these files.
-
-    Helm cannot install such a region.
-    """
+    """Return whether Karmada deploys the API of the region with these files, which rules out Helm."""
     return any(path.startswith(f"{names.FEDERATION}/") for path in region_files)
 
 

@@ -48,13 +48,7 @@ _ADVICE = {
 
 
 def plan_writes(root: Path, output_dir: str, desired: Mapping[str, bytes]) -> WritePlan:
-    """Return the plan that makes `output_dir` contain `desired` (content by relative path).
-
-    Nothing is written.
-
-    Raises:
-        UserError: See `read_output_dir` and `plan_output_dir`.
-    """
+    """Return the plan that makes `output_dir` contain `desired`. Errors are those of the two calls."""
     return plan_output_dir(read_output_dir(root, output_dir, desired), desired)
 
 
@@ -155,10 +149,7 @@ class _StagedOutputDir:
             completed.clear()
 
     def discard(self) -> None:
-        """Remove files that were staged but not committed.
-
-        Errors are ignored, because the next run cleans up.
-        """
+        """Remove staged files that were not committed. The next run cleans up after any error."""
         for temporary, _ in (*self._renames, *self._last_rename):
             with contextlib.suppress(OSError):
                 Path(temporary).unlink()
@@ -337,10 +328,7 @@ def _is_output_dir(directory: str) -> bool:
 
 
 def _directory_exists(root: Path, output_dir: str) -> bool:
-    """Return whether the output directory exists.
-
-    Raise UserError if it or a parent is not a real directory.
-    """
+    """Return whether the directory exists. Raise UserError if it or a parent is not a real directory."""
     path = str(root)
     for part in ("", *output_dir.split("/")):
         path = f"{path}/{part}" if part else path

@@ -162,25 +162,15 @@ def probes(app: str, *, startup_seconds: int) -> dict[str, Any]:
     traffic.
     """
     port, live, ready = ports.HEALTH_PATHS[app]
+
+    def probe(path: str, *, period: int, timeout: int, failures: int) -> dict[str, Any]:
+        timing = {"periodSeconds": period, "timeoutSeconds": timeout, "failureThreshold": failures}
+        return {"httpGet": {"path": path, "port": port.name}, **timing}
+
     return {
-        "startupProbe": {
-            "httpGet": {"path": live, "port": port.name},
-            "periodSeconds": 2,
-            "timeoutSeconds": 2,
-            "failureThreshold": -(-startup_seconds // 2),
-        },
-        "livenessProbe": {
-            "httpGet": {"path": live, "port": port.name},
-            "periodSeconds": 10,
-            "timeoutSeconds": 5,
-            "failureThreshold": 6,
-        },
-        "readinessProbe": {
-            "httpGet": {"path": ready, "port": port.name},
-            "periodSeconds": 5,
-            "timeoutSeconds": 3,
-            "failureThreshold": 2,
-        },
+        "startupProbe": probe(live, period=2, timeout=2, failures=-(-startup_seconds // 2)),
+        "livenessProbe": probe(live, period=10, timeout=5, failures=6),
+        "readinessProbe": probe(ready, period=5, timeout=3, failures=2),
     }
 
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from functools import partial
+from typing import Final
+
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -14,29 +17,15 @@ SERVING = 500_000
 """Lower than critical pods, but higher than pods without a PriorityClass."""
 
 
+priority_class: Final = partial(manifest, "scheduling.k8s.io/v1", "PriorityClass", component="scheduling")
+
+
 def manifests(region: Region) -> list[Manifest]:
     """Return the two PriorityClasses. Their values are immutable, so they do not depend on any setting."""
+    critical = "etcd members, DWCP agents and the operator. The region cannot function without them."
+    serving = "Replicated serving workloads, such as the API, that tolerate the brief loss of a pod."
+    classes = ((names.PRIORITY_CRITICAL, CRITICAL, critical), (names.PRIORITY_SERVING, SERVING, serving))
     return [
-        _priority_class(
-            names.PRIORITY_CRITICAL,
-            CRITICAL,
-            "etcd members, DWCP agents and the operator. The region cannot function without them.",
-        ),
-        _priority_class(
-            names.PRIORITY_SERVING,
-            SERVING,
-            "Replicated serving workloads, such as the API, that tolerate the brief loss of a pod.",
-        ),
+        priority_class(name, value=value, preemptionPolicy="PreemptLowerPriority", description=description)
+        for name, value, description in classes
     ]
-
-
-def _priority_class(name: str, value: int, description: str) -> Manifest:
-    return manifest(
-        "scheduling.k8s.io/v1",
-        "PriorityClass",
-        name,
-        component="scheduling",
-        value=value,
-        preemptionPolicy="PreemptLowerPriority",
-        description=description,
-    )

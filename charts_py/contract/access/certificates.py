@@ -136,30 +136,24 @@ def vm_sender_certificate(region: Region, namespace: str) -> CertificateRequest:
 def region_certificates(region: Region) -> tuple[CertificateRequest, ...]:
     """Return the certificates of the region's own workloads."""
     services = [names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS]
-    certificates = [
-        _with_identity(
-            region, "consensus", _service_certificate(names.CONSENSUS, services, [names.CONSENSUS_HEADLESS])
-        )
-    ]
+    consensus = _service_certificate(names.CONSENSUS, services, [names.CONSENSUS_HEADLESS])
+    certificates = [_with_identity(region, "consensus", consensus)]
     if not region.service_mesh.enabled:
         # The consensus members identify the API by these names. In a mesh, the sidecars present their own
         # certificates.
-        certificates.append(
-            replace(
-                _with_identity(region, "api", _service_certificate(names.API, [names.API])), required=False
-            )
-        )
+        api = replace(_service_certificate(names.API, [names.API]), required=False)
+        certificates.append(_with_identity(region, "api", api))
     if region.redis is not None:
         # Redis redirects clients to individual pods by name, so the certificate must cover the pod names.
         headless = [f"{service}-headless" for service in REDIS_SERVICES[:2]]
         certificates.append(_service_certificate(names.REDIS, REDIS_SERVICES, headless))
     if region.dwcp.enabled:
-        endpoint = region.network.dwcp_endpoint
-        external_names = [endpoint.rpartition(":")[0]] if endpoint and not _is_ipv4_endpoint(endpoint) else []
-        dwcp = _with_identity(
-            region, "dwcp", _service_certificate(names.DWCP, [names.DWCP, names.DWCP_GATEWAY])
-        )
-        certificates.append(replace(dwcp, dns_names=(*dwcp.dns_names, *external_names)))
+        host = (region.network.dwcp_endpoint or "").rpartition(":")[0]
+        is_ipv4 = host.replace(".", "").isdigit()
+        external_names = [host] if host and not is_ipv4 else []
+        dwcp = _service_certificate(names.DWCP, [names.DWCP, names.DWCP_GATEWAY])
+        dwcp = replace(dwcp, dns_names=(*dwcp.dns_names, *external_names))
+        certificates.append(_with_identity(region, "dwcp", dwcp))
     return tuple(certificates)
 
 
@@ -194,19 +188,12 @@ def _service_certificate(
 
 
 def workload_certificate(region: Region, app: str) -> CertificateRequest:
-    """Return the certificate of one workload.
-
-    Raises:
-        StopIteration: The workload has no certificate.
-    """
+    """Return the certificate of one workload. Raise StopIteration if it has none."""
     return next(request for request in region_certificates(region) if request.app == app)
 
 
 def operator_issued_secrets(region: Region) -> tuple[ExternalObject, ...]:
-    """Return the Secrets that the generated manifests refer to and that the operator creates.
-
-    There are none in a region that uses cert-manager.
-    """
+    """Return the Secrets that the manifests refer to and the operator creates: none with cert-manager."""
     if region.security.certificates == "cert-manager":
         return ()
     secrets = {
@@ -218,7 +205,3 @@ def operator_issued_secrets(region: Region) -> tuple[ExternalObject, ...]:
         ExternalObject.create("Secret", secret, OPERATOR, namespace=namespace, needed=required)
         for (secret, namespace), required in secrets.items()
     )
-
-
-def _is_ipv4_endpoint(endpoint: str) -> bool:
-    return endpoint.rpartition(":")[0].replace(".", "").isdigit()

@@ -1,7 +1,4 @@
-"""The allowed network connections of a region.
-
-NetworkPolicies and the service mesh's AuthorizationPolicies are both generated from `FLOWS`.
-"""
+"""The allowed connections of a region, from which NetworkPolicies and AuthorizationPolicies are generated."""
 
 from __future__ import annotations
 
@@ -30,10 +27,7 @@ ExternalPeer = Literal[
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Workload:
-    """NovaCron pods, selected by namespace and `app` label.
-
-    Their ServiceAccount has the same name as the app.
-    """
+    """NovaCron pods, selected by namespace and `app` label. Their ServiceAccount is named after the app."""
 
     namespace: str
     app: str
@@ -54,9 +48,7 @@ AGENTS: Final = (DWCP, STORE)
 """The workloads that exist only in regions with DWCP enabled."""
 
 WORKLOADS: Final = (API, CONSENSUS, *AGENTS, OPERATOR)
-"""The workloads that serve requests, and are therefore monitored and scraped. `CONSENSUS_BACKUP` is only a
-client.
-"""
+"""The workloads that serve requests, and are therefore scraped. `CONSENSUS_BACKUP` is only a client."""
 
 TRACED: Final = (API, CONSENSUS, *AGENTS)
 """The workloads that export spans for requests and transfers when tracing is enabled."""

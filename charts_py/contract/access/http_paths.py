@@ -10,9 +10,7 @@ METRICS: Final = "/metrics"
 """Metrics in the Prometheus text format, on the metrics port of every workload."""
 
 CONSENSUS_HEALTH: Final = "/health"
-"""Health check for users and scripts: 200 and a JSON status while the member is in a quorum, otherwise
-503.
-"""
+"""For users and scripts: 200 and a JSON status while the member is in a quorum, otherwise 503."""
 
 CONSENSUS_STATUS: Final = "/status"
 """A member's view of itself and of its etcd cluster, as JSON."""
@@ -105,10 +103,7 @@ require the admin role.
 
 @dataclass(frozen=True, kw_only=True)
 class ApiRoute:
-    """A route of the regional API.
-
-    In `path`, `{name}` matches one path segment and `{name:any}` one or more.
-    """
+    """A route of the regional API. In `path`, `{name}` matches one segment and `{name:any}` one or more."""
 
     path: str
     role: RequiredRole = "reader"

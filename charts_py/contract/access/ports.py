@@ -161,9 +161,7 @@ PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
         ),
     },
 }
-"""The ports of each workload, by `app` label. A test compares each entry with the behavior of the real
-program.
-"""
+"""The ports of each workload, by `app` label. A test compares each entry with the real program."""
 
 CONTAINER_PORTS: Final = {app: tuple(guards) for app, guards in PORT_GUARDS.items() if app != names.TRACES}
 """The ports that the containers of each NovaCron workload listen on, by `app` label."""

@@ -65,11 +65,8 @@ _WORKER_BLOCKS: Final = 3 * PROCESSORS + 4
 
 
 def required_memory(*, max_streams: int, volume: str) -> Quantity:
-    """Return the peak memory of an agent with `max_streams` streams and a data volume of size `volume`.
-
-    `volume` is a Kubernetes quantity, such as `20Gi`.
-    """
-    pages = min(parse(volume).nano // 10**9 // PAGE_BYTES, INVENTORY_PAGES)
+    """Return the peak memory of an agent. `volume` is the size of its data volume, such as `20Gi`."""
+    pages = min(parse(volume).units // PAGE_BYTES, INVENTORY_PAGES)
     streams = 2 * max_streams * (BLOCK_BYTES + TLS_BYTES)
     indexes = (INVENTORY_PAGE_BYTES + BASELINE_PAGE_BYTES + INDEXING_PAGE_BYTES) * pages + INDEXING_BYTES
     workers = 2 * _WORKER_BLOCKS * BLOCK_BYTES

@@ -34,13 +34,9 @@ class BackupDrillResult:
     backup: str = ""
     """Name of the restored backup. Empty if there was no backup."""
     recovery_seconds: float | None = None
-    """Time from requesting the restore to reading the restored state. This is the RTO if a cluster is
-    available.
-    """
+    """Time from requesting the restore to reading its state: the RTO if a cluster is available."""
     loss_seconds: float | None = None
-    """Age of the backup when the test started. This is the RPO: the data that losing the region would have
-    cost.
-    """
+    """Age of the backup when the test started: the RPO, had the region been lost then."""
 
     def to_config_map_data(self) -> dict[str, str]:
         """Return the `data` of the result's ConfigMap. Unknown values are omitted."""

@@ -71,14 +71,10 @@ agents read the same configuration and reject unknown keys.
 """
 
 HOSTS_VARIABLE: Final = "NOVACRON_HOSTS"
-"""The path of `HOSTS_MOUNT`, for the replica store. It is not an option, because older versions would reject
-it.
-"""
+"""The replica store's `HOSTS_MOUNT`. It is not an option, because older versions would reject it."""
 
 PLAIN_KEYS_VARIABLE: Final = "NOVACRON_PLAIN_KEYS"
-"""The value `true` is equivalent to a consensus member's `--plain-keys` option, which older versions would
-reject.
-"""
+"""`true` stands for a consensus member's `--plain-keys` option, which older versions would reject."""
 
 KEY_PERMISSIONS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
 """The values of a consensus member's `--right` options, separated by spaces. If it is empty, only member
@@ -97,9 +93,7 @@ AGENTS_VARIABLE: Final = "NOVACRON_AGENTS"
 NO_AGENTS: Final = "none"
 
 SIGN_ON_VARIABLE: Final = "NOVACRON_SIGN_ON"
-"""The fleet file's `api.signOn` as JSON, for the API. If it is unset, clients authenticate with tokens
-only.
-"""
+"""The fleet file's `api.signOn` as JSON. If it is unset, API clients authenticate with tokens only."""
 
 
 def role_arguments(role: Role) -> list[str]:

@@ -34,11 +34,7 @@ class EnrollmentBundle:
 
 
 def parse_bundle(text: str) -> EnrollmentBundle:
-    """Parse the output of `novacron host`.
-
-    Raises:
-        UserError: The text is empty, invalid or incomplete.
-    """
+    """Parse the output of `novacron host`. Raise UserError if it is empty, invalid or incomplete."""
     if not text.strip():
         raise UserError(
             "the enrollment bundle is empty; pass the output of `novacron host`, and check whether that "

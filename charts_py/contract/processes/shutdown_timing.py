@@ -21,9 +21,7 @@ because new transfers have to wait for the next pod. Interrupted transfers resum
 """
 
 STORE_GRACE_SECONDS: Final = STORE_DRAIN_SECONDS + 10
-"""Termination grace period of the replica store. It has no preStop sleep, because no load balancer targets
-it.
-"""
+"""The replica store has no preStop sleep, because no load balancer targets it."""
 
 API_PRE_STOP_SECONDS: Final = 15
 """The preStop sleep of an API server. Proxies and load balancers can take this long to notice that an
@@ -39,7 +37,6 @@ API_DRAIN_SECONDS: Final = 30
 """How long after SIGTERM an API server may take to finish the requests that it has accepted."""
 
 API_GRACE_SECONDS: Final = API_PRE_STOP_SECONDS + API_DRAIN_SECONDS + 15
-"""Termination grace period of an API pod."""
 
 
 def agent_pre_stop_seconds(cloud: Cloud) -> int:
@@ -51,8 +48,5 @@ def agent_pre_stop_seconds(cloud: Cloud) -> int:
 
 
 def agent_grace_seconds(cloud: Cloud) -> int:
-    """Return the termination grace period of an agent.
-
-    It covers the preStop sleep, the drain, and 5 s to notify peers and close files.
-    """
+    """Return the time for an agent's preStop sleep, its drain, and 5 s to notify peers and close files."""
     return agent_pre_stop_seconds(cloud) + AGENT_DRAIN_SECONDS + 5

@@ -23,10 +23,7 @@ _STRING_OR_OPERATOR: Final = re.compile(r"'[^']*'|&&|\|\||!(?!=)")
 
 @cache
 def compile_rule(rule: str) -> Callable[[Any], bool]:
-    """Return a predicate that tests whether a settings object satisfies `rule`.
-
-    A setting that is None is absent.
-    """
+    """Return a predicate that tests a settings object against `rule`. A setting that is None is absent."""
     python = _STRING_OR_OPERATOR.sub(lambda predicate: _OPERATORS.get(predicate[0], predicate[0]), rule)
     if " ? " in python:
         condition, if_true, if_false = re.split(r" [?:] ", python)
@@ -63,10 +60,7 @@ class _CelTransformer(ast.NodeTransformer):
         return ast.FloorDiv()
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        """Translate the list macros `all` and `exists`, as in `self.peers.all(peer, ...)`.
-
-        Other calls stay calls.
-        """
+        """Translate the list macros `all` and `exists`, as in `self.peers.all(peer, ...)`."""
         if not isinstance(node.func, ast.Attribute):
             return self.generic_visit(node)
         entry, condition = node.args

@@ -66,7 +66,7 @@ def json_schema(
     }
     schema: dict[str, Any] = {"type": "object"}
     if cls.__doc__:
-        schema["description"] = _one_line(cls.__doc__)
+        schema["description"] = " ".join(cls.__doc__.split())
     required_keys = [setting_key(declared) for declared in dataclasses.fields(cls) if is_required(declared)]
     if required_keys:
         schema["required"] = required_keys
@@ -138,7 +138,3 @@ def _limits(info: SettingInfo) -> dict[str, Any]:
         "maxLength": info.max_length,
     }
     return {key: value for key, value in limits.items() if value is not None}
-
-
-def _one_line(text: str) -> str:
-    return " ".join(text.split())

@@ -54,10 +54,7 @@ class _Field:
 
 @cache
 def _fields(cls: type[DataclassInstance]) -> Mapping[str, _Field]:
-    """Return the fields of a class by key.
-
-    The result is cached: a fleet of 100 regions needs it 10,000 times.
-    """
+    """Return the fields of a class by key. Cached, because a fleet of 100 regions asks 10,000 times."""
     hints = field_types(cls)
     return {key: _Field(name=name, convert=_converter(hints[name])) for name, key in setting_keys(cls)}
 

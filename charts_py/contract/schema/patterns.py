@@ -30,9 +30,7 @@ IMAGE_REGISTRY: Final = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?(/[a-z0-9
 CIDR: Final = (
     r"^([0-9]{1,3}(\.[0-9]{1,3}){3}/([0-9]|[12][0-9]|3[0-2])|[0-9a-f:]+/([0-9]{1,2}|1[01][0-9]|12[0-8]))$"
 )
-"""An IPv4 or IPv6 network in CIDR notation. The pattern allows octets above 255, which the API server
-rejects.
-"""
+"""An IPv4 or IPv6 network. The pattern allows octets above 255, which the API server rejects."""
 
 ENDPOINT: Final = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?:[0-9]{1,5}$"
 """`host:port`, where the host is a DNS name or an IPv4 address."""

@@ -6,6 +6,7 @@ report drift forever.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -36,7 +37,7 @@ class Quantity:
 
     def times(self, factor: int | Fraction) -> Quantity:
         """Return this amount multiplied by `factor`, rounded up to a billionth."""
-        return Quantity(nano=_ceil(self.nano * Fraction(factor)), binary=self.binary)
+        return Quantity(nano=math.ceil(self.nano * Fraction(factor)), binary=self.binary)
 
     def rounded_up(self) -> Quantity:
         """Round up to a readable amount: whole MiB for a binary amount above 1 MiB, otherwise whole units."""
@@ -52,11 +53,7 @@ class Quantity:
 
 @lru_cache(maxsize=4096)
 def parse(text: str) -> Quantity:
-    """Parse a quantity as users write it.
-
-    Raises:
-        ValueError: The text does not match `patterns.QUANTITY`.
-    """
+    """Parse a quantity as users write it. Raise ValueError unless it matches `patterns.QUANTITY`."""
     parts = _PARTS.fullmatch(text)
     if parts is None or re.search(QUANTITY, text) is None:
         raise ValueError(
@@ -70,7 +67,7 @@ def parse(text: str) -> Quantity:
         factor = Fraction(1024 ** _BINARY[suffix])
     else:
         factor = Fraction(1000 ** _DECIMAL[suffix])
-    return Quantity(nano=_ceil(number * factor * _NANO), binary=suffix in _BINARY)
+    return Quantity(nano=math.ceil(number * factor * _NANO), binary=suffix in _BINARY)
 
 
 def canonical(text: str) -> str:
@@ -82,10 +79,6 @@ def total(quantities: Iterable[Quantity]) -> Quantity:
     """Return the sum. It has binary suffixes if any of the quantities does."""
     parts = list(quantities)
     return Quantity(nano=sum(part.nano for part in parts), binary=any(part.binary for part in parts))
-
-
-def _ceil(value: Fraction) -> int:
-    return -(-value.numerator // value.denominator)
 
 
 def _format_with_largest_suffix(amount: int, base: int, suffixes: tuple[str, ...]) -> str:

@@ -52,32 +52,18 @@ class CelRule:
 
 
 def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING, **info: Any) -> Any:
-    """Return a dataclass field that carries its description and limits.
-
-    It is required unless it has a default.
-
-    `info` holds further fields of `SettingInfo`.
-    """
+    """Return a field that is required unless it has a default. `info` holds fields of `SettingInfo`."""
     metadata = {_METADATA_KEY: SettingInfo(doc=doc, **info)}
-    if default_factory is not MISSING:
-        return field(default_factory=default_factory, metadata=metadata)
-    return field(default=default, metadata=metadata)
+    return field(default=default, default_factory=default_factory, metadata=metadata)
 
 
 def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
-    """Declare a setting that defaults to None.
-
-    `default_text` says what None means, if that is not obvious.
-    """
+    """Declare a setting that defaults to None. `default_text` says what None means, unless it is obvious."""
     return setting(doc, default=None, default_text=default_text, **info)
 
 
 def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:
-    """Return the `SettingInfo` of a field.
-
-    Raises:
-        TypeError: The field was not declared with `setting`.
-    """
+    """Return the `SettingInfo` of a field. Raise TypeError if it was not declared with `setting`."""
     info = declared.metadata.get(_METADATA_KEY)
     if not isinstance(info, SettingInfo):
         raise TypeError(f"{declared.name} is not declared with setting()")
@@ -111,11 +97,7 @@ def is_required(declared: dataclasses.Field[Any]) -> bool:
 
 
 def setting_default(declared: dataclasses.Field[Any]) -> Any:
-    """Return the default of an optional field.
-
-    Raises:
-        ValueError: The field is required.
-    """
+    """Return the default of an optional field. Raise ValueError for a required one."""
     if declared.default is not MISSING:
         return declared.default
     if declared.default_factory is not MISSING:

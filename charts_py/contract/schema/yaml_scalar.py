@@ -41,9 +41,7 @@ _NUMBER_START = frozenset("+-.0123456789")
 _STRING_ONLY_IN_FLEET_FILES = re.compile(
     r"y|n|=|<<|[-+]?0o[0-7_]+|[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}([t \t].*)?", re.DOTALL
 )
-"""Other parsers read these as a boolean, a special key, a number or a date. In a fleet file they are
-strings.
-"""
+"""Other parsers read these as a boolean, a special key, a number or a date."""
 
 _GO_NUMBER = re.compile(rf"[-+]?0(x[0-9a-f]+|o[0-7]+|b[-+]?[01]+)|{_FLOAT.pattern}")
 """What kubectl can read as a number after it has removed all underscores, as in `0_x1`."""
@@ -64,10 +62,7 @@ def resolve_scalar(scalar: str) -> tuple[Any, str | None]:
 
 
 def is_unambiguous_string(scalar: str) -> bool:
-    """Return whether every parser reads the unquoted scalar as a string.
-
-    This includes case-insensitive parsers such as Ruby's.
-    """
+    """Return whether every parser, even Ruby's case-insensitive one, reads the plain scalar as a string."""
     lower = scalar.lower()
     if _GO_NUMBER.fullmatch(lower.replace("_", "")) and lower[0] != "_":
         return False
@@ -88,9 +83,7 @@ def _resolve_number(scalar: str) -> tuple[Any, str | None]:
     if _FLOAT.fullmatch(scalar):
         value = float(_INF_OR_NAN_DOT.sub("", scalar))
         if not math.isfinite(value):
-            return (
-                scalar,
-                "Kubernetes cannot represent this number; write it in digits, or quote it if it is text",
-            )
+            reason = "Kubernetes cannot represent this number; write it in digits, or quote it if it is text"
+            return scalar, reason
         return value, None
     return scalar, None

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.schema.patterns import DNS_NAME, LABEL_VALUE
 from charts_py.contract.schema.setting import setting
 
@@ -20,7 +20,7 @@ def patch_keys(patches: Collection[str], target: ObjectId) -> list[str]:
     """Return the keys among `patches` that match `target`, from the least specific to the most specific."""
     if not patches:
         return []
-    kinds = (target.kind, f"{target.kind}.{target.group}") if target.group else (target.kind,)
+    kinds = (target.kind, qualified_kind(target)) if target.group else (target.kind,)
     namespaces = ("", f"{ANY_NAMESPACE}/", f"{target.namespace}/") if target.namespace else ("",)
     keys = (f"{kind}/{namespace}{target.name}" for namespace in namespaces for kind in kinds)
     return [key for key in keys if key in patches]

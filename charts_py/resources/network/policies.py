@@ -34,7 +34,7 @@ _DNS_PODS: Final = {
 
 _POLICY_TYPES: Final = ("Ingress", "Egress")
 
-_object: Final = partial(manifest, "networking.k8s.io/v1", "NetworkPolicy", component="security")
+network_policy: Final = partial(manifest, "networking.k8s.io/v1", "NetworkPolicy", component="security")
 
 Peer = dict[str, Any]
 Rule = dict[str, Any]
@@ -48,7 +48,7 @@ def manifests(region: Region) -> list[Manifest]:
         namespaces.append(names.DRILL_NAMESPACE)
     deny = {"podSelector": {}, "policyTypes": list(_POLICY_TYPES)}
     return [
-        *(_object(DEFAULT_DENY, namespace=namespace, spec=deny) for namespace in namespaces),
+        *(network_policy(DEFAULT_DENY, namespace=namespace, spec=deny) for namespace in namespaces),
         *(_policy(region, workload, flows) for workload in region_workloads(region)),
         *_jaeger_policy(region, flows),
     ]
@@ -145,7 +145,7 @@ def _policy(region: Region, workload: Workload, flows: list[Flow]) -> Manifest:
         spec["egress"] = _merged(egress, "to")
     explanation = host_network.explanation_annotation(region) if workload.app == names.DWCP else None
     app = workload.app
-    return _object(app, app=app, namespace=workload.namespace, annotations=explanation, spec=spec)
+    return network_policy(app, app=app, namespace=workload.namespace, annotations=explanation, spec=spec)
 
 
 def egress_rules(region: Region, flows: Iterable[Flow]) -> list[Rule]:
@@ -210,7 +210,7 @@ def client_ingress_policy(workloads: Sequence[Workload], port: Port, label: str)
         labels.SELECTS_NOTHING: "the clients are user pods, which are not in the generated manifests"
     }
     name = f"{first.app}-clients"
-    return _object(name, app=first.app, namespace=first.namespace, annotations=annotations, spec=spec)
+    return network_policy(name, app=first.app, namespace=first.namespace, annotations=annotations, spec=spec)
 
 
 def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
@@ -226,7 +226,7 @@ def _jaeger_policy(region: Region, flows: list[Flow]) -> list[Manifest]:
         "policyTypes": ["Ingress"],
         "ingress": _ingress(region, "traces", flows),
     }
-    return [_object(names.TRACES, app=names.TRACES, namespace=region.monitoring.namespace, spec=spec)]
+    return [network_policy(names.TRACES, app=names.TRACES, namespace=region.monitoring.namespace, spec=spec)]
 
 
 def _rules(region: Region, flow: Flow, other: Workload | ExternalPeer, direction: str) -> Iterator[Rule]:

@@ -6,7 +6,6 @@ the API needs that node.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Final
 
 from charts_py.contract import labels, names
@@ -14,12 +13,10 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources import pods
 from charts_py.resources.nodes import lost_node
-from charts_py.resources.objects import manifest
+from charts_py.resources.priority_classes import priority_class
 
 PRIORITY: Final = -10
 """The lowest priority for which autoscalers add a node. All other pods have a priority of at least 0."""
-
-_object: Final = partial(manifest, app=names.SPARE_ROOM, component="nodes")
 
 
 def pod_count(region: Region) -> int:
@@ -31,10 +28,10 @@ def manifests(region: Region) -> list[Manifest]:
     if not pod_count(region):
         return []
     return [
-        _object(
-            "scheduling.k8s.io/v1",
-            "PriorityClass",
+        priority_class(
             names.SPARE_ROOM,
+            app=names.SPARE_ROOM,
+            component="nodes",
             value=PRIORITY,
             preemptionPolicy="Never",
             description="Placeholder pods that reserve spare capacity. Any other pod preempts them.",

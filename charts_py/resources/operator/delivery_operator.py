@@ -15,7 +15,8 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import namespaces, pods, rbac
 from charts_py.resources.mesh.sidecar import INJECT
-from charts_py.resources.objects import disruption_budget, manifest
+from charts_py.resources.network.policies import network_policy
+from charts_py.resources.objects import disruption_budget
 from charts_py.resources.operator import operator
 from charts_py.resources.rbac import rule
 
@@ -88,15 +89,8 @@ def _network_policy() -> Manifest:
         "policyTypes": ["Egress"],
         "egress": [{}],
     }
-    return manifest(
-        "networking.k8s.io/v1",
-        "NetworkPolicy",
-        names.DELIVERY,
-        namespace=names.SYSTEM_NAMESPACE,
-        app=names.DELIVERY,
-        component=COMPONENT,
-        spec=spec,
-    )
+    app = names.DELIVERY
+    return network_policy(app, app=app, namespace=names.SYSTEM_NAMESPACE, component=COMPONENT, spec=spec)
 
 
 def _deployment(region: Region) -> Manifest:

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
-from functools import cache
 from typing import Any, Final
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
 from charts_py.contract.kinds import is_built_in
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.repository import GENERATED
 from charts_py.validation.argocd_project import allows, entry_matches
 from charts_py.validation.checks.argocd_view import Application, ArgoView
+from charts_py.validation.checks.cluster_view import object_id
 from charts_py.validation.checks.credential_patterns import credential_fields
 from charts_py.validation.checks.rule import Problem, rule, suggest
 from charts_py.validation.checks.rules.credentials import source_credential_message
@@ -198,12 +198,7 @@ def _project_grants(
 
 def _project_key(item: ObjectId) -> ObjectId:
     """Reduce an identity to what a project checks. The name matters only for cluster-scoped objects."""
-    return _any_object(item.group, item.kind) if item.namespace else item
-
-
-@cache
-def _any_object(group: str, kind: str) -> ObjectId:
-    return ObjectId(group=group, kind=kind, namespace="*", name="*")
+    return object_id(qualified_kind(item), "*", "*") if item.namespace else item
 
 
 @rule("argo-object-delivered-twice")

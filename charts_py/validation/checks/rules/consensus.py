@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Mapping
-from typing import Final
+from collections.abc import Iterator
+from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, number, value_at, walk
@@ -21,12 +21,8 @@ STATEFUL_SET: Final = "StatefulSet"
 SIZES: Final = ", ".join(str(size) for size in CONSENSUS_SIZES)
 
 
-def consensus_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, object]]]:
-    """Yield the `dwcp.acp` settings of every NovaCronCluster and NovaCronRegion, also per region."""
-    kinds = f"NovaCronCluster.{names.API_GROUP} {REGION}"
-    for path in ("spec.dwcp.acp", "spec.regions[].acp"):
-        for identity, field, settings in view.fields(kinds, path):
-            yield identity, field, mapping(settings)
+def _acp_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
+    return view.fields(f"NovaCronCluster.{names.API_GROUP} {REGION}", "spec.dwcp.acp spec.regions[].acp")
 
 
 def is_consensus(pod: PodTemplate) -> bool:
@@ -36,8 +32,8 @@ def is_consensus(pod: PodTemplate) -> bool:
 @rule("consensus-count-invalid")
 def consensus_count_invalid(view: ClusterView) -> Iterator[Problem]:
     """The number of consensus voters is odd and from 1 to 11."""
-    for identity, field, settings in consensus_settings(view):
-        nodes = settings.get("nodes")
+    for identity, field, settings in _acp_settings(view):
+        nodes = value_at(settings, "nodes")
         if nodes is not None and (nodes not in CONSENSUS_SIZES or isinstance(nodes, bool)):
             message = (
                 f"{nodes} is not a valid number of voters. Use one of {SIZES}; an even number tolerates no "
@@ -49,8 +45,8 @@ def consensus_count_invalid(view: ClusterView) -> Iterator[Problem]:
 @rule("quorum-size-wrong")
 def quorum_size_wrong(view: ClusterView) -> Iterator[Problem]:
     """If quorumSize is set, it equals floor(nodes / 2) + 1."""
-    for identity, field, settings in consensus_settings(view):
-        nodes, size = settings.get("nodes"), settings.get("quorumSize")
+    for identity, field, settings in _acp_settings(view):
+        nodes, size = value_at(settings, "nodes"), value_at(settings, "quorumSize")
         if isinstance(nodes, int) and size is not None and size != quorum(nodes):
             message = (
                 f"the quorum of {nodes} nodes is {quorum(nodes)}, not {size}. Remove or correct quorumSize."
