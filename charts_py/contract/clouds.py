@@ -22,7 +22,6 @@ class ObjectStore:
     """An object storage service, which holds Velero backups and PostgreSQL archives."""
 
     velero_provider: str
-    """Velero's provider name for the service."""
     velero_plugin: str
     """Suffix of the Velero plugin image, which is named `velero-plugin-for-SUFFIX`."""
     url_template: str
@@ -68,7 +67,6 @@ class Cloud:
     snapshot_config: Mapping[str, str] = field(default_factory=dict)
     """Velero's configuration for volumes that CSI cannot snapshot. Empty without a provider API."""
     csi_driver: str = ""
-    """The CSI driver of the provider's disks."""
     ssd_parameters: Mapping[str, str] = field(default_factory=dict)
     """The CSI parameters for encrypted SSDs. Latency matters, because every commit waits for its write."""
     spot_labels: tuple[NodeLabel, ...] = ()

@@ -12,7 +12,6 @@ from typing import Final
 PRODUCT: Final = "novacron"
 
 RUNBOOKS: Final = "https://github.com/novacron/novacron/blob/main/docs/runbooks"
-"""Base URL of the runbooks."""
 
 NAMESPACE: Final = "novacron"
 SYSTEM_NAMESPACE: Final = "novacron-system"
@@ -220,12 +219,10 @@ def argocd_application(part: str) -> str:
 
 
 def region_application(environment: str, region: str, part: str) -> str:
-    """Return the name of the Application that syncs one layer to one region."""
     return f"{PRODUCT}-{environment}-{region}-{_suffix(part)}"
 
 
 def service_account_user(namespace: str, name: str) -> str:
-    """Return the user name that the API server gives to a ServiceAccount."""
     return f"system:serviceaccount:{namespace}:{name}"
 
 

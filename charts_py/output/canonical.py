@@ -15,6 +15,7 @@ from typing import Any
 
 import yaml
 
+from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import MAX_DEPTH, Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.yaml_scalar import is_unambiguous_string
@@ -126,8 +127,7 @@ def _describe_object(manifest: object) -> str:
     """Return the object's kind and name for an error message, even if the object is malformed."""
     if not isinstance(manifest, dict):
         return "manifest"
-    metadata = manifest.get("metadata")
-    name = metadata.get("name", "without a name") if isinstance(metadata, dict) else "without a name"
+    name = mapping(manifest, "metadata").get("name", "without a name")
     return f"{manifest.get('kind', 'object')} {name}"
 
 

@@ -211,7 +211,6 @@ def _remove_if_empty(directory: Path) -> bool:
 
 @contextlib.contextmanager
 def _as_user_error(outcome: str) -> Iterator[None]:
-    """Convert an OSError to a UserError that states `outcome` and a remedy."""
     try:
         yield
     except OSError as error:

@@ -39,7 +39,6 @@ _POD_TEMPLATE_PATHS: Final = (
     ("spec", "template"),
     ("spec", "jobTemplate", "spec", "template"),
 )
-"""The paths at which an object can have a pod template."""
 
 _CLOUDNATIVEPG_AFFINITY_KEYS: Final = {
     "podAffinity": "additionalPodAffinity",

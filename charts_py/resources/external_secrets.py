@@ -43,7 +43,6 @@ def remote_key(region: Region, name: str) -> str:
 
 
 def describe_store(region: Region, settings: Secrets) -> str:
-    """Return a human-readable description of the secret store."""
     if settings.aws is not None:
         return f"AWS Secrets Manager in {settings.aws.region or region.name}"
     if settings.gcp is not None:

@@ -56,7 +56,6 @@ class QuotaShare:
     count: int
     """The maximum number of such containers."""
     resources: Resources
-    """The resources of each container."""
     is_pod: bool = True
     """Whether each container counts as a pod. A sidecar does not."""
 

@@ -17,9 +17,6 @@ from charts_py.contract.settings.compute import Resources
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.objects import manifest
 
-TMP_VOLUME: Final = "tmp"
-TLS_VOLUME: Final = "tls"
-
 
 def pod_security() -> dict[str, Any]:
     """Return a pod securityContext that meets Pod Security `restricted`. It also covers injected sidecars."""
@@ -250,12 +247,8 @@ def with_ephemeral_storage(resources: Resources, size: str) -> dict[str, dict[st
     return result
 
 
-def tmp_mount() -> dict[str, Any]:
-    return {"name": TMP_VOLUME, "mountPath": "/tmp"}
-
-
-def tmp_volume() -> dict[str, Any]:
-    return {"name": TMP_VOLUME, "emptyDir": {"sizeLimit": "64Mi"}}
+TMP_MOUNT: Final = {"name": "tmp", "mountPath": "/tmp"}
+TMP_VOLUME: Final = {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}}
 
 
 def secret_volume(name: str, secret: str, *, optional: bool) -> dict[str, Any]:
@@ -263,15 +256,14 @@ def secret_volume(name: str, secret: str, *, optional: bool) -> dict[str, Any]:
     return {"name": name, "secret": {"secretName": secret, "optional": optional, "defaultMode": 0o440}}
 
 
-def tls_mount() -> dict[str, Any]:
-    """Return the mount for `tls.crt`, `tls.key` and `ca.crt`. It is a directory, so the pod sees renewals."""
-    return {"name": TLS_VOLUME, "mountPath": commands.TLS_MOUNT, "readOnly": True}
+TLS_MOUNT: Final = {"name": "tls", "mountPath": commands.TLS_MOUNT, "readOnly": True}
+"""The mount for `tls.crt`, `tls.key` and `ca.crt`. It is a directory, so the pod sees renewals."""
 
 
 def tls_volume(app: str, *, optional: bool = False) -> dict[str, Any]:
-    """Return the volume for `tls_mount`. Unless it is `optional`, the pod waits until the Secret exists."""
+    """Return the volume for `TLS_MOUNT`. Unless it is `optional`, the pod waits until the Secret exists."""
     secret = {"secretName": names.tls_secret(app), "defaultMode": 0o440}
-    return {"name": TLS_VOLUME, "secret": {**secret, "optional": True} if optional else secret}
+    return {"name": TLS_MOUNT["name"], "secret": {**secret, "optional": True} if optional else secret}
 
 
 def pre_stop_sleep(seconds: int) -> dict[str, Any]:

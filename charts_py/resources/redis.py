@@ -31,7 +31,6 @@ CONFIGURATION_FILE: Final = "redis-additional.conf"
 PASSWORD_KEY: Final = "password"
 
 SIDECAR_RESOURCES: Final[Resources] = compute("20m", "64Mi")
-"""The resources of each sidecar container in a server pod."""
 
 _COMPONENT: Final = "cache"
 _object: Final = partial(

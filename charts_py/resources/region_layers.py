@@ -162,7 +162,6 @@ MONITORING: Final[Components] = {
     ),
     "traces": ComponentEntry(traces.manifests, "[Tracing](../guides/tracing.md) with Jaeger", "traces: {}"),
 }
-"""Prometheus monitors and alerts, dashboards and tracing."""
 
 
 def _runtime_manifests(component: ComponentEntry, region: Region) -> list[Manifest]:

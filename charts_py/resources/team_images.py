@@ -22,7 +22,6 @@ def without_build(image: str) -> str:
 
 
 def container_images(value: Any, *, is_container: bool = False) -> Iterator[str]:
-    """Yield the image of each container in a manifest."""
     if isinstance(value, list):
         for entry in value:
             yield from container_images(entry, is_container=is_container)

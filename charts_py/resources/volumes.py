@@ -97,7 +97,6 @@ def _snapshot_class(driver: str) -> Manifest:
 
 
 def pvc_spec(*, size: str, storage_class: str | None) -> dict[str, Any]:
-    """Return the spec of a ReadWriteOnce PVC."""
     spec: dict[str, Any] = {"accessModes": ["ReadWriteOnce"]}
     if storage_class is not None:
         spec["storageClassName"] = storage_class

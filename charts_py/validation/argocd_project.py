@@ -14,7 +14,6 @@ from charts_py.contract.manifest import ObjectId
 
 
 def allows(project: Mapping[str, Any], identity: ObjectId) -> bool:
-    """Return whether the project allows the object's kind."""
     scope = "namespace" if identity.namespace else "cluster"
     if any(entry_matches(entry, identity) for entry in mappings(project, f"{scope}ResourceBlacklist")):
         return False

@@ -22,7 +22,6 @@ LIFETIME: Final = timedelta(days=90)
 """Lifetime of every certificate, whether cert-manager or the operator issues it."""
 
 RENEW_BEFORE: Final = timedelta(days=30)
-"""How long before its expiry a certificate is renewed."""
 
 REDIS_SERVICES: Final = tuple(f"{names.REDIS}-{role}" for role in ("leader", "follower", "master"))
 """The Services that the Redis certificate covers. No other certificate covers them."""

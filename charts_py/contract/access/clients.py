@@ -39,11 +39,9 @@ class Client:
 
     description: str
     credential: str
-    """How the client authenticates."""
     permissions: Mapping[Endpoint, str]
     """What the client may do at each endpoint. It has no access to the other `AUTHENTICATED_ENDPOINTS`."""
     role: Role | None = None
-    """The role in the client's certificate, if the certificate states one."""
 
 
 _FULL_ACCESS: Final = "full read and write access"

@@ -62,7 +62,6 @@ OPTIONAL: Final = (CONSENSUS_BACKUP, *POSTGRESQL_WORKLOADS, REDIS, DRILL)
 
 
 def region_workloads(region: Region) -> list[Workload]:
-    """Return the workloads that the region's settings enable."""
     absent: set[Workload] = set()
     for enabled, workloads in (
         (region.dwcp.enabled, AGENTS),

@@ -59,7 +59,6 @@ test failover of all VMs.
 """
 
 API_PREFIX: Final = "/v1"
-"""Prefix of all resources of the regional API."""
 
 API_REGION: Final = f"{API_PREFIX}/region"
 """GET returns the region's current status: consensus, agents, links and active transfers."""

@@ -72,7 +72,6 @@ class PortGuard:
     """The security properties of a port, as text for the documentation."""
 
     authentication: str
-    """The credential that a client must present."""
     exposes: str
     """What a client can read and change through the port."""
     label: str | None = None

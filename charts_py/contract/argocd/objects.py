@@ -42,7 +42,6 @@ def parse_options(options: Iterable[str]) -> dict[str, str]:
 
 
 def option_values(manifest: _Object) -> dict[str, str]:
-    """Return the value of each sync option of an object, by name."""
     return parse_options(text(manifest, "metadata", "annotations", labels.SYNC_OPTIONS).split(","))
 
 

@@ -15,8 +15,6 @@ UNTRACKED: Final = "Argo CD does not track this CRD, so it does not prune it; de
 
 
 class Outcome(NamedTuple):
-    """What happens to an object."""
-
     deleted: bool
     reason: str = ""
     """Why, as a clause without a final period. It is empty for an ordinary prune."""

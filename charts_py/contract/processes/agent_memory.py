@@ -47,7 +47,6 @@ at the same offset in the file.
 """
 
 BASELINE_PAGE_BYTES: Final = 12
-"""Memory per indexed page of a baseline."""
 
 INDEXING_BYTES: Final = 20 * MIB
 """Memory for sorting the pages of a disk image, which is done in fixed-size batches."""

@@ -31,7 +31,6 @@ BACKUP_CONTAINER_ARGUMENTS: Final = ("consensus", "save", "--stay")
 """Arguments of the idle container in which Velero runs `SAVE_COMMAND`."""
 
 DRILL_ARGUMENTS: Final = ("operator", "drill")
-"""Arguments of the container that runs a restore test."""
 
 SEND_VM_ARGUMENTS: Final = ("operator", "send-vm")
 """Arguments of the container that sends a recovery point of a KubeVirt VM."""

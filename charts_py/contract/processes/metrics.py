@@ -54,7 +54,6 @@ _APP_BY_PREFIX: Final = {
     "novacron_region": names.OPERATOR,
     "novacron_drill": names.OPERATOR,
 }
-"""The workload that exports a metric, by the prefix of the metric's name."""
 
 
 def _metric(kind: Kind, name: str, help: str, *labels: str, details: str = "") -> Metric:
@@ -363,7 +362,6 @@ DRILL_LOSS: Final = _gauge(
     "backup.",
 )
 METRICS: Final = tuple(value for value in globals().copy().values() if isinstance(value, Metric))
-"""Every metric that is defined above."""
 
 DEGRADED: Final = "degraded"
 """The `state` label of `CONNECTIONS` for a connection that loses packets or cannot be established."""

@@ -59,8 +59,6 @@ def _escape(match: re.Match[str]) -> str:
 
 
 class _SanitizedStream:
-    """A wrapper around a text stream that escapes everything that is written to it."""
-
     def __init__(self, inner: TextIO) -> None:
         self.inner = inner
 

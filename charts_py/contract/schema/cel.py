@@ -42,7 +42,6 @@ def _get(settings: DataclassInstance, key: str) -> Any:
 
 @cache
 def _field_names(cls: type[DataclassInstance]) -> dict[str, str]:
-    """Map each key of a settings class to the name of its field."""
     return {key: name for name, key in setting_keys(cls)}
 
 

@@ -26,4 +26,3 @@ is pkg/apis/core/validation in Kubernetes.
 """
 
 EXCLUSIVE_PDB_FIELDS: Final = frozenset(["maxUnavailable", "minAvailable"])
-"""The exclusive fields in the spec of a PodDisruptionBudget."""

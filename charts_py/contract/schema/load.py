@@ -25,8 +25,6 @@ S = TypeVar("S", bound="DataclassInstance")
 
 @dataclass(frozen=True, kw_only=True)
 class RuleViolation:
-    """A cross-field rule that the settings violate."""
-
     path: tuple[str | int, ...]
     """Path of the offending setting, as keys in the file and list indexes."""
     message: str
@@ -45,7 +43,6 @@ def load(cls: type[S], data: Mapping[str, Any]) -> S:
 class _Field:
     name: str
     convert: Callable[[Any], Any]
-    """Converts plain data to the field's value."""
 
     @property
     def is_scalar(self) -> bool:

@@ -61,7 +61,6 @@ BUCKET: Final = r"^[a-z0-9][-a-z0-9._]{1,61}[a-z0-9]$"
 AZURE_ACCOUNT: Final = r"^[a-z0-9]{3,24}$"
 
 GOOGLE_PROJECT: Final = r"^[a-z][-a-z0-9]{4,28}[a-z0-9]$"
-"""A Google Cloud project ID."""
 
 SECRET_PREFIX: Final = r"^[A-Za-z0-9][-_A-Za-z0-9]*$"
 """A prefix for secret names that is valid in every cloud's secret store."""
@@ -80,7 +79,6 @@ NODE_GROUP: Final = r"^[A-Za-z0-9]([-A-Za-z0-9_.]{0,253}[A-Za-z0-9])?$"
 """The name of an AWS Auto Scaling group or of a Kubernetes object."""
 
 RULE_ID: Final = r"^[a-z][a-z0-9-]*$"
-"""The ID of a validation rule, in kebab case."""
 
 PRICE: Final = r"^[0-9]{1,9}(\.[0-9]{1,9})?$"
 

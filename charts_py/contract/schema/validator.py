@@ -18,8 +18,6 @@ _TYPES: dict[str, type] = {"object": dict, "array": list, "string": str, "boolea
 
 
 class Violation(NamedTuple):
-    """A value that violates one keyword of its schema."""
-
     keyword: str
     """The schema keyword that is violated, such as `maximum`."""
     path: KeyPath

@@ -106,7 +106,7 @@ def _pod(region: Region) -> dict[str, Any]:
             pods.secret_volume(TOKENS_VOLUME, names.API_TOKENS, optional=True),
             *([agent_pod.token_volume(optional=True)] if region.dwcp.enabled else []),
             *([pods.tls_volume(names.API, optional=True)] if _has_client_cert(region) else []),
-            pods.tmp_volume(),
+            pods.TMP_VOLUME,
         ],
     )
 
@@ -143,8 +143,8 @@ def _container(region: Region) -> dict[str, Any]:
         mounts=[
             {"name": TOKENS_VOLUME, "mountPath": commands.TOKENS_MOUNT, "readOnly": True},
             *([agent_pod.token_mount()] if region.dwcp.enabled else []),
-            *([pods.tls_mount()] if _has_client_cert(region) else []),
-            pods.tmp_mount(),
+            *([pods.TLS_MOUNT] if _has_client_cert(region) else []),
+            pods.TMP_MOUNT,
         ],
     )
 

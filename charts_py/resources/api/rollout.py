@@ -47,7 +47,6 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def scale_target(region: Region) -> dict[str, str]:
-    """Return a reference to the object that the autoscalers scale."""
     return (
         {**DEPLOYMENT, "apiVersion": API_VERSION, "kind": "Rollout"} if region.api.is_judged else DEPLOYMENT
     )

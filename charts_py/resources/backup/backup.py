@@ -45,8 +45,6 @@ EXCLUDED_RESOURCES: Final = ("events", "events.events.k8s.io", "endpoints", "end
 
 @dataclass(frozen=True, kw_only=True)
 class BackupPlan:
-    """The timing, retention and storage location of one Velero Schedule."""
-
     name: str
     hours: str
     """The hour field of cron, in UTC."""

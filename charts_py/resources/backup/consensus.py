@@ -80,7 +80,7 @@ def _pod(region: Region) -> dict[str, Any]:
         resources=pods.with_ephemeral_storage(RESOURCES, size),
         livenessProbe=_PROBE,
         readinessProbe=_PROBE,
-        mounts=[{"name": VOLUME, "mountPath": commands.DATA_MOUNT}, pods.tls_mount(), pods.tmp_mount()],
+        mounts=[{"name": VOLUME, "mountPath": commands.DATA_MOUNT}, pods.TLS_MOUNT, pods.TMP_MOUNT],
     )
     return pods.spec(
         container,
@@ -89,6 +89,6 @@ def _pod(region: Region) -> dict[str, Any]:
         volumes=[
             {"name": VOLUME, "emptyDir": {"sizeLimit": size}},
             pods.tls_volume(names.CONSENSUS, optional=True),
-            pods.tmp_volume(),
+            pods.TMP_VOLUME,
         ],
     )

@@ -25,7 +25,6 @@ TIMEOUT_SECONDS: Final = 2 * 3600
 """The deadline of the Job. The drill itself stops waiting for Velero after one hour, and cleans up."""
 
 MAX_START_DELAY_SECONDS: Final = 6 * 3600
-"""How late a drill may still start if it missed its scheduled time."""
 
 _USER: Final = names.service_account_user(names.DRILL_NAMESPACE, names.DRILL)
 
@@ -120,7 +119,7 @@ def _pod(region: Region) -> dict[str, Any]:
         region.image("operator"),
         args=list(commands.DRILL_ARGUMENTS),
         resources=compute("20m", "128Mi").manifest(),
-        mounts=[pods.tmp_mount()],
+        mounts=[pods.TMP_MOUNT],
     )
     return pods.spec(
         container,
@@ -128,5 +127,5 @@ def _pod(region: Region) -> dict[str, Any]:
         token=True,
         restart="Never",
         grace_seconds=60,  # time to delete the restored objects
-        volumes=[pods.tmp_volume()],
+        volumes=[pods.TMP_VOLUME],
     )

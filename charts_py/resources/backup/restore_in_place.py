@@ -105,7 +105,6 @@ def _store_steps(apply_restore: str) -> list[Step]:
 
 
 def _restore_specs(region: Region, loss: Loss, backup: str | None) -> dict[str, dict[str, Any]]:
-    """Return the spec of each Restore, by name."""
     source = {"scheduleName": names.HOURLY_BACKUP} if backup is None else {"backupName": backup}
     base = {**source, "includedNamespaces": [names.NAMESPACE]}
     specs = {_STATE: snapshot_restore.restore_spec(names.RESTORE_NAMESPACE, **source)}

@@ -117,7 +117,7 @@ def _pod(region: Region) -> dict[str, Any]:
         topologySpreadConstraints=[pods.spread_over_zones(region, names.CONSENSUS)],
         volumes=[
             pods.tls_volume(names.CONSENSUS),
-            pods.tmp_volume(),
+            pods.TMP_VOLUME,
             *([agent_config] if _needs_host_list(region) else []),
         ],
     )
@@ -140,8 +140,8 @@ def _container(region: Region) -> dict[str, Any]:
         lifecycle=pods.pre_stop_sleep(PRE_STOP_SECONDS),
         mounts=[
             {"name": names.CONSENSUS_DATA, "mountPath": commands.DATA_MOUNT},
-            pods.tls_mount(),
-            pods.tmp_mount(),
+            pods.TLS_MOUNT,
+            pods.TMP_MOUNT,
             *([agent_config] if _needs_host_list(region) else []),
         ],
     )

@@ -67,7 +67,6 @@ def credentials(
     """Return the objects that create the team's Secret.
 
     Args:
-        account: The account.
         ca_secret: The Secret in NovaCron's namespace that has the server's CA. It also has a private key, so
             the team reads a copy of the certificate instead.
         password_labels: Labels for the password's Secret in NovaCron's namespace.

@@ -43,7 +43,6 @@ def apply_users_script(redis_cli: str) -> str:
 
 
 def user_list_manifests() -> list[Manifest]:
-    """Return the objects that collect the users."""
     source = {
         "refreshInterval": "1m",
         "secretStoreRef": {"kind": "SecretStore", "name": _USER_LIST},

@@ -14,8 +14,6 @@ WINDOW: Final = "$__rate_interval"
 
 @dataclass(frozen=True)
 class Panel:
-    """One dashboard panel and its Prometheus queries."""
-
     title: str
     queries: Mapping[str, str]
     """PromQL expressions by legend text, in which `{{peer}}` stands for the value of that label."""

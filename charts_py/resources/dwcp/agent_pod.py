@@ -54,9 +54,9 @@ def container(
         **({"lifecycle": lifecycle} if lifecycle else {}),
         mounts=[
             {"name": CONFIG_VOLUME, "mountPath": commands.CONFIG_MOUNT, "readOnly": True},
-            pods.tls_mount(),
+            pods.TLS_MOUNT,
             {"name": names.DWCP_DATA, "mountPath": commands.DATA_MOUNT},
-            pods.tmp_mount(),
+            pods.TMP_MOUNT,
             *mounts,
         ],
     )
@@ -72,7 +72,7 @@ def volumes(*extra: dict[str, Any]) -> list[dict[str, Any]]:
         {"name": CONFIG_VOLUME, "configMap": {"name": names.DWCP_CONFIG}},
         pods.tls_volume(names.DWCP),
         *extra,
-        pods.tmp_volume(),
+        pods.TMP_VOLUME,
     ]
 
 

@@ -43,19 +43,21 @@ _Dumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
 def manifests(region: Region) -> list[Manifest]:
     if not region.dwcp.enabled:
         return []
+    # The API follows a transfer on a specific node through this Service. It includes agents that are not
+    # ready: draining agents still run transfers, and the API reports agents that fail to become ready.
+    admin_service = pods.service_spec(names.DWCP, ports.DWCP_ADMIN, headless=True)
     return [
         _object("v1", "ServiceAccount", names.DWCP, automountServiceAccountToken=False),
         *certificates.for_app(region, names.DWCP, component=COMPONENT),
         _object("v1", "ConfigMap", names.DWCP_CONFIG, data={names.DWCP_CONFIG_FILE: _config_text(region)}),
         _daemon_set(region),
-        _admin_service(),
+        _object("v1", "Service", names.DWCP, spec=admin_service),
         _gateway(region),
         *dwcp_store.manifests(region),
     ]
 
 
 def agent_config(region: Region) -> AgentConfig:
-    """Return the configuration of the region's agents and replica store."""
     return AgentConfig(
         environment=region.environment,
         region=region.name,
@@ -73,7 +75,6 @@ def agent_config(region: Region) -> AgentConfig:
 
 
 def _host_groups(hosts: Sequence[Host]) -> tuple[tuple[str, ...], ...]:
-    """Return the host names in each group that has more than one host."""
     groups = group_by((host for host in hosts if host.group is not None), lambda host: host.group)
     return tuple(tuple(host.name for host in group) for group in groups.values() if len(group) > 1)
 
@@ -175,16 +176,6 @@ def _data_volume(volume: AgentVolume) -> dict[str, Any]:
         "spec": pvc_spec(size=volume.capacity, storage_class=volume.storage_class),
     }
     return {"name": names.DWCP_DATA, "ephemeral": {"volumeClaimTemplate": pvc}}
-
-
-def _admin_service() -> Manifest:
-    """Return the headless Service through which the API starts and follows a transfer on a specific node.
-
-    It includes agents that are not ready: draining agents still run transfers, and the API reports agents
-    that fail to become ready.
-    """
-    spec = pods.service_spec(names.DWCP, ports.DWCP_ADMIN, headless=True)
-    return _object("v1", "Service", names.DWCP, spec=spec)
 
 
 def _gateway(region: Region) -> Manifest:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.access.flows import Workload, region_workloads
+from charts_py.contract.access.flows import region_workloads
 from charts_py.contract.access.ports import METRICS_PORTS
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
@@ -43,32 +43,26 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 def manifests(region: Region) -> list[Manifest]:
     if not region.monitoring.prometheus:
         return []
-    velero = [_velero_monitor(region)] if region.backup.enabled else []
-    scraped = [workload for workload in region_workloads(region) if workload.app in METRICS_PORTS]
-    return [*(_pod_monitor(region, workload) for workload in scraped), *velero, _rules(region)]
+    monitors = []
+    for workload in region_workloads(region):
+        # The metrics port bypasses the sidecar, so Prometheus uses plain HTTP with or without a mesh.
+        if port := METRICS_PORTS.get(workload.app):
+            targets = _targets(workload.namespace, labels.selector(workload.app), port.name)
+            spec = {"jobLabel": labels.APP, **targets}
+            monitors.append(_object(region, "PodMonitor", workload.app, spec, app=workload.app))
+    if region.backup.enabled:
+        # The backup alerts need the metrics of both Velero's server and its node agents.
+        spec = _targets(names.VELERO_NAMESPACE, VELERO_PODS, "metrics")
+        monitors.append(_object(region, "PodMonitor", names.VELERO_SERVER, spec))
+    return [*monitors, _rules(region)]
 
 
-def _pod_monitor(region: Region, workload: Workload) -> Manifest:
-    # The metrics port bypasses the sidecar, so Prometheus uses plain HTTP with or without a mesh.
-    spec = {
-        "jobLabel": labels.APP,
-        "namespaceSelector": {"matchNames": [workload.namespace]},
-        "selector": labels.match_labels(workload.app),
-        "podMetricsEndpoints": [
-            {"port": METRICS_PORTS[workload.app].name, "path": "/metrics", "interval": SCRAPE_INTERVAL}
-        ],
+def _targets(namespace: str, pod_labels: dict[str, str], port: str) -> dict[str, Any]:
+    return {
+        "namespaceSelector": {"matchNames": [namespace]},
+        "selector": {"matchLabels": dict(pod_labels)},
+        "podMetricsEndpoints": [{"port": port, "path": "/metrics", "interval": SCRAPE_INTERVAL}],
     }
-    return _object(region, "PodMonitor", workload.app, spec, app=workload.app)
-
-
-def _velero_monitor(region: Region) -> Manifest:
-    """Return the PodMonitor for Velero's server and node agents. The backup alerts need metrics from both."""
-    spec = {
-        "namespaceSelector": {"matchNames": [names.VELERO_NAMESPACE]},
-        "selector": {"matchLabels": dict(VELERO_PODS)},
-        "podMetricsEndpoints": [{"port": "metrics", "path": "/metrics", "interval": SCRAPE_INTERVAL}],
-    }
-    return _object(region, "PodMonitor", names.VELERO_SERVER, spec)
 
 
 def _rules(region: Region) -> Manifest:

@@ -22,7 +22,6 @@ MAX_ERROR_RATE: Final = 0.05
 """The highest fraction of requests that may fail over a few minutes."""
 
 MAX_P95_SECONDS: Final = 0.5
-"""The highest acceptable 95th percentile latency."""
 
 BURN_RATES: Final = ((14.4, "1h", "5m"), (6, "6h", "30m"), (3, "1d", "2h"), (1, "3d", "6h"))
 """The burn rate, long window and short window of each threshold. At a rate of 1, the budget lasts 30 days."""

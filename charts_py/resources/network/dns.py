@@ -26,7 +26,6 @@ def _annotation(name: str, value: str) -> dict[str, str]:
 
 
 IGNORE_ANNOTATIONS: Final = _annotation("controller", "none")
-"""Annotations that make external-dns ignore an object."""
 
 TTL_SECONDS: Final = 60
 """The TTL of the shared record. Clients can use a region for this long after its health check fails."""

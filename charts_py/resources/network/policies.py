@@ -149,7 +149,6 @@ def _policy(region: Region, workload: Workload, flows: list[Flow]) -> Manifest:
 
 
 def egress_rules(region: Region, flows: Iterable[Flow]) -> list[Rule]:
-    """Return the egress rules that the source of these flows needs."""
     return _merged([rule for flow in flows for rule in _rules(region, flow, flow.target, "to")], "to")
 
 

@@ -16,12 +16,9 @@ from charts_py.resources.objects import manifest
 
 @dataclass(frozen=True, kw_only=True)
 class Crd:
-    """The names, schemas and printer columns of one CustomResourceDefinition."""
-
     kind: str
     plural: str
     short_name: str
-    """The short name for kubectl."""
     spec: type[Any]
     status: dict[str, Any]
     columns: tuple[tuple[str, str, str], ...]

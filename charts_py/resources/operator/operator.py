@@ -157,7 +157,7 @@ def pod(region: Region) -> dict[str, Any]:
         ports=pods.container_ports(names.OPERATOR),
         resources=RESOURCES.manifest(),
         **pods.probes(names.OPERATOR, startup_seconds=60),
-        mounts=[pods.tmp_mount()],
+        mounts=[pods.TMP_MOUNT],
     )
     return pods.spec(
         container,
@@ -167,7 +167,7 @@ def pod(region: Region) -> dict[str, Any]:
         grace_seconds=30,
         tolerations=lost_node.tolerations(),
         topologySpreadConstraints=[pods.spread_over_hosts(names.OPERATOR)],
-        volumes=[pods.tmp_volume()],
+        volumes=[pods.TMP_VOLUME],
     )
 
 

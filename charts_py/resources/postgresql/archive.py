@@ -18,6 +18,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Archive
+from charts_py.resources import pods
 from charts_py.resources.objects import add_on
 
 PLUGIN: Final = "barman-cloud.cloudnative-pg.io"
@@ -88,7 +89,6 @@ def store_ports(region: Region) -> list[int]:
 
 
 def archiver_plugin(local: Archive) -> dict[str, Any]:
-    """Return the Cluster's `plugins` entry that enables WAL archiving."""
     return {**_plugin(names.POSTGRESQL_ARCHIVE, local.rebuilds), "isWALArchiver": True}
 
 
@@ -144,7 +144,7 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
             # S3-compatible services do not support the checksums that the AWS SDK adds by default.
             variables["AWS_REQUEST_CHECKSUM_CALCULATION"] = "when_required"
             variables["AWS_RESPONSE_CHECKSUM_VALIDATION"] = "when_required"
-        sidecar["env"] = [{"name": key, "value": value} for key, value in variables.items()]
+        sidecar["env"] = pods.variables(variables)
     spec = {
         "configuration": configuration,
         "retentionPolicy": f"{RETENTION_DAYS}d",

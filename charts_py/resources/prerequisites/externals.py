@@ -38,7 +38,6 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
 
 
 def user_provided_secrets(region: Region) -> tuple[ExternalObject, ...]:
-    """Return the Secrets whose values the user must provide."""
     if not region.runtime:
         return ()
     dependencies = _with_existing(region, (*_all_dependencies(region), _API_TOKENS))

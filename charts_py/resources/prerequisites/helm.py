@@ -29,8 +29,6 @@ COMMON_KINDS: Final = (
 
 @dataclass(frozen=True)
 class Chart:
-    """A Helm chart, with its source, dependencies and default values."""
-
     name: str
     repository: str
     version: str

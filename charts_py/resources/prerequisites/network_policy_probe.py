@@ -95,7 +95,6 @@ def client_pod(region: Region, address: str) -> Manifest:
 
 
 def deny_policy() -> Manifest:
-    """Return a NetworkPolicy that denies all ingress to the server pod."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
@@ -112,7 +111,7 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
         env=environment,
         resources={"requests": {"cpu": "50m", "memory": "128Mi"}, "limits": {"memory": "256Mi"}},
         readinessProbe=probe,
-        mounts=[pods.tmp_mount()],
+        mounts=[pods.TMP_MOUNT],
     )
     return {
         "apiVersion": "v1",
@@ -123,7 +122,7 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
             restart="Never",
             grace_seconds=1,
             activeDeadlineSeconds=POD_DEADLINE_SECONDS,
-            volumes=[pods.tmp_volume()],
+            volumes=[pods.TMP_VOLUME],
         ),
     }
 

@@ -54,7 +54,6 @@ _V1_GROUPS: Final = frozenset(
         "velero.io",
     ]
 )
-"""API groups whose objects are served as version v1."""
 
 UNAVAILABLE_API: Final = {"status": {"conditions": [{"type": "Available", "status": "False"}]}}
 """The placeholder response for an API that is registered but whose server does not respond."""

@@ -122,7 +122,6 @@ def externals(region: Region) -> list[ExternalObject]:
 
 
 def _namespace_objects(region: Region, namespace: str, peers: list[Peer]) -> list[Manifest]:
-    """Return the objects for a namespace whose VMs are replicated to `peers`."""
     return [
         _object("v1", "ServiceAccount", names.VMS, namespace=namespace, automountServiceAccountToken=False),
         *rbac.role_and_binding(
@@ -179,7 +178,7 @@ def _pod(region: Region, peer: Peer) -> dict[str, Any]:
         # The termination message is the only way for the operator to learn why the pod failed.
         terminationMessagePolicy="FallbackToLogsOnError",
         resources=RESOURCES.manifest(),
-        mounts=[pods.tls_mount(), pods.tmp_mount()],
+        mounts=[pods.TLS_MOUNT, pods.TMP_MOUNT],
     )
     user = {"runAsUser": QEMU_USER, "runAsGroup": QEMU_USER, "fsGroup": QEMU_USER}
     return pods.spec(
@@ -187,5 +186,5 @@ def _pod(region: Region, peer: Peer) -> dict[str, Any]:
         account=names.VMS,
         restart="Never",
         security={"securityContext": {**pods.pod_security(), **user}},
-        volumes=[pods.tls_volume(names.VMS), pods.tmp_volume()],
+        volumes=[pods.tls_volume(names.VMS), pods.TMP_VOLUME],
     )

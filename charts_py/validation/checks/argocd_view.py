@@ -150,7 +150,6 @@ class ArgoView:
         )
 
     def _with_relative_path(self, source: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return the source with its path made relative to the fleet's directory."""
         path = text(source, "path")
         for prefix in self._path_prefixes:
             if path.startswith(f"{prefix}/"):

@@ -38,8 +38,6 @@ LONG_RUNNING: Final = {"Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "
 
 @dataclass(frozen=True, kw_only=True)
 class Container:
-    """One container of a pod template."""
-
     field: str
     """The container's path in the workload."""
     name: str
@@ -60,7 +58,6 @@ class PodTemplate:
     """The pod template of a workload, or a bare Pod."""
 
     owner: ObjectId
-    """The workload."""
     field: str
     """The template's path inside the workload; empty for a bare Pod."""
     labels: Mapping[str, str]
@@ -88,12 +85,10 @@ class PodTemplate:
     @cached_property
     def ports(self) -> tuple[tuple[str, int, str], ...]:
         """The ports of all containers except init containers. Sidecars are included."""
-        return tuple(
-            port for container in self.containers if container.role != "init" for port in container.ports
-        )
+        running = [container for container in self.containers if container.role != "init"]
+        return tuple(port for container in running for port in container.ports)
 
     def has_port(self, port: str | int, protocol: str | None = None) -> bool:
-        """Return whether a container declares `port`, by name or by number."""
         return any(
             port == (name if isinstance(port, str) else number_) and protocol in (None, port_protocol)
             for name, number_, port_protocol in self.ports

@@ -101,7 +101,10 @@ class SchemaCheck:
         for manifest in manifests:
             if manifest["kind"] == CRD_KIND:
                 if (text := encode(manifest)) not in self._crd_cache:
-                    self._crd_cache[text] = _translate_crd(manifest)
+                    try:
+                        self._crd_cache[text] = schemas_from_crd(manifest), ""
+                    except SchemaError as error:
+                        self._crd_cache[text] = {}, str(error)
                 schemas, reason = self._crd_cache[text]
                 installed |= schemas
                 crd_errors += [(manifest, reason)] if reason else []
@@ -120,13 +123,6 @@ class SchemaCheck:
             except SchemaError as error:
                 raise SchemaError(f"the schema of {gvk} {error}") from error
         return self._validators[key]
-
-
-def _translate_crd(crd: Manifest) -> tuple[Mapping[GroupVersionKind, Schema], str]:
-    try:
-        return schemas_from_crd(crd), ""
-    except SchemaError as error:
-        return {}, str(error)
 
 
 def _decrypted_shape(gvk: GroupVersionKind, manifest: Manifest) -> Manifest:

@@ -18,8 +18,6 @@ _PREFIX: Final = "io.k8s.api."
 
 @dataclass(frozen=True, kw_only=True)
 class _ExclusiveGroup:
-    """A set of mutually exclusive fields."""
-
     fields: frozenset[str]
     required: bool = True
     """Whether one of the fields must be set."""

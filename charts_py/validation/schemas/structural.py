@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from charts_py.contract.accessors import mapping
 from charts_py.contract.program.user_error import MissingToolError
 
 Schema = dict[str, Any]
@@ -55,21 +56,19 @@ def schemas_from_crd(crd: Mapping[str, Any]) -> dict[GroupVersionKind, Schema]:
     Raises:
         SchemaError: The CRD has another API version, a version without a schema, or an unsupported keyword.
     """
-    metadata = crd.get("metadata")
-    name = metadata.get("name", "?") if isinstance(metadata, Mapping) else "?"
+    name = mapping(crd, "metadata").get("name", "?")
     if crd.get("apiVersion") != "apiextensions.k8s.io/v1" or crd.get("kind") != "CustomResourceDefinition":
         raise SchemaError(
             f"{name}: {crd.get('apiVersion')} {crd.get('kind')} is not an apiextensions.k8s.io/v1 CRD"
         )
     try:
         group, kind, versions = crd["spec"]["group"], crd["spec"]["names"]["kind"], crd["spec"]["versions"]
-        return {
-            (gvk := GroupVersionKind(group=group, version=version["name"], kind=kind)): _root_schema(
-                version, gvk
-            )
-            for version in versions
-            if version.get("served", True)
-        }
+        schemas = {}
+        for version in versions:
+            if version.get("served", True):
+                gvk = GroupVersionKind(group=group, version=version["name"], kind=kind)
+                schemas[gvk] = _root_schema(version, gvk)
+        return schemas
     except (KeyError, TypeError, AttributeError) as error:
         raise SchemaError(f"CustomResourceDefinition {name}: not a valid v1 CRD: {error!r}") from error
 

@@ -17,7 +17,6 @@ BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "sp
 
 
 def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
-    """Yield the identity, spec path and spec of each Schedule and Backup."""
     return (backup for kind, field in BACKUPS.items() for backup in view.fields(kind, field))
 
 
@@ -126,9 +125,8 @@ def backup_minutes_collide(view: ClusterView) -> Iterator[Problem]:
     for identity, manifest in view.of_kinds("Schedule.velero.io"):
         starts = start_times(text(manifest, "spec", "schedule"))
         for other, other_starts in earlier:
-            shared = sorted(starts & other_starts)
-            if shared:
-                hour, minute = shared[0]
+            if shared := starts & other_starts:
+                hour, minute = min(shared)
                 message = (
                     f"this Schedule and {other} both start at {hour:02}:{minute:02}. Give each Schedule "
                     "its own minute."

@@ -44,7 +44,6 @@ def _required_references(pod: PodTemplate) -> list[ConfigReference]:
 
 
 def references(pod: PodTemplate) -> Iterator[ConfigReference]:
-    """Yield the pod's references to ConfigMaps and Secrets."""
     for kind, path, key in REFERENCE_PATHS:
         for field, value in walk(pod.spec, path, pod.spec_field):
             reference = mapping(value, key) if key else mapping(value)

@@ -14,10 +14,8 @@ from charts_py.contract.settings.dwcp import CONSENSUS_SIZES, quorum
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, rule
-from charts_py.validation.checks.rules.scaling import AUTOSCALERS, scale_target, target_field
+from charts_py.validation.checks.rules.scaling import AUTOSCALERS, REGION, scale_target, target_field
 
-REGION: Final = f"NovaCronRegion.{names.API_GROUP}"
-STATEFUL_SET: Final = "StatefulSet"
 SIZES: Final = ", ".join(str(size) for size in CONSENSUS_SIZES)
 
 
@@ -26,7 +24,7 @@ def _acp_settings(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 
 
 def is_consensus(pod: PodTemplate) -> bool:
-    return (pod.owner.group, pod.owner.kind, pod.owner.name) == ("apps", STATEFUL_SET, names.CONSENSUS)
+    return (pod.owner.group, pod.owner.kind, pod.owner.name) == ("apps", "StatefulSet", names.CONSENSUS)
 
 
 @rule("consensus-count-invalid")
@@ -133,7 +131,7 @@ def hpa_on_consensus(view: ClusterView) -> Iterator[Problem]:
     for identity, manifest in view.of_kinds(AUTOSCALERS):
         target = scale_target(identity, manifest)
         passive = value_at(manifest, "spec", "updatePolicy", "updateMode") == "Off"
-        if target.kind == STATEFUL_SET and target.name == names.CONSENSUS and not passive:
+        if target.kind == "StatefulSet" and target.name == names.CONSENSUS and not passive:
             message = (
                 f"the operator manages the members of {target}. An autoscaler would choose even replica "
                 "counts and delete pods that are still voters. Remove the autoscaler and set "

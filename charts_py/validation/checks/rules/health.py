@@ -24,14 +24,12 @@ SLEEP: Final = re.compile(r"\bsleep\s+(\d{1,6})\b")
 
 
 def _missing_probes(view: ClusterView, probe: str, impact: str) -> Iterator[Problem]:
-    for pod in view.pods:
-        if text(pod.spec, "priorityClassName") == names.SPARE_ROOM:
-            # A headroom placeholder pod does no work that could hang, and it serves no requests.
-            continue
-        for container in pod.containers if pod.long_running else ():
-            if container.role == "main" and not mapping(container.spec, probe):
-                message = f"container {container.name} has no {probe}, so {impact}. Add the probe."
-                yield pod.owner, f"{container.field}.{probe}", message
+    for pod, container in view.containers():
+        # A headroom placeholder pod does no work that could hang, and it serves no requests.
+        needs_probes = pod.long_running and text(pod.spec, "priorityClassName") != names.SPARE_ROOM
+        if needs_probes and container.role == "main" and not mapping(container.spec, probe):
+            message = f"container {container.name} has no {probe}, so {impact}. Add the probe."
+            yield pod.owner, f"{container.field}.{probe}", message
 
 
 @rule("liveness-probe-missing", per_object=True)

@@ -43,13 +43,11 @@ def _is_cluster_autoscaler(container: Mapping[str, Any]) -> bool:
 @rule("more-nodes-than-planned")
 def more_nodes_than_planned(view: ClusterView) -> Iterator[Problem]:
     """The node autoscaler cannot add more nodes than the region's quota has agents for."""
-    max_nodes = 0
-    for _, pool in view.of_kinds(NODE_POOL):
-        max_nodes += number(pool, "spec", "limits", "nodes") or 0
-    for pod in view.pods:
-        for container in pod.containers:
-            arguments = texts(container.spec, "args") if _is_cluster_autoscaler(container.spec) else []
-            max_nodes += sum(map(int, _GROUP_MAXIMUM.findall(" ".join(arguments))))
+    max_nodes = sum(number(pool, "spec", "limits", "nodes") or 0 for _, pool in view.of_kinds(NODE_POOL))
+    for _, container in view.containers():
+        if _is_cluster_autoscaler(container.spec):
+            arguments = " ".join(texts(container.spec, "args"))
+            max_nodes += sum(map(int, _GROUP_MAXIMUM.findall(arguments)))
     for identity, region in view.of_kinds(f"NovaCronRegion.{names.API_GROUP}"):
         planned = number(region, "spec", "agent", "maxNodes")
         if planned is not None and max_nodes > planned:
@@ -63,8 +61,8 @@ def more_nodes_than_planned(view: ClusterView) -> Iterator[Problem]:
 @rule("consensus-on-spot-nodes")
 def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
     """No consensus member can be scheduled on a Karpenter spot node."""
-    for pod in view.pods:
-        if not is_consensus(pod) or _affinity_excludes_spot(pod):
+    for pod in filter(is_consensus, view.pods):
+        if _affinity_excludes_spot(pod):
             continue
         for identity, manifest in view.of_kinds(NODE_POOL):
             node = mapping(manifest, "spec", "template", "spec")

@@ -33,7 +33,6 @@ def role_subject_missing(view: ClusterView) -> Iterator[Problem]:
 _READ: Final = frozenset({"get", "list", "watch"})
 _WRITE: Final = frozenset({"create", "update", "patch"})
 _SERVICE_ACCOUNT: Final = "ServiceAccount"
-_HUMAN_KINDS: Final = ("User", "Group")
 
 
 @dataclass(frozen=True, eq=False)
@@ -174,19 +173,15 @@ def _exec_accesses(view: ClusterView) -> Iterator[_ExecAccess]:
     everything gains nothing from pod exec.
     """
     for identity, binding in view.of_kinds(BINDINGS):
-        subjects = [
-            subject
-            for subject in mappings(binding, "subjects")
-            if subject.get("kind") in _HUMAN_KINDS and not text(subject, "name").startswith("system:")
-        ]
+        subjects = [(kind, name) for kind, name in _humans(binding) if not name.startswith("system:")]
         granted = granted_privileges(_bound_role_rules(view, identity, binding)) if subjects else []
         if POD_EXEC in granted:
             shared = frozenset((identity.namespace, privilege.description) for privilege in granted)
             held = view.derived(_subject_grants)
             yield _ExecAccess(
-                subjects=", ".join(text(subject, "name") for subject in subjects),
+                subjects=", ".join(name for _, name in subjects),
                 namespace=identity.namespace,
-                grants=tuple(shared.union(held[_subject_key(subject)]) for subject in subjects),
+                grants=tuple(shared.union(held[subject]) for subject in subjects),
             )
 
 
@@ -194,19 +189,19 @@ def _subject_grants(view: ClusterView) -> Mapping[tuple[str, str], set[_Grant]]:
     """Return the privileges of each user and group by kind and name, unless resourceNames limits them."""
     grants: dict[tuple[str, str], set[_Grant]] = {}
     for identity, binding in view.of_kinds(BINDINGS):
-        subjects = [
-            subject for subject in mappings(binding, "subjects") if subject.get("kind") in _HUMAN_KINDS
-        ]
+        subjects = _humans(binding)
         rules = _bound_role_rules(view, identity, binding) if subjects else []
         privileges = granted_privileges(entry for entry in rules if not entry.get("resourceNames"))
         for subject in subjects:
-            held = grants.setdefault(_subject_key(subject), set())
+            held = grants.setdefault(subject, set())
             held.update((identity.namespace, privilege.description) for privilege in privileges)
     return grants
 
 
-def _subject_key(subject: Mapping[str, Any]) -> tuple[str, str]:
-    return text(subject, "kind"), text(subject, "name")
+def _humans(binding: Manifest) -> list[tuple[str, str]]:
+    """Return the kind and name of each user and group among the subjects of a binding."""
+    subjects = [(text(subject, "kind"), text(subject, "name")) for subject in mappings(binding, "subjects")]
+    return [(kind, name) for kind, name in subjects if kind in ("User", "Group")]
 
 
 def _service_account_grants(view: ClusterView, pod: PodTemplate) -> Iterator[_Grant]:

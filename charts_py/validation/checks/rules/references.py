@@ -16,7 +16,6 @@ from charts_py.validation.checks.rules.rbac import BINDINGS
 from charts_py.validation.checks.rules.rollouts import ROUTING
 
 _CLUSTER_SCOPED_KIND: Final = re.compile(r"Cluster.+|.+Class")
-"""Matches the referenced kinds that are cluster-scoped."""
 
 _PVC_SPECS: Final = (
     ("PersistentVolumeClaim", "spec"),

@@ -13,6 +13,7 @@ from charts_py.validation.checks.rule import Problem, rule
 
 HPA, VPA = "HorizontalPodAutoscaler.autoscaling", "VerticalPodAutoscaler.autoscaling.k8s.io"
 AUTOSCALERS: Final = f"{HPA} {VPA}"
+REGION: Final = f"NovaCronRegion.{names.API_GROUP}"
 
 CUSTOM_METRICS: Final = "v1beta1.custom.metrics.k8s.io"
 """The APIService that serves the metrics that pods export."""
@@ -181,7 +182,11 @@ def hpa_bounds_of_house(view: ClusterView) -> Iterator[Problem]:
         if identity.name != names.API_HPA:
             continue
         low, high = value_at(manifest, "spec", "minReplicas"), value_at(manifest, "spec", "maxReplicas")
-        minimum = API_BOUNDS.start if _is_public(view) and not _has_single_voter(view) else 1
+        gateways = view.of_kinds("Gateway.networking.istio.io")
+        is_public = any(gateway.namespace == names.NAMESPACE for gateway, _ in gateways)
+        voters = [count for _, _, count in view.fields(REGION, "spec.dwcp.acp.nodes")]
+        has_single_voter = bool(voters) and all(count == 1 for count in voters)
+        minimum = API_BOUNDS.start if is_public and not has_single_voter else 1
         for field, value in (("minReplicas", 1 if low is None else low), ("maxReplicas", high)):
             if not isinstance(value, int) or minimum <= value < API_BOUNDS.stop:
                 continue
@@ -195,15 +200,3 @@ def hpa_bounds_of_house(view: ClusterView) -> Iterator[Problem]:
                 f"api.{field} to a value in that range."
             )
             yield identity, f"spec.{field}", message
-
-
-def _is_public(view: ClusterView) -> bool:
-    return any(
-        identity.namespace == names.NAMESPACE for identity, _ in view.of_kinds("Gateway.networking.istio.io")
-    )
-
-
-def _has_single_voter(view: ClusterView) -> bool:
-    kind = f"NovaCronRegion.{names.API_GROUP}"
-    counts = [count for _, _, count in view.fields(kind, "spec.dwcp.acp.nodes")]
-    return bool(counts) and all(count == 1 for count in counts)

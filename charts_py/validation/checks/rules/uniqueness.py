@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from charts_py.contract.accessors import entries, text
+from charts_py.contract.accessors import entries, text, value_at
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME
 from charts_py.contract.schema.setting import matches
@@ -98,16 +98,13 @@ def _duplicate_entries(value: Any, kind: str, path: str) -> Iterator[tuple[str, 
 
 def _describe_merge_key(entry: Any, field: str) -> str:
     """Describe the merge key that identifies a list entry, or return an empty string if it has none."""
-    if not isinstance(entry, dict):
-        return ""
-    keys = [key for key in MERGE_KEYS[field] if isinstance(entry.get(key), str | int)]
+    keys = [key for key in MERGE_KEYS[field] if isinstance(value_at(entry, key), str | int)]
     if not keys:
         return ""
     second_key, default = SECONDARY_KEYS.get(field, ("", None))
     second_value = entry.get(second_key, default)
-    return f"{keys[0]} {entry[keys[0]]}" + (
-        f" and {second_key} {second_value}" if isinstance(second_value, str) else ""
-    )
+    second = f" and {second_key} {second_value}" if isinstance(second_value, str) else ""
+    return f"{keys[0]} {entry[keys[0]]}{second}"
 
 
 @rule("name-repeated", per_object=True)
