@@ -144,7 +144,10 @@ class _StagedOutputDir:
         for stale in self._stale:
             Path(stale).unlink(missing_ok=True)
         if plan.final_index is None:
-            self._remove_output_dir()
+            self._index.unlink(missing_ok=True)
+            directory = self._directory
+            while directory != self._root and _remove_if_empty(directory):
+                directory = directory.parent
         for completed in (self._renames, self._last_rename, self._created_dirs):
             completed.clear()
 
@@ -156,12 +159,6 @@ class _StagedOutputDir:
         for directory in reversed(self._created_dirs):
             with contextlib.suppress(OSError):
                 directory.rmdir()
-
-    def _remove_output_dir(self) -> None:
-        self._index.unlink(missing_ok=True)
-        directory = self._directory
-        while directory != self._root and _remove_if_empty(directory):
-            directory = directory.parent
 
     def _write(self, renames: list[tuple[str, str]], path: str, content: bytes) -> None:
         target = f"{self._directory}/{path}"

@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import Additions, PodAdditions, patch_keys
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.patch import DIRECTIVE, patched
+from charts_py.resources.pods import variables as env_variables
 from charts_py.resources.precedence import Neighbors, gaps, neighbors_by_namespace
 from charts_py.resources.team_images import with_team_images
 
@@ -175,7 +176,7 @@ def _defaults(region: Region, manifest: Manifest, *, user: bool) -> Iterator[dic
 
 def _custom_resource_patch(identity: ObjectId, pods: PodAdditions) -> dict[str, Any]:
     """Return the spec patch for a custom resource whose operator creates pods, or {} for other kinds."""
-    secrets, variables = _pull_secrets(pods), _variables(pods)
+    secrets, variables = _pull_secrets(pods), env_variables(pods.env)
     placement = {
         "nodeSelector": dict(pods.node_selector),
         "tolerations": [dict(each) for each in pods.tolerations],
@@ -209,15 +210,11 @@ def _cloudnativepg_env(env: Mapping[str, str]) -> dict[str, str]:
     return allowed
 
 
-def _variables(pods: PodAdditions) -> list[dict[str, str]]:
-    return [{"name": name, "value": value} for name, value in pods.env.items()]
-
-
 def _pod_template_patch(spec: Mapping[str, Any], *layers: PodAdditions) -> dict[str, Any]:
     """Return the patch for a pod template whose pod spec is `spec`. Later layers override earlier ones."""
     change: dict[str, Any] = {}
     for pods in layers:
-        variables = _variables(pods)
+        variables = env_variables(pods.env)
         containers = {
             kind: [{"name": value_at(container, "name"), "env": variables} for container in spec[kind]]
             for kind in ("initContainers", "containers")

@@ -142,13 +142,10 @@ def metadata(
     return result
 
 
-def safe_to_evict() -> dict[str, str]:
-    """Return the annotation that lets the Cluster Autoscaler evict a stateless pod.
-
-    Without it, the scratch volumes of the pod and its sidecar would prevent the removal of its node.
-    Disruption budgets still apply.
-    """
-    return {SAFE_TO_EVICT: "true"}
+EVICTABLE: Final = {SAFE_TO_EVICT: "true"}
+"""Lets the Cluster Autoscaler evict a stateless pod, within its disruption budget. Otherwise the scratch
+volumes of the pod and its sidecar would prevent the removal of its node.
+"""
 
 
 def probes(app: str, *, startup_seconds: int) -> dict[str, Any]:

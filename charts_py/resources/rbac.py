@@ -26,12 +26,10 @@ def rule(group: str, resources: Sequence[str], verbs: Sequence[str], *resource_n
 
 
 def account(name: str, namespace: str = names.NAMESPACE) -> dict[str, str]:
-    """Return a ServiceAccount subject."""
     return {"kind": "ServiceAccount", "name": name, "namespace": namespace}
 
 
 def group(name: str) -> dict[str, str]:
-    """Return a Group subject."""
     return {"apiGroup": _GROUP, "kind": "Group", "name": name}
 
 

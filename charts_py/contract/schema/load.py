@@ -36,24 +36,18 @@ def load(cls: type[S], data: Mapping[str, Any]) -> S:
     unknown = data.keys() - fields.keys()
     if unknown:
         raise TypeError(f"{cls.__name__} has no setting {', '.join(sorted(unknown))}")
-    return cls(**{fields[key].name: fields[key].convert(value) for key, value in data.items()})
-
-
-@dataclass(frozen=True, kw_only=True)
-class _Field:
-    name: str
-    convert: Callable[[Any], Any]
-
-    @property
-    def is_scalar(self) -> bool:
-        return self.convert is _identity
+    arguments = {}
+    for key, value in data.items():
+        name, convert = fields[key]
+        arguments[name] = convert(value)
+    return cls(**arguments)
 
 
 @cache
-def _fields(cls: type[DataclassInstance]) -> Mapping[str, _Field]:
-    """Return the fields of a class by key. Cached, because a fleet of 100 regions asks 10,000 times."""
+def _fields(cls: type[DataclassInstance]) -> Mapping[str, tuple[str, Callable[[Any], Any]]]:
+    """Return the name and converter of each field, by key. A fleet of 100 regions asks 10,000 times."""
     hints = field_types(cls)
-    return {key: _Field(name=name, convert=_converter(hints[name])) for name, key in setting_keys(cls)}
+    return {key: (name, _converter(hints[name])) for name, key in setting_keys(cls)}
 
 
 def _converter(annotation: Any) -> Callable[[Any], Any]:
@@ -89,6 +83,6 @@ def rule_violations(settings: Any, path: tuple[str | int, ...] = ()) -> Iterator
         # none.
         if "oldSelf" not in rule.cel and not compile_rule(rule.cel)(settings):
             yield RuleViolation(path=(*path, *rule.path), message=rule.message)
-    for key, declared in _fields(type(settings)).items():
-        if not declared.is_scalar:
-            yield from rule_violations(getattr(settings, declared.name), (*path, key))
+    for key, (name, convert) in _fields(type(settings)).items():
+        if convert is not _identity:  # A scalar has no rules.
+            yield from rule_violations(getattr(settings, name), (*path, key))

@@ -69,9 +69,7 @@ def workload(region: Region) -> Manifest:
         "strategy": pods.SURGE_STRATEGY,
         "selector": labels.match_labels(names.API),
         "template": {
-            "metadata": pods.metadata(
-                region, names.API, component=COMPONENT, annotations=pods.safe_to_evict()
-            ),
+            "metadata": pods.metadata(region, names.API, component=COMPONENT, annotations=pods.EVICTABLE),
             "spec": _pod(region),
         },
     }
@@ -142,7 +140,7 @@ def _container(region: Region) -> dict[str, Any]:
         lifecycle=pods.pre_stop_sleep(shutdown_timing.API_PRE_STOP_SECONDS),
         mounts=[
             {"name": TOKENS_VOLUME, "mountPath": commands.TOKENS_MOUNT, "readOnly": True},
-            *([agent_pod.token_mount()] if region.dwcp.enabled else []),
+            *([agent_pod.TOKEN_MOUNT] if region.dwcp.enabled else []),
             *([pods.TLS_MOUNT] if _has_client_cert(region) else []),
             pods.TMP_MOUNT,
         ],

@@ -43,7 +43,7 @@ _PROBE: Final = {
 
 def manifests(region: Region) -> list[Manifest]:
     """Return a single-replica Deployment. The pod has no persistent disk, and is idle between backups."""
-    app, annotations = names.CONSENSUS_BACKUP, {VELERO_VOLUMES_ANNOTATION: VOLUME, **pods.safe_to_evict()}
+    app, annotations = names.CONSENSUS_BACKUP, {VELERO_VOLUMES_ANNOTATION: VOLUME, **pods.EVICTABLE}
     return [
         pods.deployment(
             app,

@@ -77,10 +77,7 @@ def volumes(*extra: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 _TOKEN_VOLUME: Final = "agent-token"
-
-
-def token_mount() -> dict[str, Any]:
-    return {"name": _TOKEN_VOLUME, "mountPath": commands.AGENT_TOKEN_MOUNT, "readOnly": True}
+TOKEN_MOUNT: Final = {"name": _TOKEN_VOLUME, "mountPath": commands.AGENT_TOKEN_MOUNT, "readOnly": True}
 
 
 def token_volume(*, optional: bool) -> dict[str, Any]:

@@ -78,7 +78,7 @@ def _pod(region: Region) -> dict[str, Any]:
         ports=pods.container_ports(names.DWCP_STORE),
         resources=region.store.resources.manifest(),
         environment=(*([variable] if hosts else []), *traces.environment(region, names.DWCP_STORE)),
-        mounts=(agent_pod.token_mount(), *([mount] if hosts else [])),
+        mounts=(agent_pod.TOKEN_MOUNT, *([mount] if hosts else [])),
     )
     return pods.spec(
         container,

@@ -50,7 +50,7 @@ def _deployment(region: Region) -> Manifest:
     )
     return pods.deployment(
         names.SPARE_ROOM,
-        {"labels": labels.selector(names.SPARE_ROOM), "annotations": pods.safe_to_evict()},
+        {"labels": labels.selector(names.SPARE_ROOM), "annotations": pods.EVICTABLE},
         pods.spec(container, priority=names.SPARE_ROOM, grace_seconds=0, tolerations=lost_node.tolerations()),
         replicas=pod_count(region),
         component="nodes",

@@ -97,7 +97,7 @@ def _deployment(region: Region) -> Manifest:
     pod_labels = {**labels.standard(names.DELIVERY, component=COMPONENT), INJECT: "false"}
     return pods.deployment(
         names.DELIVERY,
-        {"labels": pod_labels, "annotations": pods.safe_to_evict()},
+        {"labels": pod_labels, "annotations": pods.EVICTABLE},
         _pod(region),
         replicas=operator.REPLICAS,
         strategy=pods.SURGE_STRATEGY,

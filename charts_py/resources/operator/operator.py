@@ -56,7 +56,7 @@ def manifests(region: Region) -> list[Manifest]:
         ),
         pods.deployment(
             names.OPERATOR,
-            pods.metadata(region, names.OPERATOR, component=COMPONENT, annotations=pods.safe_to_evict()),
+            pods.metadata(region, names.OPERATOR, component=COMPONENT, annotations=pods.EVICTABLE),
             pod(region),
             replicas=REPLICAS,
             strategy=pods.SURGE_STRATEGY,

@@ -80,7 +80,7 @@ def has_credential(value: str) -> bool:
 def is_credential(key: str, value: str) -> bool:
     """Return whether an entry of a Secret is a credential, or is a file that contains one."""
     value = value.strip()
-    if _embeds_credential(value) or _has_json_credential(value):
+    if _embeds_credential(value) or any(is_credential(*entry) for entry in _JSON_STRING.findall(value)):
         return True
     is_file = "\n" in value
     names_credential = _SECRET_ENTRY.fullmatch(_WORD_START.sub("_", key)) is not None
@@ -92,10 +92,6 @@ _SECRET_ENTRY: Final = re.compile(
 )
 """In a Secret, short names such as `key` and `auth` are credentials too."""
 _JSON_STRING: Final = re.compile(r'"([\w.-]+)"\s*:\s*"([^"]*)"')
-
-
-def _has_json_credential(value: str) -> bool:
-    return any(is_credential(key, entry) for key, entry in _JSON_STRING.findall(value))
 
 
 def credential_fields(manifest: Mapping[str, Any]) -> Iterator[str]:

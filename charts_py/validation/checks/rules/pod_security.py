@@ -111,8 +111,6 @@ APPARMOR_ANNOTATION: Final = "container.apparmor.security.beta.kubernetes.io/"
 
 @dataclass(frozen=True)
 class Control:
-    """One restriction of a Pod Security Standard."""
-
     fields: str
     """Paths relative to the pod spec, in the syntax of `walk`."""
     is_violation: Callable[[Any], bool]
