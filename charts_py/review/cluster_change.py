@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar, cast
 
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.review.model import Effect, ObjectReview, kind_of
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.review.model import Effect, ObjectReview
 from charts_py.review.region_objects import RegionObjects
 
 _Index = TypeVar("_Index")
@@ -22,7 +22,7 @@ class ClusterChange:
         self._indexes: dict[object, Any] = {}
 
     def add(self, review: ObjectReview, effect: Effect) -> None:
-        self._changed.setdefault(kind_of(review.object), []).append(review)
+        self._changed.setdefault(qualified_kind(review.object), []).append(review)
         self._effects[review.object] = effect
 
     def effect(self, identity: ObjectId) -> Effect | None:
@@ -30,7 +30,7 @@ class ClusterChange:
         return self._effects.get(identity)
 
     def changed(self, *kinds: str) -> Iterator[ObjectReview]:
-        """Yield the added, updated and removed objects of these kinds, each in the format of `kind_of`."""
+        """Yield the added, updated and removed objects of these kinds, such as `Deployment.apps`."""
         for kind in kinds:
             yield from self._changed.get(kind, ())
 
@@ -42,7 +42,7 @@ class ClusterChange:
         for kind in kinds:
             for manifest in self._region_objects.of_kind(kind.partition(".")[0]):
                 identity = ObjectId.of(manifest)
-                if kind_of(identity) == kind and identity not in self._effects:
+                if qualified_kind(identity) == kind and identity not in self._effects:
                     yield manifest
         for review in self.changed(*kinds):
             if review.new is not None:
@@ -54,7 +54,9 @@ class ClusterChange:
         """Yield every object that exists after the sync. This reads the whole region."""
         kinds = dict.fromkeys(self._changed)
         for kind in self._region_objects.kinds():
-            kinds |= {kind_of(ObjectId.of(manifest)): None for manifest in self._region_objects.of_kind(kind)}
+            kinds |= {
+                qualified_kind(ObjectId.of(manifest)): None for manifest in self._region_objects.of_kind(kind)
+            }
         return self.remaining(*kinds)
 
     def deleted(self, *kinds: str) -> Iterator[Manifest]:

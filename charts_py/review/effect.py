@@ -10,6 +10,7 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
+from charts_py.contract.manifest import qualified_kind
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.change import Change
 from charts_py.review.model import (
@@ -22,7 +23,6 @@ from charts_py.review.model import (
     WORKLOADS,
     Effect,
     ObjectReview,
-    kind_of,
 )
 from charts_py.review.restart import describe_restart
 from charts_py.review.server_defaults import alters_stored_object
@@ -150,7 +150,7 @@ def _manual_effect(review: ObjectReview) -> tuple[Effect, str]:
 def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
     if review.removal is not None:
         is_pruned = review.removal.effect is Effect.PRUNED
-        consequence = _PRUNE_CONSEQUENCES.get(kind_of(review.object)) if is_pruned else None
+        consequence = _PRUNE_CONSEQUENCES.get(qualified_kind(review.object)) if is_pruned else None
         return review.removal.effect, "; ".join(filter(None, (review.removal.detail, consequence)))
     if review.no_longer_synced:
         moved = f"the region moves to cluster {review.other_cluster}; " if review.other_cluster else ""
@@ -164,7 +164,9 @@ def _removal_effect(review: ObjectReview) -> tuple[Effect, str]:
     if review.is_a(APPLICATION) and not ArgoApplication(manifest=old).cascades:
         return Effect.PRUNED, "the resources that it deployed remain"
     confirm = _CONFIRMATION_DETAIL if outcome.needs_confirmation else ""
-    return Effect.PRUNED, "; ".join(filter(None, (_PRUNE_CONSEQUENCES.get(kind_of(review.object)), confirm)))
+    return Effect.PRUNED, "; ".join(
+        filter(None, (_PRUNE_CONSEQUENCES.get(qualified_kind(review.object)), confirm))
+    )
 
 
 def _patch_detail(review: ObjectReview) -> str:
@@ -182,7 +184,7 @@ def _patch_detail(review: ObjectReview) -> str:
         return "the resources that it deployed to the old cluster remain there"
     if argo.is_never_pruned(review.new) and not argo.is_never_pruned(review.old):
         return "Prune=false protects it only after every cluster has synced this change"
-    if any(review.changed(*_OPERATOR_RESTARTS.get(kind_of(review.object), ()))):
+    if any(review.changed(*_OPERATOR_RESTARTS.get(qualified_kind(review.object), ()))):
         return CONTROLLER_RESTART
     return ""
 

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 
 from charts_py.contract.accessors import value_at, walk_mappings
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
@@ -99,24 +99,16 @@ _NOT_CONFIGURATION: Final = ("ConfigMap", CRD, "Secret")
 """Kinds in which a field named `image` or `hostPath` does not configure a pod."""
 
 
-def kind_of(identity: ObjectId) -> str:
-    """Return the kind with its API group, as in `Deployment.apps`.
-
-    Different groups reuse names such as `Cluster`.
-    """
-    return f"{identity.kind}.{identity.group}" if identity.group else identity.kind
-
-
 def configuration(manifest: Manifest | None) -> dict[str, dict[str, Any]]:
     """Return every mapping in an object that can configure a pod, by path.
 
     Custom resources and Helm values embed pod settings at their own paths, but under the same field names.
     """
-    if manifest is None or kind_of(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
+    if manifest is None or qualified_kind(ObjectId.of(manifest)) in _NOT_CONFIGURATION:
         return {}
     if value_at(manifest, "spec", "management") == "GitOps":
         return {}  # NovaCron's custom resources only repeat the settings of the generated workloads
-    if kind_of(ObjectId.of(manifest)) in APPLICATIONS:
+    if qualified_kind(ObjectId.of(manifest)) in APPLICATIONS:
         manifest = with_helm_values(manifest)
     return dict(walk_mappings({key: value for key, value in manifest.items() if key != "metadata"}))
 
@@ -232,12 +224,12 @@ class ObjectReview:
                 yield Change(path=path, old=old, new=new, op=op, steps=tuple(path.split(".")))
 
     def is_a(self, *kinds: str) -> bool:
-        """Return whether the object has one of these kinds, each in the format of `kind_of`."""
+        """Return whether the object has one of these kinds, each in the format of `qualified_kind`."""
         return self._kind in kinds
 
     @cached_property
     def _kind(self) -> str:
-        return kind_of(self.object)
+        return qualified_kind(self.object)
 
     def old_and_new(self, path: str | tuple[str, ...]) -> tuple[Any, Any]:
         """Return the old and the new value at a dotted path, or at a tuple of keys."""

@@ -13,9 +13,10 @@ from typing import Final, NamedTuple
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, number, sequence, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.review.change import Change
-from charts_py.review.model import CRD, WORKLOADS, ObjectReview, kind_of
+from charts_py.review.model import CRD, WORKLOADS, ObjectReview
 from charts_py.review.server_defaults import alters_stored_object
 
 _SELECTOR: Final = ("spec.selector",)
@@ -123,7 +124,7 @@ def ignored_update(review: ObjectReview) -> str:
 
 
 def _immutable_fields(review: ObjectReview) -> _Refusal | None:
-    kind = kind_of(review.object)
+    kind = qualified_kind(review.object)
     is_allowed = _EXCEPTIONS.get(kind)
     refused = [
         change
@@ -153,7 +154,7 @@ def _may_be_assigned(change: Change) -> bool:
 
 def _delete_command(review: ObjectReview) -> str:
     identity = review.object
-    command = ["kubectl", "delete", kind_of(identity).lower(), identity.name]
+    command = ["kubectl", "delete", qualified_kind(identity).lower(), identity.name]
     if identity.namespace:
         command += ["-n", identity.namespace]
     if review.is_a(*WORKLOADS):
@@ -163,7 +164,7 @@ def _delete_command(review: ObjectReview) -> str:
 
 def _conflicts(review: ObjectReview) -> Iterator[_Refusal]:
     """Yield the conflicts between the new object and what the API server has added to the stored one."""
-    field = _STRATEGY_FIELDS.get(kind_of(review.object))
+    field = _STRATEGY_FIELDS.get(qualified_kind(review.object))
     if field and _keeps_rolling_update(review, field):
         yield _Refusal(
             f"the new type conflicts with the {field}.rollingUpdate that the API server has added",

@@ -2,9 +2,9 @@ from dataclasses import replace
 
 import pytest
 
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.review.change import changes
-from charts_py.review.model import ObjectReview, kind_of
+from charts_py.review.model import ObjectReview
 from charts_py.review.updates import IMMUTABLE, ignored_update, refusal
 from tests.e2e.update_cases import updates
 
@@ -31,7 +31,7 @@ def test_predictions_match_the_outcomes_on_a_real_api_server():
 
 @pytest.mark.parametrize("kind", sorted(IMMUTABLE.keys() - {"NovaCronRegion.novacron.io"}))
 def test_every_row_has_an_accepted_update_and_a_refused_one_for_each_field(kind):
-    cases = [update for update in UPDATES.values() if kind_of(ObjectId.of(update.old)) == kind]
+    cases = [update for update in UPDATES.values() if qualified_kind(ObjectId.of(update.old)) == kind]
     refused = [review_of(update) for update in cases if update.is_refused]
     assert len(refused) < len(cases)
     assert [path for path in IMMUTABLE[kind] if not any(any(each.changed(path)) for each in refused)] == []

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from charts_py.contract.accessors import entries, mapping
-from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.review.model import CRD, kind_of
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.review.model import CRD
 
 _ALERTS: Final = "PrometheusRule.monitoring.coreos.com"
 _ALERT_TEXTS: Final = ("summary", "description", "message")
@@ -21,7 +21,7 @@ _Holder = tuple[str, Any, str]
 def split_descriptions(manifest: Manifest) -> tuple[Manifest, dict[str, str]]:
     """Return a copy of a CRD or PrometheusRule without its descriptions, and the descriptions by place."""
     rest = json.loads(json.dumps(manifest))
-    holders = _crd_holders(rest) if kind_of(ObjectId.of(rest)) == CRD else _alert_holders(rest)
+    holders = _crd_holders(rest) if qualified_kind(ObjectId.of(rest)) == CRD else _alert_holders(rest)
     texts: dict[str, str] = {}
     for place, holder, key in holders:
         if isinstance(holder.get(key), str):

@@ -11,8 +11,9 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import qualified_kind
 from charts_py.review.images import Image, image_changes
-from charts_py.review.model import Effect, Risk, Verdict, configuration, kind_of
+from charts_py.review.model import Effect, Risk, Verdict, configuration
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames
 from charts_py.review.report import descriptions
@@ -165,7 +166,7 @@ def _items(verdicts: Sequence[Verdict], *, full: bool) -> Iterator[_Item]:
 
 
 def _without_descriptions(verdict: Verdict) -> _Item:
-    is_described = kind_of(verdict.object) in descriptions.KINDS
+    is_described = qualified_kind(verdict.object) in descriptions.KINDS
     if is_described and verdict.old and verdict.new and verdict.old.get("spec") != verdict.new.get("spec"):
         old, old_texts = descriptions.split_descriptions(verdict.old)
         new, new_texts = descriptions.split_descriptions(verdict.new)

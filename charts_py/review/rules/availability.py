@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import integer, mapping, value_at
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.schema.quantity import is_smaller, parse_quantity
-from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk, kind_of
+from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk
 from charts_py.review.restart import format_pod_count
 
 _AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
@@ -42,7 +42,7 @@ _LARGE_GROWTH_FACTOR: Final = 2
 def replicas(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
-    kind = kind_of(review.object)
+    kind = qualified_kind(review.object)
     if path := _REPLICAS.get(kind):
         # A workload without `replicas` leaves the number to an autoscaler or an operator.
         unset = 1 if kind in _AUTOSCALERS else -1
@@ -83,7 +83,7 @@ def capacity(review: ObjectReview) -> Iterator[Risk]:
     old, new = review.old_and_new("spec.maxReplicas")
     if review.is_a(*_AUTOSCALERS) and is_smaller(new, old):
         yield Risk(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
-    if path := _LIMITS.get(kind_of(review.object)):
+    if path := _LIMITS.get(qualified_kind(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.
         is_derived = review.built_in and review.is_a("ResourceQuota")
         old_limits, new_limits = map(mapping, review.old_and_new(path))

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import sequence, string_set, value_at
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import POSTGRESQL, ObjectReview, Risk, kind_of
+from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 
 _SCHEDULE: Final = "Schedule.velero.io"
 _LOCATION: Final = "BackupStorageLocation.velero.io"
@@ -36,7 +36,7 @@ _STOPPING_VALUES: Final = {
 
 
 def locations(review: ObjectReview) -> Iterator[Risk]:
-    kind = kind_of(review.object)
+    kind = qualified_kind(review.object)
     if review.updated and any(
         old and old != new for old, new in map(review.old_and_new, _ADDRESSES.get(kind, ()))
     ):
@@ -57,7 +57,7 @@ def schedules(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
     fix = "make sure that another backup covers the same data"
-    for path, value in _STOPPING_VALUES.get(kind_of(review.object), ()):
+    for path, value in _STOPPING_VALUES.get(qualified_kind(review.object), ()):
         old, new = review.old_and_new(path)
         if new == value != old:
             yield Risk(RiskRule.BACKUPS_END, f"setting {path} to {json.dumps(value)} stops backups", fix)

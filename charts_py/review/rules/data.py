@@ -8,12 +8,12 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, named_entries, sequence, text, value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.contract.schema.quantity import is_smaller
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.images import find_images
-from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview, Risk, kind_of
+from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview, Risk
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
 _RECLAIM: Final = {
@@ -50,7 +50,7 @@ def _volume_sizes(configuration: Mapping[str, Mapping[str, Any]]) -> dict[str, A
 def retention(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated:
         return
-    paths, default = _RECLAIM.get(kind_of(review.object), ((), ""))
+    paths, default = _RECLAIM.get(qualified_kind(review.object), ((), ""))
     for path in paths:
         old, new = (value or default for value in review.old_and_new(path))
         if new == "Delete" != old:

@@ -9,7 +9,7 @@ from typing import Final
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.data_holders import holds_data
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
@@ -19,7 +19,6 @@ from charts_py.review.model import (
     WORKLOADS,
     ObjectReview,
     Risk,
-    kind_of,
 )
 
 _KEEP_DATA_ADVICE: Final = (
@@ -135,7 +134,7 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 
 
 def removed(review: ObjectReview) -> Iterator[Risk]:
-    if risk := _RISK_BY_KIND.get(kind_of(review.object)):
+    if risk := _RISK_BY_KIND.get(qualified_kind(review.object)):
         yield risk
     if loss := _data_loss(review):
         yield loss
@@ -211,7 +210,7 @@ def _data_loss(review: ObjectReview) -> Risk | None:
     if review.old is None or not holds_data(review.old):
         return None
     if review.object.group != _REDIS_GROUP:
-        return _DATA_LOSS_BY_KIND.get(kind_of(review.object), _DATA)
+        return _DATA_LOSS_BY_KIND.get(qualified_kind(review.object), _DATA)
     storage = mapping(review.old, "spec", "storage")
     if storage.get("keepAfterDelete") and storage.get("volumeClaimTemplate"):
         return None

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, walk_mappings
-from charts_py.contract.manifest import ObjectId
+from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import CRD, ObjectReview, Risk, kind_of
+from charts_py.review.model import CRD, ObjectReview, Risk
 from charts_py.review.pod_index import POD_KINDS
 
 _SECRET_KINDS: Final = ("Secret", "ExternalSecret.external-secrets.io")
@@ -47,9 +47,9 @@ def _mentions(cluster: ClusterChange) -> set[tuple[str, str]]:
     mentions = set()
     for manifest in cluster.all_remaining():
         identity = ObjectId.of(manifest)
-        if kind_of(identity) in (*_SECRET_KINDS, CRD):
+        if qualified_kind(identity) in (*_SECRET_KINDS, CRD):
             continue
-        is_workload = kind_of(identity) in POD_KINDS
+        is_workload = qualified_kind(identity) in POD_KINDS
         for path, fields in walk_mappings(manifest):
             for key, value in fields.items():
                 field = f"{path}.{key}".lower()
