@@ -14,6 +14,7 @@ from typing import Final
 
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.fleet.problem import printable
+from charts_py.inputs.git import find_git_root
 
 TIMEOUT_SECONDS: Final = 120
 """Long enough to clone a remote base."""
@@ -87,17 +88,19 @@ def build(kustomization: Path, options: str = "") -> bytes:
 def _render(directory: Path, options: str) -> bytes:
     # Imported here, because most commands render nothing.
     from charts_py.renderers.cache import Cache
+    from charts_py.renderers.errors import NotRenderedError
     from charts_py.renderers.kustomize import unsupported_options
     from charts_py.renderers.repository import Repository
-    from charts_py.renderers.source import NotRenderedError, Request
-    from charts_py.renderers.tree import find_git_root
+    from charts_py.renderers.source import Request
+    from charts_py.renderers.tree import working_tree
 
     if unsupported := unsupported_options(options):
         raise BuildError(f"the build option `{printable(unsupported)}` is not supported; remove it")
     root = find_git_root(directory) or Path.cwd()
     request = Request(settings={"path": os.path.relpath(directory, root)}, build_options=options)
+    cache = Cache(fetch=_review_fetches.get() is not False)
     try:
-        with Repository(root, cache=Cache(fetch=_review_fetches.get() is not False)) as repository:
+        with Repository(root, working_tree(root), cache=cache) as repository:
             objects = repository.render(request).objects
     except NotRenderedError as error:
         is_certain = error.is_broken or _review_fetches.get() is None

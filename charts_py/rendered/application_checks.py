@@ -62,7 +62,7 @@ def check_applications(
     objects_by_application = group_by(objects, lambda placed: placed.application)
     relevant = []
     for application in revision.applications:
-        paths = [source.path for source in application.sources if revision.is_local(source)]
+        paths = revision.local_paths(application)
         if application in objects_by_application or any(
             is_below(path, placement.directory) for path in (application.file, *paths)
         ):
@@ -75,19 +75,11 @@ def check_applications(
         for placed in definitions.values():
             if placed.identity.kind == "AppProject" and not _has_complex_patterns(placed.manifest):
                 projects.append(_lenient_project(placed.manifest))
-        view = _View(
-            {"": projects},
-            {application: objects_by_application.get(application, ()) for application in applications},
-        )
-        for rule in _RULES:
-            for owner, field, message in rule.check(view):
-                yield Finding(rule.id, instance, owner, field, message), definitions[owner]
+        view = _View({"": projects}, {each: objects_by_application.get(each, ()) for each in applications})
+        findings = [Finding(rule.id, instance, *result) for rule in _RULES for result in rule.check(view)]
         for application in applications:
             for rule_id, field, message in _problems(application, revision, definitions):
-                yield (
-                    Finding(rule_id, instance, application.owner, field, message),
-                    definitions[application.owner],
-                )
+                findings.append(Finding(rule_id, instance, application.owner, field, message))
         names = Counter((application.definition, application.name) for application in applications)
         for (definition, name), count in names.items():
             if count > 1:
@@ -96,10 +88,8 @@ def check_applications(
                     "name in its template unique."
                 )
                 owner, field = definition.identity, "spec.template.metadata.name"
-                yield (
-                    Finding(registry.APPLICATION_REPEATED, instance, owner, field, message),
-                    definitions[owner],
-                )
+                findings.append(Finding(registry.APPLICATION_REPEATED, instance, owner, field, message))
+        yield from ((finding, definitions[finding.object]) for finding in findings)
 
 
 def _problems(

@@ -27,23 +27,12 @@ def repository_name(url: str) -> str:
     return f"{match[1]}/{match[2]}" if match else ""
 
 
-@dataclass(frozen=True)
-class Source:
-    """One source of an Application."""
-
-    settings: Mapping[str, Any]
-
-    @property
-    def repository(self) -> str:
-        return repository_name(text(self.settings, "repoURL"))
-
-    @property
-    def path(self) -> str:
-        """The normalized directory. It is empty for a Helm repository and for a source of values files."""
-        path = text(self.settings, "path")
-        if self.settings.get("chart") or (not path and self.settings.get("ref")):
-            return ""
-        return posixpath.normpath(path.lstrip("/"))
+def source_path(source: Mapping[str, Any]) -> str:
+    """Return the normalized directory. It is empty for a Helm repository and for a source of values files."""
+    path = text(source, "path")
+    if source.get("chart") or (not path and source.get("ref")):
+        return ""
+    return posixpath.normpath(path.lstrip("/"))
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -71,6 +60,11 @@ class Definition:
     def identity(self) -> ObjectId:
         return ObjectId.of(self.manifest)
 
+    @cached_property
+    def ancestors(self) -> tuple[Application, ...]:
+        """The Application that syncs it, the one that syncs that Application, and so on."""
+        return self.parent.lineage if self.parent is not None else ()
+
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Application(ArgoApplication):
@@ -97,21 +91,17 @@ class Application(ArgoApplication):
         return self.definition.identity
 
     @cached_property
-    def sources(self) -> tuple[Source, ...]:
+    def sources(self) -> list[Mapping[str, Any]]:
         """The sources in use. The source hydrator overrides `sources`, which overrides `source`."""
         spec = mapping(self.manifest, "spec")
         hydrated = mapping(spec, "sourceHydrator", "syncSource")
         if hydrated:
-            return (Source({"repoURL": text(spec, "sourceHydrator", "drySource", "repoURL"), **hydrated}),)
-        return tuple(
-            Source(source) for source in mappings(spec, "sources") or [mapping(spec, "source")] if source
-        )
+            return [{"repoURL": text(spec, "sourceHydrator", "drySource", "repoURL"), **hydrated}]
+        return [source for source in mappings(spec, "sources") or [mapping(spec, "source")] if source]
 
-    @cached_property
-    def ancestors(self) -> tuple[Application, ...]:
-        """The Application that syncs the definition, the one that syncs that Application, and so on."""
-        parent = self.definition.parent
-        return (parent, *parent.ancestors) if parent is not None else ()
+    @property
+    def lineage(self) -> tuple[Application, ...]:
+        return self, *self.definition.ancestors
 
 
 def repository_references(definition: Definition) -> Iterator[tuple[str, str]]:

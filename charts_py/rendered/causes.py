@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from difflib import SequenceMatcher
 from functools import cache
 from typing import Final
 
+from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.rendered.manifest_files import Document
 from charts_py.rendered.placement import PlacedObject
@@ -31,25 +32,18 @@ def locate(revision: Revision, placed: PlacedObject, field: str) -> Cause:
     """
     path, document = placed.path, placed.document
     if document.written is None and placed.target is not None:
-        path, document = max(_written_versions(revision, placed), key=_length, default=(path, document))
+        versions = _written_versions(revision, placed)  # A resource is longer than its patches.
+        path, document = max(versions, key=lambda each: len(str(each[1].manifest)), default=(path, document))
     line, column = document.written.locate(field) if document.written is not None else (1, 1)
     return Cause(file=path, line=line, column=column, path=field)
-
-
-def _length(version: tuple[str, Document]) -> int:
-    """Return the size of a version of an object. A resource is longer than its patches."""
-    return len(str(version[1].manifest))
 
 
 def _written_versions(revision: Revision, placed: PlacedObject) -> Iterator[tuple[str, Document]]:
     for path in sorted(placed.target.inputs if placed.target is not None else ()):
         if path.endswith(SUFFIXES) and not revision.contents.chart_of(path):
             for document in revision.contents.file(path).documents:
-                manifest = document.manifest
-                if (
-                    manifest["kind"] == placed.identity.kind
-                    and manifest["metadata"]["name"] == placed.identity.name
-                ):
+                identity = ObjectId.of(document.manifest)
+                if (identity.kind, identity.name) == (placed.identity.kind, placed.identity.name):
                     yield path, document
 
 
@@ -72,7 +66,8 @@ class Causes:
         files = {path for side in sides for path in self._changed_inputs(side)}
         own_files = {path for path in files if not self._is_about_other_objects(path, sides)}
         # An unchanged template can still give another result, if the Application or its parent changes.
-        if not own_files or old is None or new is None or not _has_same_request(old, new):
+        requests = {side and side.target and side.target.request_key for side in (old, new)}
+        if not own_files or len(requests) > 1:
             own_files.update(path for side in sides for path in self._changed_definitions(side))
         lines = [(path, *line) for path in sorted(own_files or files) for line in self._edited_lines(path)]
         words = _words(changes) or {placed.identity.name}
@@ -98,7 +93,7 @@ class Causes:
 
     def _changed_definitions(self, placed: PlacedObject) -> frozenset[str]:
         application = placed.generated or placed.application
-        for each in (application, *application.ancestors) if application is not None else ():
+        for each in application.lineage if application is not None else ():
             files = self._changed_paths & {each.file, *each.definition.inputs, *each.generator_files}
             if files:
                 return files
@@ -109,11 +104,7 @@ class Causes:
             return False
         if self._after.contents.chart_of(path):
             return _TEMPLATE.fullmatch(path) is not None
-        documents = [
-            each
-            for revision in (self._before, self._after)
-            for each in revision.contents.file(path).documents
-        ]
+        documents = self._before.contents.file(path).documents + self._after.contents.file(path).documents
         identity = sides[0].identity
         return bool(documents) and not any(
             each.manifest["kind"] == identity.kind and each.manifest["metadata"]["name"] in identity.name
@@ -129,20 +120,12 @@ class Causes:
         if max(len(old), len(new)) > _MAX_COMPARED_LINES:
             return []
         edited = []
-        for tag, old_start, old_end, new_start, new_end in difflib.SequenceMatcher(
-            None, old, new
-        ).get_opcodes():
+        for tag, old_start, old_end, new_start, new_end in SequenceMatcher(None, old, new).get_opcodes():
             if tag == "delete":
                 edited += [(number + 1, old[number]) for number in range(old_start, old_end)]
             elif tag != "equal":
                 edited += [(number + 1, new[number]) for number in range(new_start, new_end)]
         return edited
-
-
-def _has_same_request(old: PlacedObject, new: PlacedObject) -> bool:
-    return (
-        old.target is not None and new.target is not None and old.target.request_key == new.target.request_key
-    )
 
 
 def _words(changes: Sequence[Change]) -> set[str]:

@@ -7,10 +7,11 @@ from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
 
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.grouping import group_by
+from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.risks import RiskRule
-from charts_py.fleet.problem import FleetError, Problem
+from charts_py.fleet.problem import FleetError
 from charts_py.rendered import notes, settings, waivers
 from charts_py.rendered.causes import Causes
 from charts_py.rendered.levels import secret_level
@@ -62,7 +63,7 @@ def compare_directory(
     """
     snapshots = replace(working_tree, commit=base), working_tree
     changed_paths = frozenset(working_tree.changed_paths(base))
-    old_settings, new_settings = (snapshot.read([settings.FILE]).get(settings.FILE) for snapshot in snapshots)
+    old_settings, new_settings = (snapshot.tree.content(settings.FILE) for snapshot in snapshots)
     effective_settings = settings.settings_for_change(old_settings, new_settings)
     with read_revisions(snapshots, effective_settings, cache=cache, changed_paths=changed_paths) as revisions:
         selection = Selection(revisions, changed_paths)
@@ -70,11 +71,7 @@ def compare_directory(
         _check_input(placement, selection)
         not_evaluated = {*selection.not_evaluated, *unevaluated_files(placement, changed_paths)}
         comparison = _Comparison(placement, selection)
-        pairs = [
-            pair
-            for pair in comparison.changed_pairs()
-            if (pair.latest.cluster, pair.latest.identity) not in omitted
-        ]
+        pairs = [pair for pair in comparison.changed_pairs() if pair.latest.key not in omitted]
         pairs += comparison.wiped_objects(pairs)
         verdicts = comparison.verdicts(pairs)
         changed_objects = [pair.latest for pair in pairs]
@@ -101,9 +98,9 @@ def compare_directory(
 def _check_input(placement: Placement, selection: Selection) -> None:
     """Refuse a file that the change makes invalid. Ignoring it would report its objects as pruned."""
     before, after = placement.revisions
-    known_problems: set[Problem] = set()
-    for target in selection.targets[before]:
-        known_problems.update(before.reader.output(target).problems)
+    known_problems = {
+        each for target in selection.targets[before] for each in before.reader.output(target).problems
+    }
     problems = set()
     for target in selection.targets[after]:
         for problem in after.reader.output(target).problems:
@@ -128,12 +125,8 @@ class _Comparison:
         self._removals = Removals(placement)
         self._causes = Causes(placement.revisions, selection.changed_paths)
         self._old, self._new = (self._index(revision) for revision in placement.revisions)
-        self._by_kind: dict[str, dict[str, list[Manifest]]] = {}
         self._region_objects = cache(self._objects_of)
-        for (cluster, identity), definitions in self._new.items():
-            self._by_kind.setdefault(cluster, {}).setdefault(identity.kind, []).append(
-                definitions[-1].manifest
-            )
+        self._by_cluster = group_by([placed for *_, placed in self._new.values()], lambda each: each.cluster)
 
     def changed_pairs(self) -> Iterator[_Pair]:
         for key in dict.fromkeys((*self._new, *self._old)):
@@ -151,7 +144,7 @@ class _Comparison:
 
     def wiped_objects(self, changed: Sequence[_Pair]) -> list[_Pair]:
         """Return the unchanged objects whose data the sync of these changes deletes."""
-        keys = {(pair.latest.cluster, pair.latest.identity) for pair in changed}
+        keys = {pair.latest.key for pair in changed}
         synced = {self._placement.key(pair.latest.application) for pair in changed if pair.latest.application}
         wiped = []
         for key, (*_, placed) in self._new.items():
@@ -165,23 +158,16 @@ class _Comparison:
         reviews = {}
         version_pairs = VersionPairs()
         causes: dict[tuple[str, ObjectId], list[str]] = {}
+        with_committed_secrets = set()
         for pair in pairs:
-            placed = pair.latest
-            versions = version_pairs.compare(*(None if side is None else side.manifest for side in pair))
-            review = replace(self._locate(pair), old=versions.old, new=versions.new, changes=versions.changes)
-            reviews[placed.cluster, placed.identity, versions.fingerprint] = (
-                review,
-                placed.path,
-                versions.fingerprint,
-            )
-            causes.setdefault((placed.cluster, placed.identity), []).extend(
-                self._causes.of_change(pair.old, pair.new, review.changes)
-            )
-        with_committed_secrets = {
-            (pair.new.cluster, pair.new.identity)
-            for pair in pairs
-            if pair.new and self._has_committed_secrets(pair.new)
-        }
+            key = pair.latest.key
+            manifests = [None if side is None else side.manifest for side in pair]
+            old, new, differences, fingerprint = version_pairs.compare(*manifests)
+            review = replace(self._locate(pair), old=old, new=new, changes=differences)
+            reviews[key, fingerprint] = review, pair.latest.path, fingerprint
+            causes.setdefault(key, []).extend(self._causes.of_change(pair.old, pair.new, differences))
+            if pair.new and self._has_committed_secrets(pair.new):
+                with_committed_secrets.add(key)
         verdicts = []
         for verdict in judge_objects(reviews.values()):
             lines = [line for cluster in verdict.clusters for line in causes[cluster, verdict.object]]
@@ -224,7 +210,8 @@ class _Comparison:
         )
 
     def _objects_of(self, cluster: str) -> RegionObjects:
-        by_kind = self._by_kind.get(cluster, {})
+        manifests = [placed.manifest for placed in self._by_cluster.get(cluster, ())]
+        by_kind = group_by(manifests, lambda manifest: manifest["kind"])
         return RegionObjects(lambda kind: by_kind.get(kind, ()), by_kind.keys)
 
     def _handover(self, old: PlacedObject, new: PlacedObject) -> tuple[str, str] | None:
@@ -238,15 +225,12 @@ class _Comparison:
         return old.application.name, new.application.name
 
     def _index(self, revision: Revision) -> _Index:
-        index: _Index = {}
         generated = self._placement.generated_applications(revision)
-        for placed in (*self._placement.objects[revision], *generated):
-            if placed.generated is None or not self._selection.is_uncertain(placed.generated):
-                index.setdefault((placed.cluster, placed.identity), []).append(placed)
-        for key, definitions in index.items():
-            if len(definitions) > 1:
-                index[key] = _without_overridden(definitions)
-        return index
+        certain = [
+            each for each in generated if each.generated and not self._selection.is_uncertain(each.generated)
+        ]
+        index = group_by([*self._placement.objects[revision], *certain], lambda placed: placed.key)
+        return {key: _without_overridden(definitions) for key, definitions in index.items()}
 
 
 def _differs(old: PlacedObject, new: PlacedObject) -> bool:

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import posixpath
 import re
-from bisect import bisect_left
-from collections.abc import Iterable, Iterator
-from functools import cached_property
+from collections.abc import Iterator
+from functools import cache, cached_property
 from typing import Any, Final
 
 from charts_py.contract.accessors import text
@@ -33,16 +32,14 @@ class Contents:
     def __init__(self, snapshot: Snapshot, settings: Settings) -> None:
         self.snapshot: Final = snapshot
         self.settings: Final = settings
-        self.paths: Final = sorted(snapshot.paths)
-        self.charts: Final = {
-            parent_of(path) for path in self.paths if path.rpartition("/")[2] == "Chart.yaml"
-        }
+        paths = sorted(snapshot.paths)
+        chart_files = {_parent(path): path for path in paths if posixpath.basename(path) == "Chart.yaml"}
+        self.charts: Final = chart_files.keys()
         """The directories of Helm charts."""
         self.kustomizations: Final = {
-            parent_of(path): path for path in self.paths if path.rpartition("/")[2] in FILE_NAMES
+            _parent(path): path for path in paths if posixpath.basename(path) in FILE_NAMES
         }
         """The kustomization files, by directory."""
-        chart_files = {chart: posixpath.normpath(f"{chart}/Chart.yaml") for chart in self.charts}
         self.buildable: Final = {
             directory: file
             for directory, file in sorted((chart_files | self.kustomizations).items())
@@ -53,33 +50,20 @@ class Contents:
         """The files from which Argo CD's own objects can come, as written or after rendering."""
         self.manifest_paths: Final = [
             path
-            for path in self.paths
+            for path in paths
             if (self.in_scope(path) or path in self.argocd_files)
             and path.endswith(SUFFIXES)
             and not (self.chart_of(path) or settings.excludes(path))
         ]
         """The files that are read as written unless a source reads them."""
-        self._contents: Final = snapshot.read(sorted({*self.manifest_paths, *self.argocd_files}))
+        self.content: Final = cache(lambda path: snapshot.tree.content(path) or b"")
+        """Returns the content of a file, which is empty if the file does not exist."""
 
     def in_scope(self, path: str) -> bool:
         return is_below(path, self.snapshot.directory)
 
     def below(self, directory: str) -> list[str]:
-        if directory == ".":
-            return self.paths
-        # "0" is the character after "/".
-        return self.paths[bisect_left(self.paths, f"{directory}/") : bisect_left(self.paths, f"{directory}0")]
-
-    def load(self, paths: Iterable[str]) -> None:
-        """Read several files at once, which is faster than reading them one by one."""
-        missing = [path for path in paths if path not in self._contents]
-        if missing:
-            self._contents.update(dict.fromkeys(missing, b"") | self.snapshot.read(missing))
-
-    def content(self, path: str) -> bytes:
-        """Return the content of a file, which is empty if the file does not exist."""
-        self.load([path])
-        return self._contents[path]
+        return [path for path in self.snapshot.tree.paths_below(directory) if path in self.snapshot.paths]
 
     def file(self, path: str) -> ManifestFile:
         return parse_file(self.content(path))
@@ -114,5 +98,5 @@ def _build_options(value: Any) -> Iterator[str]:
             yield from _build_options(child)
 
 
-def parent_of(path: str) -> str:
+def _parent(path: str) -> str:
     return posixpath.dirname(path) or "."

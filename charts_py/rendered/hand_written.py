@@ -114,11 +114,9 @@ class HandWritten:
 
     def _deliveries(self, snapshot: Snapshot) -> tuple[dict[LiveKey, PlacedObject], list[Application]]:
         """Return the objects of the sources that can be rendered, and all Applications."""
-        options = settings.parse_settings(self._working_tree.read([settings.FILE]).get(settings.FILE))
+        options = settings.parse_settings(self._working_tree.tree.content(settings.FILE))
         with read_revisions([snapshot], options, cache=self._cache) as (revision,):
             targets = [each for each in revision.targets if each.application and revision.in_scope(each)]
-            revision.reader.load(targets, masks_random_values=True)
+            revision.reader.load(targets)
             objects = Placement({revision: targets}, {}).objects[revision]
-        return {
-            (each.cluster, each.identity): each for each in objects if each.application
-        }, revision.applications
+        return {each.key: each for each in objects if each.application}, revision.applications

@@ -43,7 +43,6 @@ class Document:
 class ManifestFile:
     """The result of reading a file. Its problems have no file name, because equal files share one result."""
 
-    content: bytes = b""
     documents: tuple[Document, ...] = ()
     errors: tuple[Problem, ...] = ()
     """The documents that are meant as objects, but are invalid."""
@@ -59,7 +58,7 @@ def parse_file(content: bytes) -> ManifestFile:
     keys = set(_MANIFEST_KEY.findall(content.replace(b"\0", b"")))  # The search must also match UTF-16.
     # A file over the size limit was not read, so it may hold objects. The loader reports it.
     if len(keys) < 2 and len(content) <= yaml_loader.MAX_FILE_BYTES:
-        return ManifestFile(content=content)
+        return ManifestFile()
     documents, errors, stray_documents = [], [], []
     duplicate_keys: list[Problem] = []
     for written in yaml_loader.load_manifests(content):
@@ -76,7 +75,6 @@ def parse_file(content: bytes) -> ManifestFile:
         elif not text(written.value, "kind") and (documents or keys == {b"apiVersion", b"kind", b"metadata"}):
             stray_documents.append(stray_document(written.line))
     return ManifestFile(
-        content=content,
         documents=tuple(documents),
         errors=tuple(errors),
         stray_documents=tuple(stray_documents),

@@ -21,7 +21,7 @@ def change_notes(
 ) -> Iterator[str]:
     """Yield the notes of a diff."""
     limit = None if full else MAX_NAMES
-    clusters = assumed_clusters(changed, limit)
+    clusters = _assumed_clusters(changed, limit)
     if clusters:
         yield (
             "Where no Application in this repository syncs a changed file, the report assumes that it "
@@ -32,7 +32,7 @@ def change_notes(
     pinned = set()
     for application in {placed.application for placed in changed if placed.application is not None}:
         for source in filter(after.is_local, application.sources):
-            revision = text(source.settings, "targetRevision")
+            revision = text(source, "targetRevision")
             if revision not in MAIN_BRANCHES:
                 pinned.add(f"{application.name} ({revision})")
     random_fields = {
@@ -49,10 +49,22 @@ def change_notes(
         (f"{settings.FILE} excludes these changed files", excluded),
     ):
         yield from _listing(introduction, names, limit)
-    yield from input_notes(placement, limit=limit)
+    yield from _input_notes(placement, limit, ())
 
 
-def input_notes(placement: Placement, *, limit: int | None, unsynced: Collection[str] = ()) -> Iterator[str]:
+def validation_notes(
+    placement: Placement, objects: Sequence[PlacedObject], unsynced: Collection[str], *, full: bool
+) -> Iterator[str]:
+    limit = None if full else MAX_NAMES
+    if clusters := _assumed_clusters(objects, limit):
+        yield (
+            f"Files that no Application in this repository syncs are assumed to belong to {clusters}. "
+            "To choose the clusters, pass --cluster."
+        )
+    yield from _input_notes(placement, limit, unsynced)
+
+
+def _input_notes(placement: Placement, limit: int | None, unsynced: Collection[str]) -> Iterator[str]:
     """Yield sentences about what was skipped or assumed in the last revision."""
     revision = placement.revisions[-1]
     contents = revision.contents
@@ -98,7 +110,7 @@ def input_notes(placement: Placement, *, limit: int | None, unsynced: Collection
         yield from _listing(introduction, names, limit)
 
 
-def assumed_clusters(objects: Sequence[PlacedObject], limit: int | None) -> str:
+def _assumed_clusters(objects: Sequence[PlacedObject], limit: int | None) -> str:
     """Name the clusters of the objects that no Application in the repository syncs, as a noun phrase."""
     clusters = sorted({placed.cluster for placed in objects if not (placed.application or placed.generated)})
     if not clusters:

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, cached_property
+from functools import cached_property
 from itertools import chain
 from typing import Final
 
@@ -15,7 +15,7 @@ from charts_py.contract.argocd.application import IN_CLUSTER, ArgoApplication
 from charts_py.contract.argocd.objects import option_values
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
-from charts_py.rendered.applications import Application, Definition, Source
+from charts_py.rendered.applications import Application, Definition, source_path
 from charts_py.rendered.cluster_roots import innermost, roots_by_name, roots_by_repetition
 from charts_py.rendered.manifest_files import Document
 from charts_py.rendered.revision import ARGOCD_KINDS, Revision
@@ -70,6 +70,10 @@ class PlacedObject:
     def identity(self) -> ObjectId:
         return ObjectId.of(self.manifest)
 
+    @property
+    def key(self) -> tuple[str, ObjectId]:
+        return self.cluster, self.identity
+
 
 class Placement:
     """The objects of each revision, in their clusters.
@@ -94,8 +98,6 @@ class Placement:
                     address = {"spec": {"destination": {"server": cluster.server}}}
                     self._names_by_address[ArgoApplication(manifest=address).destination] = cluster.name
         self._instances: Final = self._find_argocd_instances()
-        self.cluster_of: Final = cache(self._cluster_of)
-        """Returns the cluster to which an Application syncs."""
         unplaced = {revision: list(self._unplaced(revision, targets[revision])) for revision in targets}
         self._cluster_scoped: Final = cluster_scoped_kinds(
             each.manifest for each in chain(*unplaced.values())
@@ -107,12 +109,9 @@ class Placement:
         for each in chain(*unplaced.values()):
             if each.cluster and each.in_scope:
                 self._clusters_by_root.setdefault(innermost(each.path, self._roots), set()).add(each.cluster)
-        self.objects: Final[dict[Revision, list[PlacedObject]]] = {}
-        for revision, objects in unplaced.items():
-            self.objects[revision] = [
-                each if each.cluster else replace(each, cluster=self._assumed_cluster(each))
-                for each in objects
-            ]
+        self.objects: Final = {
+            revision: list(map(self._in_cluster, unplaced[revision])) for revision in targets
+        }
 
     def key(self, application: Application) -> tuple[str, tuple[str, str]]:
         """Return what identifies an Application across revisions."""
@@ -134,33 +133,22 @@ class Placement:
         """Return the files with objects that are in the directory of an Application, which skips them."""
         directories = set()
         for target in revision.targets:
-            if target.application is not None and revision.is_local(Source(target.request.settings)):
+            if target.application is not None and revision.is_local(target.request.settings):
                 # Without recursion, a source above the manifests says nothing about its subdirectories.
                 is_inside = target.directory != "." and revision.contents.in_scope(target.directory)
                 if is_inside or mapping(target.request.settings, "directory").get("recurse") is True:
                     directories.add(target.directory)
         # A root Application is often applied by hand from the directory that it syncs.
         definition_files = {definition.path for definition in revision.definitions}
-        paths = [
-            path
-            for path in revision.loose_paths()
-            if innermost(path, directories) and path not in definition_files
-        ]
+        paths = [path for path in revision.loose_paths() - definition_files if innermost(path, directories)]
         paths += revision.retired.intersection(revision.contents.manifest_paths) - revision.claimed
-        return [
-            path
-            for path in paths
-            if revision.contents.in_scope(path) and revision.contents.file(path).documents
-        ]
+        contents = revision.contents
+        return [path for path in paths if contents.in_scope(path) and contents.file(path).documents]
 
     def loose_paths(self, revision: Revision) -> list[str]:
         """Return the files of the directory that no source reads, and that are assumed to be deployed."""
-        unsynced = set(self.unsynced_paths(revision))
-        return [
-            path
-            for path in revision.loose_paths()
-            if revision.contents.in_scope(path) and path not in unsynced
-        ]
+        paths = revision.loose_paths().difference(self.unsynced_paths(revision))
+        return sorted(filter(revision.contents.in_scope, paths))
 
     def argocd_cluster(self, *paths: str) -> str:
         """Return the cluster of the Argo CD instance to which the first matching path belongs."""
@@ -173,18 +161,15 @@ class Placement:
 
     def instance_of(self, application: Application) -> str:
         """Return the cluster of the Argo CD instance that manages an Application."""
-        return self.instance_of_definition(
-            application.definition, *(each.path for each in application.sources)
-        )
+        return self.instance_of_definition(application.definition, *map(source_path, application.sources))
 
     def instance_of_definition(self, definition: Definition, *source_paths: str) -> str:
-        parent = definition.parent
-        lineage = (parent, *parent.ancestors) if parent is not None else ()
-        remote = next(filter(None, map(self._remote_destination, lineage)), "")
-        files = [definition.path, *(each.file for each in lineage)]
+        remote = next(filter(None, map(self._remote_destination, definition.ancestors)), "")
+        files = [definition.path, *(each.file for each in definition.ancestors)]
         return remote or self.argocd_cluster(*files, *filter(None, source_paths))
 
-    def _cluster_of(self, application: Application) -> str:
+    def cluster_of(self, application: Application) -> str:
+        """Return the cluster to which an Application syncs."""
         return self._remote_destination(application) or self.instance_of(application)
 
     def _remote_destination(self, application: Application) -> str:
@@ -197,7 +182,7 @@ class Placement:
         """Yield the objects as they are written. Those without an Application have no cluster yet."""
         seen = set()
         # A copy of an Application, such as one for bootstrapping, yields to the one that Argo CD syncs.
-        for target in sorted(targets, key=lambda each: not (each.application and each.application.ancestors)):
+        for target in sorted(targets, key=lambda each: len(each.lineage) < 2):
             application = target.application
             cluster = self.cluster_of(application) if application is not None else ""
             if (cluster, target.owner, target.request_key) in seen:
@@ -225,6 +210,9 @@ class Placement:
         namespace = placed.application.namespace if placed.application is not None else ""
         return apply_default_namespace(manifest, namespace, self._cluster_scoped)
 
+    def _in_cluster(self, placed: PlacedObject) -> PlacedObject:
+        return placed if placed.cluster else replace(placed, cluster=self._assumed_cluster(placed))
+
     def _assumed_cluster(self, placed: PlacedObject) -> str:
         named = innermost(placed.path, self._named_clusters)
         if named:
@@ -246,13 +234,13 @@ class Placement:
         for revision in self.revisions:
             by_name: dict[Hashable, dict[str, str]] = {}
             for application in revision.applications:
-                if any(map(self._remote_destination, application.ancestors)):
+                if any(map(self._remote_destination, application.definition.ancestors)):
                     continue
                 # Copies with the same sources, such as one for bootstrapping, are the same Application.
-                sources = json.dumps([source.settings for source in application.sources], sort_keys=True)
+                sources = json.dumps(application.sources, sort_keys=True)
                 file = application.file
-                if application.definition.document.written is None and application.ancestors:
-                    file = application.ancestors[-1].file  # Several instances can render one template.
+                if application.definition.document.written is None:
+                    file = application.lineage[-1].file  # Several instances can render one template.
                 by_name.setdefault(application.identity, {}).setdefault(sources, file)
                 if application.owner.kind == "ApplicationSet":
                     generators = repr(mapping(application.definition.manifest, "spec").get("generators"))
@@ -266,11 +254,8 @@ class Placement:
             files: dict[ObjectId, set[str]] = {}
             paths = {each.path for each in objects if is_below(each.path, self.directory)}
             for each in objects:
-                is_unique = (
-                    each.manifest["kind"] not in _OFTEN_REPEATED
-                    and "generateName" not in each.manifest["metadata"]
-                )
-                if is_unique and each.path in paths:
+                is_generated = "generateName" in each.manifest["metadata"]
+                if each.path in paths and each.manifest["kind"] not in _OFTEN_REPEATED and not is_generated:
                     files.setdefault(each.identity, set()).add(each.path)
             roots |= roots_by_repetition(files.values(), min_shared=2)
             roots |= roots_by_name(paths, self.directory)

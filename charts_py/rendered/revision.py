@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from itertools import filterfalse
+from itertools import chain, filterfalse
 from typing import Any, Final
 
 from charts_py.contract.accessors import text
@@ -13,21 +13,14 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.rendered.applications import (
-    Application,
-    Definition,
-    Source,
-    own_repositories,
-    repository_name,
-    repository_references,
-)
+from charts_py.rendered import applications
+from charts_py.rendered.applications import Application, Definition, repository_name, source_path
 from charts_py.rendered.contents import Contents
 from charts_py.rendered.settings import Settings
 from charts_py.rendered.snapshot import Snapshot
-from charts_py.rendered.targets import SharedResults, SourceObject, Target, TargetReader
+from charts_py.rendered.targets import Run, SourceObject, Target, TargetReader
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.repository import Repository
-from charts_py.renderers.source import Request
 from charts_py.validation.application_sets.clusters import Cluster, cluster_of_secret, is_cluster_secret
 from charts_py.validation.application_sets.generators import expand_application_set
 from charts_py.validation.application_sets.templates import UnsupportedApplicationSetError
@@ -42,29 +35,23 @@ _COMPONENT: Final = re.compile(rb"""^kind: *["']?Component""", re.MULTILINE)
 class Revision:
     """The contents of a repository as Argo CD sees them. Create it with `read_revisions`."""
 
-    def __init__(
-        self,
-        contents: Contents,
-        cleanup: ExitStack,
-        *,
-        cache: Cache,
-        kubernetes: str,
-        known_directories: Collection[str],
-        shared: SharedResults,
-    ) -> None:
+    def __init__(self, contents: Contents, cleanup: ExitStack, run: Run) -> None:
         snapshot = contents.snapshot
         self.contents: Final = contents
         self.paths: Final = snapshot.paths
         self.directories: Final = snapshot.directories
-        self._kubernetes, self._known_directories = kubernetes, known_directories
+        self._run = run
         self._remote_urls = snapshot.remote_urls()
         self._own_names: frozenset[str] = frozenset()
         repository = Repository(
-            snapshot.root, snapshot.commit, cache=cache, is_local=self._names_this_repository
+            snapshot.root,
+            snapshot.tree,
+            cache=run.cache,
+            is_local=self._names_this_repository,
+            masks_random_values=run.masks_random_values,
         )
-        self.reader: Final = TargetReader(
-            contents, cleanup.enter_context(repository), self._names_this_repository, shared
-        )
+        cleanup.enter_context(repository)
+        self.reader: Final = TargetReader(contents, repository, self._names_this_repository, run)
         self._generator_files: set[str] = set()
         self.guessed_repository = ""
         """The name by which Argo CD refers to this repository, if that is a doubtful guess."""
@@ -85,32 +72,28 @@ class Revision:
 
     def read(self, paths: Sequence[str]) -> Mapping[str, bytes]:
         self._generator_files.update(paths)
-        self.contents.load(paths)
         return {path: self.contents.content(path) for path in paths}
 
-    def is_local(self, source: Source) -> bool:
+    def is_local(self, source: Mapping[str, Any]) -> bool:
         """Return whether a source is a directory of this repository."""
-        return bool(source.path) and source.repository in self._own_names
+        return bool(source_path(source)) and self.has_url(text(source, "repoURL"))
+
+    def local_paths(self, application: Application) -> list[str]:
+        return [source_path(source) for source in application.sources if self.is_local(source)]
 
     def missing_directories(self, application: Application) -> list[str]:
         """Return the paths of an Application's sources that this repository lacks."""
-        paths = [source.path for source in application.sources if self.is_local(source)]
-        return [
-            path for path in paths if path != "." and path not in self.directories and path not in self.paths
-        ]
+        paths = self.local_paths(application)
+        return [path for path in paths if not (path == "." or path in self.directories or path in self.paths)]
 
     @property
     def generator_files(self) -> set[str]:
         """The files from which ApplicationSets read parameters."""
         return set().union(*{application.generator_files for application in self.applications})
 
-    def loose_paths(self) -> list[str]:
+    def loose_paths(self) -> set[str]:
         """Return the YAML and JSON files that no target reads."""
-        return [
-            path
-            for path in self.contents.manifest_paths
-            if path not in self.claimed and path not in self.retired
-        ]
+        return set(self.contents.manifest_paths) - self.claimed - self.retired
 
     def has_manifests(self) -> bool:
         """Return whether the directory has a source, or a file that is meant to hold objects."""
@@ -136,21 +119,6 @@ class Revision:
         if not target.inputs.isdisjoint(self.contents.argocd_files):
             return target.error is None
         return "repoURL" in str(target.request.settings.get("helm"))
-
-    def default_request(self, application: Application | None) -> Request:
-        """Return what a source's rendering depends on besides its Application."""
-        names = set()
-        if application is not None:
-            names = {application.destination, text(application.manifest, "spec", "destination", "server")}
-        cluster = next(
-            (each for each in self.contents.settings.clusters if names & {each.name, each.server}), None
-        )
-        return Request(
-            settings={},
-            kube_version=(cluster.kubernetes if cluster else "") or self._kubernetes,
-            api_versions=cluster.api_versions if cluster else (),
-            build_options=self.contents.build_options,
-        )
 
     def discover(self) -> None:
         """Follow the Applications until the objects that they deploy define no others.
@@ -194,10 +162,9 @@ class Revision:
     def _written_objects(self, paths: Iterable[str]) -> Iterator[SourceObject]:
         for path in sorted(self.contents.argocd_files.intersection(paths)):
             if path.endswith(SUFFIXES) and not self.contents.chart_of(path):
-                documents = self.contents.file(path).documents
-                yield from (
-                    SourceObject(path, document) for document in documents if not document.is_template
-                )
+                for document in self.contents.file(path).documents:
+                    if not document.is_template:
+                        yield SourceObject(path, document)
 
     def _definitions(
         self, objects: Iterable[SourceObject], target: Target | None
@@ -227,14 +194,14 @@ class Revision:
 
     def _set_definitions(self, definitions: Mapping[Hashable, Definition]) -> None:
         self.definitions = list(definitions.values())
-        references = {reference for each in self.definitions for reference in repository_references(each)}
-        self._own_names, is_guess = own_repositories(references, self._remote_urls, self._known_directories)
+        references = set(chain.from_iterable(map(applications.repository_references, self.definitions)))
+        self._own_names, is_guess = applications.own_repositories(
+            references, self._remote_urls, self._run.directories
+        )
         is_doubtful = is_guess and (bool(self._remote_urls) or len({name for name, _ in references}) > 1)
         self.guessed_repository = ", ".join(self._own_names) if is_doubtful else ""
         secrets = [each.manifest for each in self.definitions if each.identity.kind == "Secret"]
-        clusters = {
-            cluster.name: cluster for cluster in map(cluster_of_secret, secrets) if cluster is not None
-        }
+        clusters = {cluster.name: cluster for cluster in filter(None, map(cluster_of_secret, secrets))}
         for listed in self.contents.settings.clusters:
             cluster = Cluster(
                 name=listed.name, server=listed.server, labels=listed.labels, annotations=listed.annotations
@@ -253,21 +220,17 @@ class Revision:
                 except UnsupportedApplicationSetError as error:
                     self.unreadable_sets[definition] = error
             files = frozenset(self._generator_files)
-            for manifest in manifests:
-                self.applications.append(
-                    Application(manifest=manifest, definition=definition, generator_files=files)
-                )
+            self.applications += [
+                Application(manifest=each, definition=definition, generator_files=files) for each in manifests
+            ]
 
     def _find_targets(self, pinned_roots: Collection[str]) -> None:
-        self.targets = []
-        for application in self.applications:
-            self.targets += self.reader.of_application(application, self.default_request(application))
+        self.targets = list(chain.from_iterable(map(self.reader.of_application, self.applications)))
         self.claimed = set().union(*(target.inputs for target in self.targets))
         candidates = []
         for directory, file in self.contents.buildable.items():
             if file in pinned_roots or (file not in self.claimed and file not in self.retired):
-                targets = self.reader.of_directory(directory, self.default_request(None))
-                candidates += [(file, target) for target in targets]
+                candidates += [(file, target) for target in self.reader.of_directory(directory)]
         # A kustomization outside the directory says nothing about how the files in it are deployed.
         included: set[str] = set()
         for file, target in candidates:
@@ -291,8 +254,7 @@ def configures_argocd(manifest: Manifest) -> bool:
 def _signature(definition: Definition) -> Hashable:
     """Return what identifies a definition between the rounds of the discovery."""
     parent = definition.parent
-    lineage = (parent, *parent.ancestors) if parent is not None else ()
-    documents = frozenset((each.definition.document, each.name) for each in lineage)
+    documents = frozenset((each.definition.document, each.name) for each in definition.ancestors)
     return definition.path, definition.document, parent.identity if parent else None, documents
 
 
@@ -304,24 +266,21 @@ def read_revisions(
     cache: Cache,
     kubernetes: str = Region.kubernetes,
     changed_paths: Collection[str] = (),
+    masks_random_values: bool = True,
 ) -> Iterator[list[Revision]]:
     """Read one version of a repository, or two that differ in `changed_paths`."""
-    directories = frozenset[str]().union(*(snapshot.directories for snapshot in snapshots))
-    has_same_files = snapshots[0].paths == snapshots[-1].paths
-    shared = SharedResults(changed_paths=frozenset(changed_paths), has_same_files=has_same_files)
+    run = Run(
+        cache=cache,
+        kubernetes=kubernetes,
+        directories=snapshots[0].directories | snapshots[-1].directories,
+        masks_random_values=masks_random_values,
+        changed_paths=frozenset(changed_paths),
+        has_same_files=snapshots[0].paths == snapshots[-1].paths,
+    )
     with ExitStack() as cleanup:
-        revisions = []
-        for snapshot in snapshots:
-            revision = Revision(
-                Contents(snapshot, settings),
-                cleanup,
-                cache=cache,
-                kubernetes=kubernetes,
-                known_directories=directories,
-                shared=shared,
-            )
+        revisions = [Revision(Contents(snapshot, settings), cleanup, run) for snapshot in snapshots]
+        for revision in revisions:
             revision.discover()
-            revisions.append(revision)
         while len(revisions) == 2 and any([_retire(*revisions), _retire(*reversed(revisions))]):
             pass
         yield revisions

@@ -40,7 +40,7 @@ class Selection:
         for revision, targets in relevant.items():
             # Plain directories are cheap to read, and the risk rules look at their objects too.
             targets[:] = [each for each in targets if each.owner in affected_owners or each.plain_files]
-            revision.reader.load(targets, masks_random_values=True)
+            revision.reader.load(targets)
             for target in filter(self._is_affected, targets):
                 self._check(revision, target)
         self.not_evaluated.extend(revision_changes(relevant))
@@ -60,7 +60,7 @@ class Selection:
 
     def is_uncertain(self, application: Application) -> bool:
         """Return whether an Application comes from something that one of the revisions could not evaluate."""
-        for definition in (each.definition for each in (application, *application.ancestors)):
+        for definition in (each.definition for each in application.lineage):
             if definition.source in self._errors or definition.identity in self._half_known_sets:
                 return True
             if self._may_be_template(definition.path, definition.identity.kind):

@@ -5,15 +5,15 @@ from __future__ import annotations
 import os
 import posixpath
 import re
-import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.inputs.git import git_output, read_at_commit, read_file, run_git
+from charts_py.inputs.git import find_git_root, run_git
+from charts_py.renderers.tree import Tree, commit_tree, git_paths, working_tree
 
 
 def is_below(path: str, directory: str) -> bool:
@@ -46,51 +46,38 @@ class Snapshot:
         Outside Git, the current directory counts as the root if it contains the directory.
         """
         directory = directory.resolve()
+        if root := find_git_root(directory):
+            return cls(root=root, directory=directory.relative_to(root).as_posix())
         existing = next(path for path in (directory, *directory.parents) if path.is_dir())
-        if shutil.which("git"):
-            result = run_git(existing, "rev-parse", "--show-toplevel")
-            if result.returncode == 0:
-                root = Path(os.fsdecode(result.stdout.removesuffix(b"\n"))).resolve()
-                return cls(root=root, directory=directory.relative_to(root).as_posix())
         root = Path.cwd() if directory.is_relative_to(Path.cwd()) else existing
         return cls(root=root, directory=directory.relative_to(root).as_posix(), has_git=False)
 
     @cached_property
-    def paths(self) -> frozenset[str]:
-        """Every file that Git does not ignore. A directory that Git ignores as a whole is listed too."""
-        return self._git_files | self._ignored_paths
+    def tree(self) -> Tree:
+        """Every file that Git does not ignore. A directory that Git ignores as a whole is included too."""
+        if self.commit:
+            return commit_tree(self.root, self.commit)
+        return working_tree(self.root, self._ignored_paths)
 
     @cached_property
-    def _git_files(self) -> frozenset[str]:
-        if self.commit:
-            return frozenset(self._git_paths("ls-tree", "-r", "--name-only", "-z", self.commit))
-        if not self.has_git:
-            return frozenset()
-        listed = self._git_paths("ls-files", "--cached", "--others", "--exclude-standard", "-z")
-        return frozenset(path for path in listed if os.path.lexists(f"{self.root}/{path}"))
+    def paths(self) -> frozenset[str]:
+        """The files in which to look for manifests. Outside Git, only those in the directory count."""
+        return self.tree.paths if self.has_git else self._ignored_paths
 
     @cached_property
     def _ignored_paths(self) -> frozenset[str]:
-        if self.commit or any(
-            is_below(path, self.directory) and path.endswith(SUFFIXES) for path in self._git_files
-        ):
-            return frozenset()
+        if self.has_git:
+            options = ("--cached", "--others", "--exclude-standard", "--", f":(literal){self.directory}")
+            if self.commit or any(
+                path.endswith(SUFFIXES) for path in git_paths(self.root, "ls-files", *options)
+            ):
+                return frozenset()
         return frozenset(self._walk())
 
     @cached_property
     def directories(self) -> frozenset[str]:
-        directories: set[str] = set()
-        for path in self.paths:
-            directories.update(ancestors(path))
-        return frozenset(directories - {"."})
-
-    def read(self, paths: Sequence[str]) -> dict[str, bytes]:
-        """Return the content of each path that is a file. Like Argo CD, follow symlinks only in the root."""
-        if self.commit:
-            contents = read_at_commit(self.root, self.commit, paths, follow_symlinks=True)
-        else:
-            contents = [self._read_file(path) for path in paths]
-        return {path: content for path, content in zip(paths, contents, strict=True) if content is not None}
+        parents = {posixpath.dirname(path) for path in self.paths}
+        return frozenset(parents.union(*map(ancestors, parents)) - {"", "."})
 
     def search(self, pattern: str) -> set[str]:
         """Return the files, other than documentation, that match an extended regular expression."""
@@ -101,13 +88,11 @@ class Snapshot:
             if result.returncode not in (0, 1):  # Git exits with status 1 if nothing matches.
                 reason = result.stderr.decode(errors="replace").strip()
                 raise UserError(f"git cannot search the repository: {reason}; check it for very large files")
-            output = result.stdout
-            matches = {
-                name.removeprefix(f"{self.commit}:") for name in os.fsdecode(output).split("\0") if name
-            }
+            names = os.fsdecode(result.stdout).split("\0")[:-1]
+            matches = {name.removeprefix(f"{self.commit}:") for name in names}
         expression = re.compile(pattern.encode(), re.MULTILINE)
         return matches | {
-            path for path in self._ignored_paths if expression.search(self._read_file(path) or b"")
+            path for path in self._ignored_paths if expression.search(self.tree.content(path) or b"")
         }
 
     def remote_urls(self) -> list[str]:
@@ -118,12 +103,9 @@ class Snapshot:
 
     def changed_paths(self, commit: str) -> list[str]:
         """Return the files in which the working tree differs from a commit."""
-        changed = self._git_paths("diff", "--name-only", "--no-renames", "-z", commit, "--")
-        untracked = self._git_paths("ls-files", "--others", "--exclude-standard", "-z")
+        changed = git_paths(self.root, "diff", "--name-only", "--no-renames", commit, "--")
+        untracked = git_paths(self.root, "ls-files", "--others", "--exclude-standard")
         return sorted({*changed, *untracked})
-
-    def _git_paths(self, *args: str) -> list[str]:
-        return [path for path in git_output(self.root, *args).split("\0") if path]
 
     def _walk(self) -> list[str]:
         def fail(error: OSError) -> None:
@@ -135,7 +117,3 @@ class Snapshot:
             subdirectories[:] = [name for name in subdirectories if not name.startswith(".")]
             paths += [Path(parent, name).relative_to(self.root).as_posix() for name in names]
         return paths
-
-    def _read_file(self, path: str) -> bytes | None:
-        file = Path(os.path.realpath(self.root / path))
-        return read_file(file) if file.is_relative_to(self.root) else None

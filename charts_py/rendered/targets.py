@@ -19,15 +19,14 @@ from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.fleet.problem import Problem
 from charts_py.rendered import settings
-from charts_py.rendered.applications import Application, Source
+from charts_py.rendered.applications import Application, source_path
 from charts_py.rendered.contents import Contents
 from charts_py.rendered.manifest_files import Document, normalized, parse_file, stray_document
+from charts_py.renderers.cache import Cache
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.objects import Rendering
-from charts_py.renderers.random_values import mask_random
 from charts_py.renderers.repository import Repository
-from charts_py.renderers.source import Request, SourceType, override_files
-from charts_py.renderers.source import Source as DetectedSource
+from charts_py.renderers.source import Request, Source, SourceType, override_files
 from charts_py.validation.application_sets.globs import matches_file
 from charts_py.validation.schemas.served_apis import kind_apis
 
@@ -64,7 +63,6 @@ class Output:
     """Why the objects are unknown."""
     problems: tuple[Problem, ...] = ()
     """The invalid documents in a plain directory. Argo CD then syncs nothing."""
-    may_be_random: bool = False
     random_fields: tuple[str, ...] = ()
 
 
@@ -86,11 +84,11 @@ class Target:
 
     @property
     def directory(self) -> str:
-        return Source(self.request.settings).path
+        return source_path(self.request.settings)
 
     @property
     def lineage(self) -> tuple[Application, ...]:
-        return (self.application, *self.application.ancestors) if self.application is not None else ()
+        return self.application.lineage if self.application is not None else ()
 
     @property
     def owner(self) -> tuple[str, str]:
@@ -104,9 +102,14 @@ class Target:
 
 
 @dataclass(frozen=True, kw_only=True)
-class SharedResults:
+class Run:
     """What the revisions of one run share, so that an unchanged source is inspected and rendered once."""
 
+    cache: Cache
+    kubernetes: str
+    directories: frozenset[str]
+    """The directories of all revisions."""
+    masks_random_values: bool
     changed_paths: frozenset[str]
     has_same_files: bool
     """Otherwise, a file that only one revision has can be another input of an unchanged source."""
@@ -125,35 +128,36 @@ class TargetReader:
         contents: Contents,
         repository: Repository,
         is_local: Callable[[Mapping[str, Any]], bool],
-        shared: SharedResults,
+        shared: Run,
     ) -> None:
         self._contents, self._repository, self._is_local = contents, repository, is_local
         self._shared, self._outputs = shared, shared.outputs
         self._version = contents.snapshot.commit or "working tree"
-        self._targets = dict(shared.unchanged_targets)
+        self._targets: dict[str, list[Target]] = {}
 
-    def of_application(self, application: Application, defaults: Request) -> Iterator[Target]:
-        """Yield the targets of an Application. `defaults` describes its cluster and its Argo CD instance."""
-        all_settings = [source.settings for source in application.sources]
+    def of_application(self, application: Application) -> Iterator[Target]:
+        defaults = self._default_request(
+            application.destination, text(application.manifest, "spec", "destination", "server")
+        )
         for source in application.sources:
-            if not source.path and not source.settings.get("chart"):
+            if not source_path(source) and not source.get("chart"):
                 continue
             # Outside Argo CD's namespace, the name of an Application starts with its own namespace.
             qualified_name = "_".join(application.identity)
-            override = f"{source.path}/.argocd-source-{qualified_name}.yaml"
+            override = f"{source_path(source)}/.argocd-source-{qualified_name}.yaml"
             request = replace(
                 defaults,
-                settings=source.settings,
+                settings=source,
                 application=qualified_name if override in self._contents.snapshot.paths else application.name,
                 namespace=application.namespace,
                 project=text(application.manifest, "spec", "project"),
-                sources=[other for other in all_settings if other.get("ref")],
+                sources=[other for other in application.sources if other.get("ref")],
             )
             yield from (replace(target, application=application) for target in self._of_request(request))
 
-    def of_directory(self, directory: str, defaults: Request) -> list[Target]:
+    def of_directory(self, directory: str) -> list[Target]:
         """Return the targets of a kustomization or chart that no Application names."""
-        (target,) = self._of_request(replace(defaults, settings={"path": directory}))
+        (target,) = self._of_request(replace(self._default_request(), settings={"path": directory}))
         if directory in self._contents.kustomizations:
             return [target]
         inputs = frozenset(filter(self._contents.chart_of, target.inputs))
@@ -171,34 +175,37 @@ class TargetReader:
             self._outputs[target.key] = self._read(target)
         return self._outputs[target.key]
 
-    def load(self, targets: Iterable[Target], *, masks_random_values: bool = False) -> None:
-        """Compute the outputs of several targets in parallel."""
-        distinct = {target.key: target for target in targets}.values()
-        self._contents.load(path for target in distinct for path in target.plain_files or ())
+    def load(self, targets: Iterable[Target]) -> None:
+        """Render several targets in parallel."""
+        distinct = {target.key: target for target in targets if target.plain_files is None}
         pool = ThreadPoolExecutor(cpus.available())
         try:
-            function = self._mask_random_values if masks_random_values else self.output
-            list(pool.map(function, [target for target in distinct if target.plain_files is None]))
+            list(pool.map(self.output, distinct.values()))
         finally:
             pool.shutdown(cancel_futures=True)
 
-    def _mask_random_values(self, target: Target) -> Output:
-        first = self.output(target)
-        if first.may_be_random:
-            self._outputs[target.key] = _without_random_values(first, self._read(target))
-        return self._outputs[target.key]
+    def _default_request(self, *cluster_names: str) -> Request:
+        """Return what a rendering depends on besides its Application: the cluster and Argo CD's settings."""
+        request = Request(
+            settings={}, kube_version=self._shared.kubernetes, build_options=self._contents.build_options
+        )
+        for cluster in self._contents.settings.clusters:
+            if cluster.name in cluster_names or cluster.server in cluster_names:
+                version = cluster.kubernetes or request.kube_version
+                return replace(request, kube_version=version, api_versions=cluster.api_versions)
+        return request
 
     def _of_request(self, request: Request) -> list[Target]:
         is_local = [self._is_local(each) for each in (request.settings, *request.sources)]
         key = json.dumps([vars(request), is_local], sort_keys=True)
         if key not in self._targets:
-            self._targets[key] = list(self._inspect(request, key))
+            self._targets[key] = self._shared.unchanged_targets.get(key) or list(self._inspect(request, key))
             if self._shared.has_same_files and not any(target.version for target in self._targets[key]):
                 self._shared.unchanged_targets[key] = self._targets[key]
         return self._targets[key]
 
     def _inspect(self, request: Request, key: str) -> Iterator[Target]:
-        directory = Source(request.settings).path
+        directory = source_path(request.settings)
         source = None
         if directory and self._is_local(request.settings):
             with suppress(NotRenderedError):  # Rendering reports the error.
@@ -209,8 +216,7 @@ class TargetReader:
                 inputs -= {
                     path for path in inputs & self._contents.argocd_files if self._is_beside_chart(path)
                 }
-            version = self._version_of(inputs)
-            yield Target(request=request, request_key=key, inputs=inputs, version=version)
+            yield Target(request=request, request_key=key, inputs=inputs, version=self._version_of(inputs))
             return
         selected = list(_directory_files(self._contents.below(directory), directory, source.options))
         files = tuple(path for path in selected if path.endswith(SUFFIXES))
@@ -270,21 +276,10 @@ def _normalize(rendering: Rendering) -> Output:
             reason = f"A rendered {rendered.manifest['kind']} is invalid: {error}."
             raise BrokenSourceError(reason, "Fix the source.") from error
         objects.append(SourceObject(rendered.origin, document))
-    return Output(objects=tuple(objects), may_be_random=rendering.may_be_random)
+    return Output(objects=tuple(objects), random_fields=rendering.random_fields)
 
 
-def _without_random_values(first: Output, second: Output) -> Output:
-    if len(first.objects) != len(second.objects):
-        return Output(error=NotRenderedError("Two renderings have different objects.", "Review it manually."))
-    objects, fields = [], []
-    for (path, document), (_, other) in zip(first.objects, second.objects, strict=True):
-        manifest, random_fields = mask_random(document.manifest, other.manifest)
-        objects.append(SourceObject(path, Document(manifest=manifest)))
-        fields += random_fields
-    return Output(objects=tuple(objects), random_fields=tuple(fields))
-
-
-def _read_remote_directory(source: DetectedSource) -> Output:
+def _read_remote_directory(source: Source) -> Output:
     paths = list(_directory_files(source.tree.paths_below(source.path), source.path, source.options))
     if any(path.endswith(".jsonnet") for path in paths):
         return Output(error=_JSONNET)
@@ -294,21 +289,18 @@ def _read_remote_directory(source: DetectedSource) -> Output:
     return Output(objects=tuple(SourceObject("", document) for _, document in output.objects))
 
 
-def _jsonnet_inputs(source: DetectedSource, paths: Iterable[str]) -> set[str]:
+def _jsonnet_inputs(source: Source, paths: Iterable[str]) -> set[str]:
     """Return the Jsonnet files among the paths, and every path at which Argo CD looks for their imports."""
     libraries = [source.path, *(path.lstrip("/") for path in texts(source.options, "jsonnet", "libs"))]
     inputs: set[str] = set()
     pending = [path for path in paths if path.endswith(".jsonnet")]
     while pending:
         path = pending.pop()
-        real, links = source.tree.follow(path)
-        inputs.update(links, (each for each in source.tree.submodules if real.startswith(f"{each}/")))
-        if real not in inputs and source.tree.is_file(real):
-            with suppress(NotRenderedError):  # A file over the size limit is data.
-                code = (source.tree.read(real) or b"").decode(errors="replace")
-                for _, name in _JSONNET_IMPORT.findall(code):
-                    pending += [posixpath.join(each, name) for each in (posixpath.dirname(path), *libraries)]
-        inputs.add(real)
+        if source.tree.resolve(path) not in inputs:
+            code = (source.tree.content(path) or b"").decode(errors="replace")
+            for _, name in _JSONNET_IMPORT.findall(code):
+                pending += [posixpath.join(each, name) for each in (posixpath.dirname(path), *libraries)]
+        inputs.update(source.tree.dependencies(path))
     return inputs
 
 

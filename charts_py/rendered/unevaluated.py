@@ -36,17 +36,6 @@ def not_rendered(file: str, target: Target, error: NotRenderedError) -> NotEvalu
     return NotEvaluated(file=file, application=application, reason=reason, remedy=remedy)
 
 
-def not_expanded(file: str, definition: Definition, error: Exception) -> NotEvaluated:
-    return NotEvaluated(
-        file=file,
-        application=definition.identity.name,
-        reason=f"the ApplicationSet cannot be expanded, because {error}",
-        remedy=_LIST_CLUSTERS
-        if isinstance(error, UnknownClustersError)
-        else "review its Applications manually",
-    )
-
-
 def lists_clusters(definition: Definition) -> bool:
     """Return whether a definition is an ApplicationSet with a cluster generator."""
     generators = mappings(definition.manifest, "spec", "generators")
@@ -123,7 +112,7 @@ def _application_sets(revision: Revision, other: Revision, paths: set[str]) -> I
         error = revision.unreadable_sets.get(definition)
         if error is None and (not lists_clusters(definition) or revision.contents.settings.clusters):
             continue
-        patterns = list(_path_patterns(revision, definition))
+        name, patterns = definition.identity.name, list(_path_patterns(revision, definition))
         readable = {path for path in paths if _matches(path, patterns)}
         for target in revision.targets:
             if target.application is None and _matches(revision.file_of(target), patterns):
@@ -134,15 +123,22 @@ def _application_sets(revision: Revision, other: Revision, paths: set[str]) -> I
                 readable.difference_update(*(target.inputs for target in each.targets if target.application))
             for path in filter(_is_configuration, readable):
                 reason = "the ApplicationSet may read the file for a cluster that is not known"
-                yield NotEvaluated(
-                    file=path, application=definition.identity.name, reason=reason, remedy=_LIST_CLUSTERS
-                )
+                yield NotEvaluated(file=path, application=name, reason=reason, remedy=_LIST_CLUSTERS)
             continue
         is_unchanged = any(each.manifest == definition.manifest for each in other.unreadable_sets)
         is_unchanged = is_unchanged and revision.clusters == other.clusters
-        if not is_unchanged and (definition.in_scope or _reads_directory(revision, patterns)):
+        in_directory = revision.contents.below(revision.contents.snapshot.directory)
+        if not is_unchanged and (
+            definition.in_scope or any(_matches(path, patterns) for path in in_directory)
+        ):
             readable.add(definition.path)
-        yield from (not_expanded(path, definition, error) for path in readable if not path.endswith(".md"))
+        reason = f"the ApplicationSet cannot be expanded, because {error}"
+        remedy = (
+            _LIST_CLUSTERS if isinstance(error, UnknownClustersError) else "review its Applications manually"
+        )
+        for path in readable:
+            if not path.endswith(".md"):
+                yield NotEvaluated(file=path, application=name, reason=reason, remedy=remedy)
 
 
 def _path_patterns(revision: Revision, definition: Definition) -> Iterator[str]:
@@ -178,12 +174,6 @@ def _matches(path: str, patterns: Sequence[str]) -> bool:
     globs = [posixpath.normpath(re.sub(r"\{\{.*?\}\}", "*", pattern)).lstrip("/") for pattern in patterns]
     return not path.startswith(".") and any(
         fnmatchcase(name, glob) for glob in globs for name in (path, *ancestors(path))
-    )
-
-
-def _reads_directory(revision: Revision, patterns: Sequence[str]) -> bool:
-    return any(
-        _matches(path, patterns) for path in revision.contents.below(revision.contents.snapshot.directory)
     )
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 from pathlib import Path
 from typing import Final
 
@@ -41,6 +41,7 @@ STYLE_RULES: Final = frozenset(
 _INVALID_SECRET_VALUE: Final = "each value must be a string, and in data it must be encoded in base64."
 """Replaces the schema's message, which contains the value."""
 
+_TEMPLATE: Final = f"The document is a template or a patch. Render it, or {EXCLUDE_ADVICE}."
 _REMOVED_GROUPS: Final = ("extensions",)
 _PAIRWISE_RULES: Final = ("backup-minutes-collide",)
 """These rules have a finding with its own message for each pair of objects."""
@@ -95,8 +96,10 @@ def validate_directory(
     Raises:
         UserError: The directory has no manifests.
     """
-    repository_settings = settings.parse_settings(snapshot.read([settings.FILE]).get(settings.FILE))
-    with read_revisions([snapshot], repository_settings, cache=cache, kubernetes=kubernetes) as (revision,):
+    repository_settings = settings.parse_settings(snapshot.tree.content(settings.FILE))
+    with read_revisions(
+        [snapshot], repository_settings, cache=cache, kubernetes=kubernetes, masks_random_values=False
+    ) as (revision,):
         if not revision.has_manifests():
             raise UserError(
                 f"{snapshot.directory} contains no Kubernetes manifests; name the directory of your "
@@ -131,20 +134,11 @@ def validate_directory(
     if not objects and not any(diagnostic.severity == "error" for diagnostic in reported):
         reasons = "".join(f"\n{each.cause.file}: {each.message}" for each in reported[: notes.MAX_NAMES])
         raise UserError(f"{snapshot.directory} has no objects that can be validated{reasons}")
-    limit = None if full else notes.MAX_NAMES
-    assumed = notes.assumed_clusters(objects, limit)
-    assumption = (
-        f"Files that no Application in this repository syncs are assumed to belong to {assumed}. "
-        "To choose the clusters, pass --cluster."
-    )
     return Validation(
         diagnostics=_merged(reported),
         objects=len(objects),
         clusters=sorted(by_cluster),
-        notes=[
-            *([assumption] if assumed else []),
-            *notes.input_notes(placement, limit=limit, unsynced=skipped),
-        ],
+        notes=list(notes.validation_notes(placement, objects, skipped, full=full)),
     )
 
 
@@ -168,13 +162,8 @@ def _is_applied(manifest: Manifest) -> bool:
 def _source_diagnostics(revision: Revision, targets: Sequence[Target]) -> Iterator[Diagnostic]:
     for definition, error in revision.unreadable_sets.items():
         if definition.in_scope:
-            yield Diagnostic(
-                cause=Cause(file=definition.path, line=definition.document.line, column=1, path=""),
-                rule=registry.SOURCE_NOT_RENDERED,
-                severity="warning",
-                message=f"its Applications are not validated, because {error}.",
-                object=str(definition.identity),
-            )
+            message = f"its Applications are not validated, because {error}."
+            yield _not_rendered(definition.path, definition.document.line, message, str(definition.identity))
     for target in targets:
         output = revision.reader.output(target)
         for problem in output.problems:
@@ -183,13 +172,14 @@ def _source_diagnostics(revision: Revision, targets: Sequence[Target]) -> Iterat
         application = target.application
         if output.error is not None and not (application and revision.missing_directories(application)):
             line = application.definition.document.line if application else 1
-            yield Diagnostic(
-                cause=Cause(file=revision.file_of(target), line=line, column=1, path=""),
-                rule=registry.SOURCE_NOT_RENDERED,
-                severity="error" if output.error.is_broken else "warning",
-                message=str(output.error),
-                object=str(ObjectId.of(application.manifest)) if application else "",
-            )
+            name = str(ObjectId.of(application.manifest)) if application else ""
+            warning = _not_rendered(revision.file_of(target), line, str(output.error), name)
+            yield replace(warning, severity="error") if output.error.is_broken else warning
+
+
+def _not_rendered(path: str, line: int, message: str, name: str = "") -> Diagnostic:
+    cause, rule = Cause(file=path, line=line, column=1, path=""), registry.SOURCE_NOT_RENDERED
+    return Diagnostic(cause=cause, rule=rule, severity="warning", message=message, object=name)
 
 
 def _file_diagnostics(
@@ -200,16 +190,10 @@ def _file_diagnostics(
         yield from (_file_diagnostic(path, problem, "error") for problem in file.errors)
         for document in file.documents:
             if document.is_template:
-                yield Diagnostic(
-                    cause=Cause(file=path, line=document.line, column=1, path=""),
-                    rule=registry.SOURCE_NOT_RENDERED,
-                    severity="warning",
-                    message=f"The document is a template or a patch. Render it, or {EXCLUDE_ADVICE}.",
-                )
+                yield _not_rendered(path, document.line, _TEMPLATE)
     for path in {placed.path for placed in objects if placed.document.written is not None}:
-        yield from (
-            _file_diagnostic(path, each, "warning") for each in revision.contents.file(path).duplicate_keys
-        )
+        for problem in revision.contents.file(path).duplicate_keys:
+            yield _file_diagnostic(path, problem, "warning")
 
 
 def _file_diagnostic(path: str, problem: Problem, level: Level) -> Diagnostic:
@@ -246,13 +230,16 @@ class _Checker:
     def __init__(
         self, placement: Placement, objects: Sequence[PlacedObject], schemas: SchemaCheck, kubernetes: str
     ) -> None:
-        self._placement = placement
         self._revision = placement.revisions[-1]
         self._schemas = schemas
         self._kubernetes = kubernetes
-        self._crds = {
-            placed.identity: placed.manifest for placed in objects if placed.identity.kind == CRD_KIND
-        }
+        self._crds = {each.identity: each.manifest for each in objects if each.identity.kind == CRD_KIND}
+        self._namespaces: dict[str, set[str]] = defaultdict(set)
+        """The namespaces of each cluster in which Argo CD runs or that it creates."""
+        for application in self._revision.applications:
+            self._namespaces[placement.instance_of(application)].add(application.owner.namespace)
+            if CREATE_NAMESPACE in application.sync_options:
+                self._namespaces[placement.cluster_of(application)].add(application.namespace)
 
     def check_cluster(self, cluster: str, objects: Sequence[PlacedObject]) -> Iterator[Diagnostic]:
         definitions = group_by(objects, lambda placed: placed.identity)
@@ -262,7 +249,9 @@ class _Checker:
             for finding in self._check_schemas(cluster, batch):
                 yield self.diagnostic(finding, batch[finding.object])
         manifests = [copies[-1].manifest for copies in definitions.values()]
-        external = self._argocd_namespaces(cluster, definitions)
+        names = self._namespaces[cluster] - {""}
+        namespaces = [ExternalObject.create("Namespace", name, "Argo CD", needed=False) for name in names]
+        external = [namespace for namespace in namespaces if namespace.identity not in definitions]
         for finding in registry.run(cluster, manifests, external, self._kubernetes, in_fleet=False):
             placed = definitions[finding.object][-1]
             if finding.rule != "namespace-not-given" or placed.application is not None:
@@ -279,32 +268,11 @@ class _Checker:
         findings = self._schemas.run(cluster, self._kubernetes, without_nulls)
         return (finding for finding in findings if finding.object in batch)
 
-    @cached_property
-    def _argocd_namespace_names(self) -> dict[str, set[str]]:
-        names: dict[str, set[str]] = {}
-        for application in self._revision.applications:
-            names.setdefault(self._placement.instance_of(application), set()).add(application.owner.namespace)
-            if CREATE_NAMESPACE in application.sync_options:
-                names.setdefault(self._placement.cluster_of(application), set()).add(application.namespace)
-        return names
-
-    def _argocd_namespaces(self, cluster: str, defined: Collection[ObjectId]) -> list[ExternalObject]:
-        """Return the namespaces in which Argo CD runs or that it creates."""
-        names = self._argocd_namespace_names.get(cluster, ())
-        namespaces = [
-            ExternalObject.create("Namespace", name, "Argo CD", needed=False) for name in names if name
-        ]
-        return [namespace for namespace in namespaces if namespace.identity not in defined]
-
     def _duplicate(self, first: PlacedObject, other: PlacedObject) -> Diagnostic:
+        is_same_definition = first.document is other.document and first.path == other.path
         if first.application is other.application and first.target is not other.target and first.application:
             problem = f"several sources of the Application {first.application.name} contain it"
-        elif (
-            first.document is other.document
-            and first.path == other.path
-            and first.application
-            and other.application
-        ):
+        elif is_same_definition and first.application and other.application:
             problem = f"the Applications {first.application.name} and {other.application.name} both sync it"
         else:
             problem = f"{first.path}:{first.document.line} defines the same object"
@@ -321,11 +289,8 @@ class _Checker:
         if finding.rule == RULE_MISSING:
             level, message = self._missing_schema(placed)
             field = "kind"
-        if (
-            finding.rule == RULE
-            and placed.identity.kind == "Secret"
-            and field.startswith(("data", "stringData"))
-        ):
+        is_secret_value = placed.identity.kind == "Secret" and field.startswith(("data", "stringData"))
+        if finding.rule == RULE and is_secret_value:
             message = _INVALID_SECRET_VALUE
         return Diagnostic(
             cause=locate(self._revision, placed, field),
@@ -339,10 +304,8 @@ class _Checker:
     def _missing_schema(self, placed: PlacedObject) -> tuple[Level, str]:
         kind = f"{placed.manifest['apiVersion']} {placed.identity.kind}"
         if is_built_in(placed.identity.group) or placed.identity.group in _REMOVED_GROUPS:
-            return (
-                "error",
-                f"Kubernetes {self._kubernetes} does not serve {kind}. Correct apiVersion and kind.",
-            )
+            message = f"Kubernetes {self._kubernetes} does not serve {kind}. Correct apiVersion and kind."
+            return "error", message
         return "warning", (
             f"{kind} has no schema, so its fields are not validated. Add its CRD to the manifests, or pass a "
             "directory that contains it with --schemas."

@@ -11,21 +11,22 @@ import json
 import os
 import re
 import tempfile
-import threading
 import time
 import zipfile
 from collections.abc import Callable
+from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 
 from charts_py.contract.accessors import text
 from charts_py.renderers.error_output import error_message, without_credentials
-from charts_py.renderers.errors import NotCachedError, NotRenderedError
+from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.process import find_tool, run
 from charts_py.renderers.tree import Tree, check_size, unpack_chart, zip_tree
 
 TIMEOUT_SECONDS: Final = 300
+FETCH_REMEDY: Final = "Run again with --fetch."
 _STALL_SECONDS: Final = 30
 _EXACT_VERSION: Final = re.compile(r"v?\d+\.\d+\.\d+(-[\w.-]+)?(\+[\w.-]+)?|sha256:[0-9a-f]{64}")
 _CHART_NAME: Final = re.compile(r"\w[\w.-]*(/\w[\w.-]*)*")
@@ -36,38 +37,33 @@ _GIT_REF: Final = re.compile(r"\w[\w./+@-]*")
 _COMMIT: Final = re.compile(r"[0-9a-f]{40}")
 
 _Value = TypeVar("_Value")
+_Download = Callable[[Path], Path]
 
 
 class Once(Generic[_Value]):
     """Computes each key's value once, even if several threads request it. Failures are remembered too."""
 
     def __init__(self) -> None:
-        self._locks: dict[Any, threading.Lock] = {}
-        self._results: dict[Any, _Value | NotRenderedError] = {}
+        self._results: dict[Any, Future[_Value]] = {}
 
     def get(self, key: Any, compute: Callable[[], _Value]) -> _Value:
-        with self._locks.setdefault(key, threading.Lock()):
-            if key not in self._results:
-                try:
-                    self._results[key] = compute()
-                except NotRenderedError as error:
-                    self._results[key] = error
-        result = self._results[key]
-        if isinstance(result, NotRenderedError):
-            raise type(result)(result.reason, result.remedy)
-        return result
-
-
-def cache_directory() -> Path:
-    user_cache = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"))  # noqa: PTH111
-    return Path(os.environ.get("NOVACRON_CACHE_DIR") or user_cache / "novacron" / "sources").absolute()
+        result: Future[_Value] = Future()
+        if self._results.setdefault(key, result) is result:
+            try:
+                result.set_result(compute())
+            except BaseException as error:  # Other threads wait for the result.
+                result.set_exception(error)
+        return self._results[key].result()
 
 
 class Cache:
     """The remote sources of one run. Without `fetch`, it only reads existing entries."""
 
     def __init__(self, *, fetch: bool = False, progress: Callable[[str], None] = lambda _: None) -> None:
-        self.directory = cache_directory()
+        user_cache = Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"))  # noqa: PTH111
+        self.directory = Path(
+            os.environ.get("NOVACRON_CACHE_DIR") or user_cache / "novacron/sources"
+        ).absolute()
         self._fetch, self._progress = fetch, progress
         self._entries: Once[Path] = Once()
         self._trees: Once[Tree] = Once()
@@ -88,6 +84,13 @@ class Cache:
             )
         download = partial(_pull_chart, repository, name, version)
         return self._entry(("chart", repository, name, version), description, download).read_bytes()
+
+    def chart_tree(self, repository: str, name: str, version: str) -> Tree:
+        def unpack() -> Tree:
+            files = unpack_chart(self.chart(repository, name, version), name)
+            return Tree(files, files.get)
+
+        return self._trees.get((repository, name, version), unpack)
 
     def git(self, url: str, ref: str) -> Tree:
         """Return the files of a Git repository. With `fetch`, a branch or tag is downloaded again."""
@@ -110,11 +113,7 @@ class Cache:
         return self._entry(("file", url), description, partial(_download, url), can_change=True).read_bytes()
 
     def _entry(
-        self,
-        key: tuple[str, ...],
-        description: str,
-        download: Callable[[Path], Path],
-        can_change: bool = False,
+        self, key: tuple[str, ...], description: str, download: _Download, can_change: bool = False
     ) -> Path:
         entry = self.directory / "v1" / f"{key[0]}-{hashlib.sha256(json.dumps(key).encode()).hexdigest()}"
 
@@ -122,7 +121,7 @@ class Cache:
             if entry.is_file() and not (can_change and self._fetch):
                 return entry
             if not self._fetch:
-                raise NotCachedError(f"The {description} is not in the cache.", "Run again with --fetch.")
+                raise NotRenderedError(f"The {description} is not in the cache.", FETCH_REMEDY)
             self._progress(f"Fetching the {description}")
             try:
                 entry.parent.mkdir(parents=True, exist_ok=True)

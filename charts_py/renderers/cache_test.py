@@ -8,8 +8,9 @@ import pytest
 
 from charts_py.renderers import cache as cache_module
 from charts_py.renderers.cache import Cache
+from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.kustomization import split_git_base
-from charts_py.renderers.source import NotRenderedError, Request
+from charts_py.renderers.source import Request
 from charts_py.renderers.tree import unpack_chart
 from tests.fakes.source_repositories import chart, config_map, git, write
 from tests.fakes.source_server import serve_sources

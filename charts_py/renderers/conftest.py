@@ -10,6 +10,7 @@ import pytest
 
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.repository import Repository
+from charts_py.renderers.tree import commit_tree, working_tree
 from tests.fakes.source_repositories import Files, write
 from tools import build
 
@@ -36,7 +37,9 @@ def open_repository(tmp_path: Path) -> Iterator[Callable[..., Repository]]:
 
         def open_with(files: Files, *, commit: str = "", fetch: bool = False, **options: Any) -> Repository:
             write(tmp_path / "deploy", files)
-            repository = Repository(tmp_path / "deploy", commit, cache=Cache(fetch=fetch), **options)
+            root = tmp_path / "deploy"
+            tree = commit_tree(root, commit) if commit else working_tree(root)
+            repository = Repository(root, tree, cache=Cache(fetch=fetch), **options)
             return stack.enter_context(repository)
 
         yield open_with

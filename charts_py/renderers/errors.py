@@ -10,7 +10,6 @@ class NotRenderedError(Exception):
 
     is_broken = False
     """Whether Argo CD fails too. Otherwise, the result in Argo CD is unknown."""
-    needs_fetch = False
 
     def __init__(self, reason: str, remedy: str) -> None:
         super().__init__(reason, remedy)
@@ -29,9 +28,3 @@ class BrokenSourceError(NotRenderedError):
     """Argo CD cannot render the source either."""
 
     is_broken = True
-
-
-class NotCachedError(NotRenderedError):
-    """The source needs something that only `--fetch` downloads."""
-
-    needs_fetch = True

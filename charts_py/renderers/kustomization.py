@@ -25,7 +25,7 @@ from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.helm import check_name_template
 from charts_py.renderers.objects import read_mapping
 from charts_py.renderers.source import Source
-from charts_py.renderers.tree import Tree, check_size, unpack_chart, write_files
+from charts_py.renderers.tree import Tree, check_size, write_files
 
 _MAX_REMOTE_BASES: Final = 200
 _GIT_BASE: Final = re.compile(
@@ -82,12 +82,11 @@ def build_inputs(directory: Path) -> Iterator[Input]:
 
 @dataclass(kw_only=True)
 class Staging:
-    """The copies that builds read. Each remote base gets a numbered subdirectory of `directory`."""
+    """The copies that one build reads. Each remote base gets a numbered subdirectory of `directory`."""
 
     directory: Path
     cache: Cache
     uses_helm: bool = False
-    _written: set[str] = field(default_factory=set)
     _remote_bases: dict[str, Path] = field(default_factory=dict)
 
     def add(self, tree: Tree, references: References, root: Path, edited: Mapping[str, bytes]) -> None:
@@ -103,7 +102,7 @@ class Staging:
         for path in (*references.files, *references.kustomizations):
             real = tree.require_inside(path)
             links.update(tree.follow(path)[1])
-            content = None if f"{root}/{real}" in self._written else edited.get(path) or tree.read(real)
+            content = edited.get(path) or tree.read(real)
             if content is not None:
                 files[real] = content
                 size = check_size(size + len(content), "The kustomization")
@@ -116,7 +115,6 @@ class Staging:
             settings = read_mapping(files[real], path)
             files[real] = _serialize(_replace_remotes(settings, references.remotes, localize, ""))
         write_files(root, files)
-        self._written.update(f"{root}/{path}" for path in files)
         for link in sorted(links):
             if not os.path.lexists(root / link):
                 (root / link).parent.mkdir(parents=True, exist_ok=True)
@@ -154,8 +152,8 @@ class Staging:
         directory = tree.require_inside(directory)
         files = tree.read_directory(directory)
         if not files and text(chart, "repo"):
-            archive = self.cache.chart(text(chart, "repo"), text(chart, "name"), text(chart, "version"))
-            files = unpack_chart(archive, text(chart, "name"))
+            remote = self.cache.chart_tree(text(chart, "repo"), text(chart, "name"), text(chart, "version"))
+            files = remote.read_directory(".")
         return {
             posixpath.join(directory, path): data for path, data in without_external_schemas(files).items()
         }

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
@@ -17,8 +17,7 @@ _SEPARATOR: Final = re.compile(rb"\n---[ \t\r]*(?=\n)")
 _TEMPLATE_COMMENT: Final = re.compile(rb"\n# Source: [^/\n]*/(.*)")
 
 
-@dataclass(frozen=True)
-class RenderedObject:
+class RenderedObject(NamedTuple):
     manifest: Manifest
     """Read-only, because renderings share equal documents."""
     origin: str
@@ -30,6 +29,7 @@ class Rendering:
     objects: tuple[RenderedObject, ...]
     may_be_random: bool = False
     """Whether a second rendering can differ."""
+    random_fields: tuple[str, ...] = ()
 
 
 def parse_output(output: bytes, origin_of: Callable[[str], str]) -> tuple[RenderedObject, ...]:

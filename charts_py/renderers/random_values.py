@@ -5,17 +5,25 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.accessors import identify
+from charts_py.renderers.errors import NotRenderedError
+from charts_py.renderers.objects import RenderedObject, Rendering
 
 RANDOM: Final = "(random)"
 _RUN_OF_MARKS: Final = re.compile(r"\(random\)(\s+\(random\))+")
 
 
-def mask_random(first: Manifest, second: Manifest) -> tuple[Manifest, list[str]]:
-    """Return an object with a mark for everything that differs in its second rendering, and those fields."""
-    fields: list[str] = []
-    masked = _masked(first, second, "", fields) if first["kind"] == second["kind"] else first
-    return masked, [f"{ObjectId.of(masked)} {field}" for field in fields]
+def mask_random(first: Rendering, second: Rendering) -> Rendering:
+    """Return a rendering with a mark for everything that differs in a second one."""
+    if len(first.objects) != len(second.objects):
+        raise NotRenderedError("Two renderings have different objects.", "Review it manually.")
+    objects, random_fields = [], []
+    for (manifest, origin), (other, _) in zip(first.objects, second.objects, strict=True):
+        fields: list[str] = []
+        masked = _masked(manifest, other, "", fields) if manifest["kind"] == other["kind"] else manifest
+        objects.append(RenderedObject(masked, origin))
+        random_fields += [f"{identify(masked) or masked['kind']} {field}" for field in fields]
+    return Rendering(objects=tuple(objects), random_fields=tuple(random_fields))
 
 
 def _masked(first: Any, second: Any, field: str, fields: list[str]) -> Any:

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import itertools
 import posixpath
 import re
 import shutil
 import tempfile
-import threading
 import zipfile
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Self
@@ -25,10 +23,11 @@ from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 from charts_py.renderers.kustomization import Staging, build_inputs, references_of
 from charts_py.renderers.objects import Rendering, parse_output
 from charts_py.renderers.process import find_tool, run_offline
+from charts_py.renderers.random_values import mask_random
 from charts_py.renderers.source import Request, Source, SourceType, detect, override_files
-from charts_py.renderers.tree import Tree, commit_tree, unpack_chart, working_tree, write_files
+from charts_py.renderers.tree import Tree, write_files
 
-_NO_FILES: Final = Tree((), lambda _: None)
+NO_FILES: Final = Tree((), lambda _: None)
 
 
 class Repository:
@@ -36,36 +35,32 @@ class Repository:
 
     Args:
         root: The top directory of the working tree.
-        commit: The revision, or an empty string for the working tree.
+        tree: The files of the revision.
         cache: Provides the sources that are not in this revision.
         is_local: Returns whether a source that is not a chart refers to this revision.
+        masks_random_values: Render a source twice if its output can vary, and mark what differs.
     """
 
     def __init__(
         self,
         root: Path,
-        commit: str = "",
+        tree: Tree,
         *,
         cache: Cache,
         is_local: Callable[[Mapping[str, Any]], bool] = lambda _: True,
+        masks_random_values: bool = False,
     ) -> None:
         _refuse_committed_cache(root, cache.directory)
-        self._cache, self._is_local = cache, is_local
-        self._cleanup = ExitStack()
-        self.tree = commit_tree(root, commit, self._cleanup) if commit else working_tree(root)
-        workspace = self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="novacron-render-"))
-        self._workspace = Path(workspace).resolve()
-        self._numbers = itertools.count()
-        self._remote_charts: Once[Tree] = Once()
+        self.tree, self._cache, self._is_local = tree, cache, is_local
+        self._masks_random_values = masks_random_values
+        self._workspace = Path(tempfile.mkdtemp(prefix="novacron-render-")).resolve()
         self._chart_copies: Once[tuple[Path, bool]] = Once()
-        self._shared_staging = Staging(directory=self._new_directory(), cache=cache)
-        self._shared_lock = threading.Lock()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._cleanup.close()
+        shutil.rmtree(self._workspace, ignore_errors=True)
 
     def detect(self, request: Request) -> Source:
         """Return the type and the effective settings of a source.
@@ -83,11 +78,9 @@ class Repository:
         """
         inputs: set[str] = set()
         # If a source is invalid, the files that were read until then contain the cause.
-        with suppress(NotRenderedError):
+        with suppress(NotRenderedError, OSError):
             for path in self._input_paths(request):
-                real, links = self.tree.follow(path)
-                inputs.update((real, *links))
-                inputs.update(each for each in self.tree.submodules if real.startswith(f"{each}/"))
+                inputs.update(self.tree.dependencies(path))
         return self.tree.paths & inputs
 
     def render(self, request: Request) -> Rendering:
@@ -104,18 +97,18 @@ class Repository:
             )
         if not source.tree.paths_below(source.tree.require_inside(source.path)):
             raise BrokenSourceError(f"The directory {source.path} does not exist.", "Fix the source's path.")
-        directory = self._new_directory()
-        try:
-            with _file_errors():
-                if source.type is SourceType.HELM:
-                    return self._render_chart(source, directory)
-                return self._render_kustomization(source, directory)
-        finally:
-            shutil.rmtree(directory, ignore_errors=True)
+        first = self._render_once(source)
+        is_repeated = self._masks_random_values and first.may_be_random
+        return mask_random(first, self._render_once(source)) if is_repeated else first
+
+    def _render_once(self, source: Source) -> Rendering:
+        render = self._render_chart if source.type is SourceType.HELM else self._render_kustomization
+        with _file_errors(), tempfile.TemporaryDirectory(dir=self._workspace) as directory:
+            return render(source, Path(directory))
 
     def _input_paths(self, request: Request) -> Iterator[str]:
         is_local = self._is_in_tree(request.settings)
-        tree, path = self.tree if is_local else _NO_FILES, _path_of(request.settings)
+        tree, path = self.tree if is_local else NO_FILES, _path_of(request.settings)
         if is_local:
             yield from (path, *override_files(request, path))
         source = detect(request, tree, path)
@@ -145,32 +138,19 @@ class Repository:
     def _tree_of(self, settings: Mapping[str, Any]) -> Tree:
         if self._is_in_tree(settings):
             return self.tree
-        url, name, version = (
-            text(settings, "repoURL"),
-            text(settings, "chart"),
-            text(settings, "targetRevision"),
-        )
+        url, name, version = (text(settings, key) for key in ("repoURL", "chart", "targetRevision"))
         if url.startswith("oci://") and not name:
             url, _, name = url.rstrip("/").rpartition("/")
         if not name:
             return self._cache.git(url, version)
         # Argo CD treats a chart repository without a scheme as an OCI registry.
-        key = (url if "://" in url else f"oci://{url}", name, version)
-
-        def unpack() -> Tree:
-            files = unpack_chart(self._cache.chart(*key), name)
-            return Tree(files, files.get)
-
-        return self._remote_charts.get(key, unpack)
+        return self._cache.chart_tree(url if "://" in url else f"oci://{url}", name, version)
 
     def _tree_of_ref(self, request: Request, ref: str, *, fetch: bool = True) -> Tree | None:
         for settings in request.sources:
             if f"${settings.get('ref')}" == ref:
-                return self._tree_of(settings) if fetch or self._is_in_tree(settings) else _NO_FILES
+                return self._tree_of(settings) if fetch or self._is_in_tree(settings) else NO_FILES
         return None
-
-    def _new_directory(self) -> Path:
-        return self._workspace / str(next(self._numbers))
 
     def _render_chart(self, source: Source, directory: Path) -> Rendering:
         tool = find_tool("helm")
@@ -201,7 +181,7 @@ class Repository:
     def _copy_chart(self, source: Source) -> tuple[Path, bool]:
         """Return a copy of a chart that all its Applications share, and whether its output can vary."""
         files = chart.without_external_schemas(chart.chart_files(source.tree, source.path, self._cache))
-        copy = self._new_directory()
+        copy = Path(tempfile.mkdtemp(dir=self._workspace))
         write_files(copy, files)
         return copy, chart.may_be_random(files)
 
@@ -209,13 +189,8 @@ class Repository:
         edits = kustomize.edits(source)
         tool = find_tool("kustomize") if edits else find_tool("kustomize", "kubectl")
         references, edited = references_of(source)
-        if source.tree is not self.tree or edits or edited or references.remotes or references.charts:
-            staging, lock = Staging(directory=directory, cache=self._cache), threading.Lock()
-        else:  # Nothing modifies these copies, so overlays share their bases.
-            staging, lock = self._shared_staging, self._shared_lock
-        root = staging.directory / "files"
-        with lock:
-            staging.add(source.tree, references, root, edited)
+        staging, root = Staging(directory=directory, cache=self._cache), directory / "files"
+        staging.add(source.tree, references, root, edited)
         flags = kustomize.build_flags(source)
         if staging.uses_helm and "--enable-helm" not in flags:
             raise NotRenderedError(
@@ -228,9 +203,8 @@ class Repository:
         for arguments in edits:
             run_offline([tool, "edit", *arguments], target, self._workspace, build_inputs(target))
         subcommand = "kustomize" if Path(tool).name == "kubectl" else "build"
-        output = run_offline(
-            [tool, subcommand, str(target), *flags], self._workspace, self._workspace, build_inputs(target)
-        )
+        command = [tool, subcommand, str(target), *flags]
+        output = run_offline(command, self._workspace, self._workspace, build_inputs(target))
         origin = next(iter(references.kustomizations), "") if source.tree is self.tree else ""
         return Rendering(objects=parse_output(output, lambda _: origin), may_be_random=staging.uses_helm)
 
@@ -246,7 +220,7 @@ def _file_errors() -> Iterator[None]:
     except (OSError, UnicodeError, zipfile.BadZipFile) as error:
         raise NotRenderedError(
             f"The files of the source cannot be copied: {error}.",
-            "Check the space in the temporary directory, or delete the cache if it is damaged.",
+            "Check their permissions and the temporary directory, or delete the cache if it is damaged.",
         ) from error
 
 

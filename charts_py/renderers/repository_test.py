@@ -5,7 +5,8 @@ import pytest
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.renderers import process, tree
-from charts_py.renderers.source import NotRenderedError, Request, SourceType
+from charts_py.renderers.errors import NotRenderedError
+from charts_py.renderers.source import Request, SourceType
 from tests.fakes.source_repositories import chart, commit, config_map, git, write
 
 runs_tools = pytest.mark.long(seconds=1)

@@ -11,11 +11,9 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, texts
 from charts_py.inputs.kustomizations import FILE_NAMES
-from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.errors import BrokenSourceError
 from charts_py.renderers.objects import read_mapping
 from charts_py.renderers.tree import Tree
-
-__all__ = ["NotRenderedError", "Request", "Source", "SourceType", "detect", "override_files"]
 
 _FIXED_FIELDS: Final = ("chart", "path", "repoURL", "targetRevision")
 """An `.argocd-source` file cannot override these."""

@@ -7,17 +7,17 @@ import os
 import posixpath
 import stat
 import tarfile
-import threading
 import zipfile
 import zlib
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import ExitStack
-from functools import cached_property
+from contextlib import suppress
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Final
 
-from charts_py.inputs.git import git_output, read_file, start_git
+from charts_py.contract.grouping import group_by
+from charts_py.inputs.git import git_output, read_at_commit, read_file
 from charts_py.inputs.text import MAX_FILE_BYTES
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 
@@ -39,7 +39,9 @@ class Tree:
         links: Iterable[str] = (),
         submodules: Iterable[str] = (),
     ) -> None:
-        self.paths = frozenset(path for path in paths if _is_normalized(path))
+        self.paths = frozenset(
+            path for path in paths if posixpath.normpath(path) == path and not is_outside(path)
+        )
         self._read = read
         self._links = frozenset(links)
         self.submodules = frozenset(submodules)
@@ -63,6 +65,11 @@ class Tree:
     def resolve(self, path: str) -> str:
         return self.follow(path)[0]
 
+    def dependencies(self, path: str) -> list[str]:
+        """Return the paths that decide a file's content: its real path, its links and its submodule."""
+        real, links = self.follow(path)
+        return [real, *links, *(each for each in self.submodules if real.startswith(f"{each}/"))]
+
     def require_inside(self, path: str) -> str:
         """Return the real path. Refuse a path whose content is not in the tree."""
         real = self.resolve(path)
@@ -84,10 +91,14 @@ class Tree:
     def is_file(self, path: str) -> bool:
         return self.resolve(path) in self.paths
 
-    def read(self, path: str) -> bytes | None:
+    def content(self, path: str) -> bytes | None:
         """Return the content of a file, or None if the path is not a file in the tree."""
         real = self.resolve(path)
-        content = self._read(real) if real in self.paths else None
+        return self._read(real) if real in self.paths else None
+
+    def read(self, path: str) -> bytes | None:
+        """Return the content of a file, and refuse one that is over the size limit."""
+        content = self.content(path)
         check_size(len(content or b""), path, MAX_FILE_BYTES)
         return content
 
@@ -138,84 +149,55 @@ def is_outside(path: str) -> bool:
     return f"{path}/".startswith(("/", "../"))
 
 
-def _is_normalized(path: str) -> bool:
-    return not is_outside(path) and posixpath.normpath(path) == path
-
-
 def check_size(size: int, name: str, limit: int = MAX_BYTES) -> int:
     if size > limit:
         raise NotRenderedError(f"{name} is larger than {limit // 2**20} MiB.", "Review it manually.")
     return size
 
 
-def commit_tree(root: Path, commit: str, cleanup: ExitStack) -> Tree:
-    """Return the files of a commit. One Git process reads them on demand until `cleanup` closes."""
-    modes, object_ids = {}, {}
-    for entry in git_output(root, "ls-tree", "-r", "-z", commit).split("\0")[:-1]:
+def commit_tree(root: Path, commit: str) -> Tree:
+    """Return the files of a commit. Git provides only those that differ from the working tree."""
+    modes = {}
+    for entry in git_paths(root, "ls-tree", "-r", commit):
         attributes, _, path = entry.partition("\t")
-        modes[path], _, object_ids[path] = attributes.split()
-    git = cleanup.enter_context(start_git(root, "cat-file", "--batch"))
-    lock = threading.Lock()
-    small_files: dict[str, bytes] = {}
+        modes[path] = attributes.split()[0]
+    changed = set(git_paths(root, "diff", "--name-only", "--no-renames", commit, "--"))
+    batches = group_by(changed, lambda path: path.partition("/")[0])
+
+    @cache
+    def read_batch(top: str) -> dict[str, bytes | None]:
+        return dict(zip(batches[top], read_at_commit(root, commit, batches[top]), strict=True))
 
     def read(path: str) -> bytes | None:
-        assert git.stdin is not None
-        assert git.stdout is not None
-        with lock:
-            if path in small_files or modes[path] == _SUBMODULE:
-                return small_files.get(path)
-            os.write(git.stdin.fileno(), f"{object_ids[path]}\n".encode())
-            size = git.stdout.readline().strip().rpartition(b" ")[2]
-            if not size.isdigit():
-                raise NotRenderedError(f"Git cannot read {path} at {commit}.", "Fetch the complete commit.")
-            content = git.stdout.read(min(int(size), MAX_FILE_BYTES + 1))
-            unread = int(size) - len(content) + 1  # Git appends a line break.
-            while unread and (skipped := git.stdout.read(min(unread, 2**20))):
-                unread -= len(skipped)
-            if len(content) < 2**14:
-                small_files[path] = content
-            return content
+        return read_batch(path.partition("/")[0])[path] if path in changed else read_file(f"{root}/{path}")
 
     links = [path for path, mode in modes.items() if stat.S_ISLNK(int(mode, 8))]
     return Tree(modes, read, links, [path for path, mode in modes.items() if mode == _SUBMODULE])
 
 
-def find_git_root(directory: Path) -> Path | None:
-    resolved = directory.resolve()
-    return next((each for each in (resolved, *resolved.parents) if (each / ".git").exists()), None)
-
-
-def working_tree(root: Path) -> Tree:
+def working_tree(root: Path, ignored_paths: Iterable[str] = ()) -> Tree:
     """Return the files that a commit of the working tree would contain. Outside Git, return all files."""
     if (root / ".git").exists():
-        listing = git_output(root, "ls-files", "--cached", "--others", "--exclude-standard", "-z")
-        listed = [path.rstrip("/") for path in listing.split("\0")[:-1]]
+        listed = git_paths(root, "ls-files", "--cached", "--others", "--exclude-standard")
     else:
-        listed = [path.relative_to(root).as_posix() for path in root.rglob("*") if not _is_directory(path)]
+        files = [path for path in root.rglob("*") if path.is_symlink() or not path.is_dir()]
+        listed = [path.relative_to(root).as_posix() for path in files]
     modes = {}
-    for path in listed:
-        try:
-            modes[path] = os.lstat(f"{root}/{path}").st_mode
-        except OSError:
-            continue  # The file was deleted.
-
-    def read(path: str) -> bytes | None:
-        try:
-            return read_file(f"{root}/{path}")
-        except OSError as error:
-            raise NotRenderedError(f"{path} cannot be read: {error.strerror}.", "Fix the file.") from error
-
+    for path in (*listed, *ignored_paths):
+        with suppress(OSError):  # The file was deleted.
+            modes[path.rstrip("/")] = os.lstat(f"{root}/{path}").st_mode
     links = [path for path, mode in modes.items() if stat.S_ISLNK(mode)]
-    return Tree(modes, read, links, [path for path in modes if _is_submodule(root, path, modes[path])])
+    # A listed directory is a submodule, or else a former file.
+    submodules = [
+        path
+        for path, mode in modes.items()
+        if stat.S_ISDIR(mode) and git_output(root, "ls-files", "--stage", "--", path).startswith(_SUBMODULE)
+    ]
+    return Tree(modes, lambda path: read_file(f"{root}/{path}"), links, submodules)
 
 
-def _is_directory(path: Path) -> bool:
-    return path.is_dir() and not path.is_symlink()
-
-
-def _is_submodule(root: Path, path: str, mode: int) -> bool:
-    """Return whether a listed path is a submodule, and not a former file that is now a directory."""
-    return stat.S_ISDIR(mode) and git_output(root, "ls-files", "--stage", "--", path).startswith(_SUBMODULE)
+def git_paths(root: Path, command: str, *arguments: str) -> list[str]:
+    return git_output(root, command, "-z", *arguments).split("\0")[:-1]
 
 
 def zip_tree(archive: zipfile.ZipFile) -> Tree:
@@ -247,9 +229,6 @@ def unpack_chart(archive: bytes, name: str) -> dict[str, bytes]:
 
 
 def write_files(directory: Path, files: Mapping[str, bytes]) -> None:
-    """Write files that are not executable. This runs for every source, so it avoids `pathlib`."""
-    for parent in sorted({posixpath.dirname(path) for path in files}):
-        os.makedirs(f"{directory}/{parent}", exist_ok=True)  # noqa: PTH103
     for path, content in files.items():
-        with io.FileIO(f"{directory}/{path}", "w") as file, io.BufferedWriter(file) as writer:
-            writer.write(content)
+        (directory / path).parent.mkdir(parents=True, exist_ok=True)
+        (directory / path).write_bytes(content)

@@ -13,8 +13,10 @@ from urllib.request import urlopen
 
 from charts_py.contract.labels import TRACKING_ID
 from charts_py.renderers.cache import Cache
+from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.repository import Repository
-from charts_py.renderers.source import NotRenderedError, Request
+from charts_py.renderers.source import Request
+from charts_py.renderers.tree import commit_tree
 from charts_py.review.change import changes
 from tests.e2e import render_corpus
 from tests.e2e.argo import NAMESPACE, Argo, start_argo
@@ -72,7 +74,10 @@ def run_render_parity(suite: Suite, report: Report) -> None:
             revision=commit,
         )
         with Repository(
-            git.work, commit, cache=Cache(fetch=True), is_local=lambda source: source["repoURL"] == git.url
+            git.work,
+            commit_tree(git.work, commit),
+            cache=Cache(fetch=True),
+            is_local=lambda source: source["repoURL"] == git.url,
         ) as repository:
             for name, sources in applications.items():
                 rendered = [source for source in sources if "ref" not in source]

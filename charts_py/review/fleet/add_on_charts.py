@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import identify, mapping, mappings, text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.repository import ARGOCD
@@ -22,45 +23,30 @@ from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_ki
 from charts_py.fleet.raw_file import RawFleetFile
 from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.git_tree import ChangedFile
-from charts_py.inputs.git import read_file
-from charts_py.renderers.cache import Cache, Once
-from charts_py.renderers.errors import NotRenderedError
-from charts_py.renderers.random_values import mask_random
-from charts_py.renderers.repository import Repository
+from charts_py.inputs.git import find_git_root, read_file
+from charts_py.renderers.cache import FETCH_REMEDY, Cache, Once
+from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
+from charts_py.renderers.repository import NO_FILES, Repository
 from charts_py.renderers.source import Request
-from charts_py.renderers.tree import find_git_root
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
-from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Verdict
+from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Report, Verdict
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.validation.schemas.served_apis import kind_apis
 
 _PROJECTS: Final = [add_on.project for add_on in ADD_ONS if add_on.project and add_on.charts]
 """Charts are rendered as if the cluster served the APIs of all these add-ons."""
+_FETCH_ADVICE: Final = "Install helm, and run novacron diff --fetch."
 
 _Objects = dict[ObjectId, Manifest]
 
 
-@dataclass(frozen=True)
-class ChartChange:
+class ChartChange(NamedTuple):
     """An Application whose chart, values or namespace change. `old` is None if the Application is new."""
 
     file: str
     old: Manifest | None
     new: Manifest
-
-    @property
-    def region(self) -> tuple[str, str]:
-        return _region_of(self.new)
-
-
-@dataclass
-class ChartReport:
-    verdicts: list[Verdict] = field(default_factory=list)
-    not_evaluated: list[NotEvaluated] = field(default_factory=list)
-    """The charts that are in the cache and fail to render."""
-    notes: list[str] = field(default_factory=list)
-    """How to get the objects of the other charts."""
 
 
 def _chart_changes(files: Sequence[ChangedFile], root: Path) -> list[ChartChange]:
@@ -73,7 +59,9 @@ def _chart_changes(files: Sequence[ChangedFile], root: Path) -> list[ChartChange
             for identity, manifest in (argocd_objects(file.path, file.new) or {}).items():
                 new[identity] = file.path, manifest
     changes = [ChartChange(path, old.get(identity), manifest) for identity, (path, manifest) in new.items()]
-    changes = [each for each in changes if all(each.region) and _chart_of(each.old) != _chart_of(each.new)]
+    changes = [
+        each for each in changes if all(_region_of(each.new)) and _chart_of(each.old) != _chart_of(each.new)
+    ]
     if all(each.old for each in changes):
         return changes
     # A new region often gets a chart exactly as its environment already has it, which needs no second review.
@@ -83,7 +71,9 @@ def _chart_changes(files: Sequence[ChangedFile], root: Path) -> list[ChartChange
     for path, content in before.items():
         objects = argocd_objects(path, content) if is_argocd_file(path) else None
         existing += [(_region_of(each)[0], _chart_of(each)) for each in (objects or {}).values()]
-    return [each for each in changes if each.old or (each.region[0], _chart_of(each.new)) not in existing]
+    return [
+        each for each in changes if each.old or (_region_of(each.new)[0], _chart_of(each.new)) not in existing
+    ]
 
 
 def _region_of(application: Manifest) -> tuple[str, str]:
@@ -102,8 +92,10 @@ def review_charts(
     root: Path,
     cache: Cache,
     fleet_file: Callable[[str], RawFleetFile | None],
-) -> ChartReport:
+) -> Report:
     """Render both versions of each chart, and review its objects.
+
+    A cached chart that fails to render is not evaluated. A note says how to get the objects of the others.
 
     Args:
         files: The changed files of `argocd/`.
@@ -112,15 +104,19 @@ def review_charts(
         cache: Provides the charts.
         fleet_file: Returns an environment's fleet file.
     """
-    report, pairs = ChartReport(), VersionPairs()
     changes = _chart_changes(files, root)
     if not changes:
-        return report
+        return Report()
+    pairs = VersionPairs()
     rendered: Once[_Objects] = Once()
     reviews: list[tuple[ObjectReview, str, str]] = []
-    unavailable: dict[str, list[str]] = {}
+    not_evaluated = []
+    unavailable: dict[str, set[str]] = {}
     causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
-    with Repository(find_git_root(root) or root, cache=cache) as repository:
+    # A remote chart reads no file of the repository.
+    with Repository(
+        find_git_root(root) or root, NO_FILES, cache=cache, masks_random_values=True
+    ) as repository:
 
         def objects_of(application: Manifest | None, version: str) -> _Objects:
             key = repr((_chart_of(application), version))
@@ -128,40 +124,37 @@ def review_charts(
 
         for change in changes:
             application = ObjectId.of(change.new)
-            environment, region = change.region
+            environment, region = _region_of(change.new)
             version = _kubernetes_version(fleet_file(environment), region)
             try:
                 old, new = objects_of(change.old, version), objects_of(change.new, version)
+            except BrokenSourceError as error:
+                reason, remedy = error.clauses()
+                entry = NotEvaluated(
+                    file=change.file, application=application.name, reason=reason, remedy=remedy
+                )
+                not_evaluated.append(entry)
+                continue
             except NotRenderedError as error:
-                if error.is_broken:
-                    reason, remedy = error.clauses()
-                    report.not_evaluated.append(
-                        NotEvaluated(
-                            file=change.file, application=application.name, reason=reason, remedy=remedy
-                        )
-                    )
-                else:
-                    advice = (
-                        "Install helm, and run novacron diff --fetch." if error.needs_fetch else str(error)
-                    )
-                    chart = text(
-                        change.new if _chart_of(change.new) else change.old, "spec", "source", "chart"
-                    )
-                    unavailable.setdefault(advice, []).append(chart)
+                advice = _FETCH_ADVICE if error.remedy == FETCH_REMEDY else str(error)
+                chart = text(change.new if _chart_of(change.new) else change.old, "spec", "source", "chart")
+                unavailable.setdefault(advice, set()).add(chart)
                 continue
             own_causes = next((each.causes for each in verdicts if each.object == application), ())
             for review, fingerprint in _object_reviews(change, old, new, pairs):
                 reviews.append((review, change.file, fingerprint))
                 causes[review.cluster, review.object] = own_causes
+    judged = []
     for verdict in judge_objects(reviews):
         all_causes = [cause for cluster in verdict.clusters for cause in causes[cluster, verdict.object]]
         # The chart creates these Secrets, so they are not in the repository.
         risks = tuple(risk for risk in verdict.risks if risk.rule is not RiskRule.SECRET_IN_GIT)
-        report.verdicts.append(replace(verdict, risks=risks, causes=tuple(dict.fromkeys(all_causes))))
-    for advice, charts in unavailable.items():
-        names = join_truncated(sorted(set(charts)), 10)
-        report.notes.append(f"The report omits the objects inside these charts: {names}. {advice}")
-    return report
+        judged.append(replace(verdict, risks=risks, causes=tuple(dict.fromkeys(all_causes))))
+    notes = [
+        f"The report omits the objects inside these charts: {join_truncated(sorted(charts), 10)}. {advice}"
+        for advice, charts in unavailable.items()
+    ]
+    return Report(verdicts=judged, not_evaluated=not_evaluated, notes=notes)
 
 
 def _kubernetes_version(fleet: RawFleetFile | None, region: str) -> str:
@@ -183,11 +176,7 @@ def _render(repository: Repository, application: Manifest | None, kubernetes: st
         kube_version=f"{kubernetes}.0",
         api_versions=kind_apis(kubernetes, _PROJECTS),
     )
-    rendering = repository.render(request)
-    manifests = [each.manifest for each in rendering.objects]
-    if rendering.may_be_random:
-        repeated = zip(manifests, repository.render(request).objects, strict=False)
-        manifests = [mask_random(first, second.manifest)[0] for first, second in repeated]
+    manifests = [each.manifest for each in repository.render(request).objects]
     cluster_scoped = cluster_scoped_kinds(manifests)
     placed = [
         apply_default_namespace(each, namespace, cluster_scoped) for each in manifests if identify(each)
@@ -199,9 +188,7 @@ def _object_reviews(
     change: ChartChange, old: _Objects, new: _Objects, pairs: VersionPairs
 ) -> Iterator[tuple[ObjectReview, str]]:
     application = ArgoApplication(manifest=change.new)
-    by_kind: dict[str, list[Manifest]] = {}
-    for identity, manifest in new.items():
-        by_kind.setdefault(identity.kind, []).append(manifest)
+    by_kind = group_by(new.values(), lambda manifest: manifest["kind"])
     chart_objects = RegionObjects(lambda kind: by_kind.get(kind, ()), by_kind.keys)
     for identity in new | old:
         if old.get(identity) == new.get(identity):
@@ -212,7 +199,7 @@ def _object_reviews(
             outcome = pruning.after_removal(old[identity], application)
             removal = Removal(Effect.PRUNED if outcome.deleted else Effect.LEFT, outcome.reason)
         review = ObjectReview(
-            cluster="/".join(change.region),
+            cluster="/".join(_region_of(change.new)),
             argocd_cluster=application.destination,
             object=identity,
             old=pair.old,
