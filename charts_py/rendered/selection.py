@@ -97,7 +97,8 @@ class Selection:
         is_base = revision is self._revisions[0]
         if is_base:
             self.broken_at_base.update(self.changed_paths.intersection(each.file for each in output.problems))
-        if output.error is None or (target.application and revision.missing_directories(target.application)):
+        missing = revision.missing_directories(target.application) if target.application else ()
+        if output.error is None or target.directory in missing:
             return
         if is_base and output.error.is_broken:
             self.broken_at_base.add(target.directory or revision.file_of(target))

@@ -320,3 +320,10 @@ def test_malformed_definitions_never_end_in_a_traceback(repository):
         repository.write({"out/apps.yaml": damaged})
         with contextlib.suppress(UserError):
             assert repository.gate() in (0, 1)
+
+
+def test_missing_directory_of_one_source_does_not_hide_the_error_of_another(repository):
+    shop = with_values()
+    shop["spec"]["sources"].append({"repoURL": URL, "path": "out/moved"})
+    report = repository.diff({**SHOP, "out/values.yaml": "a: 1"}, {"apps/shop.yaml": shop})
+    assert not_evaluated(report) == {("apps/shop.yaml", "shop")}
