@@ -149,12 +149,13 @@ class Informer:
             if event["type"] == "BOOKMARK":
                 continue
             name = self._key(manifest)
-            if event["type"] == "DELETED":
-                cached = self._objects.get(name)
-                if cached is None or _version(cached) > _version(manifest):
-                    continue
-                del self._objects[name]
+            cached = self._objects.get(name)
+            if cached is not None and _version(cached) > _version(manifest):
+                # The response to our own write already cached this change, but did not report it.
                 self._on_change()
+            elif event["type"] == "DELETED":
+                if self._objects.pop(name, None) is not None:
+                    self._on_change()
             elif self._put(manifest):
                 self._on_change()
         return version

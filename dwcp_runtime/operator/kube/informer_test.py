@@ -16,13 +16,13 @@ def pod(name, **labels):
 
 
 @asynccontextmanager
-async def running_informer(tmp_path, **timeouts):
+async def running_informer(tmp_path, on_change=lambda: None, **timeouts):
     """Yield a fake API server with one pod, a synced pod informer, and the informer's client."""
     server = FakeKubernetes()
     await server.put(PODS.path, pod("a"))
     async with server.served(tmp_path) as api_server:
         kube = KubeClient(api_server, **timeouts)
-        informer = Informer(kube, PODS, on_change=lambda: None)
+        informer = Informer(kube, PODS, on_change=on_change)
         task = asyncio.create_task(informer.run())
         try:
             await asyncio.wait_for(informer.synced.wait(), 10)
@@ -83,6 +83,19 @@ async def test_own_write_is_cached_immediately_and_not_undone_by_older_events(tm
         await server.put(PODS.path, pod("b"))
         await until(lambda: "b" in informer.objects)
         assert informer.objects["a"]["metadata"]["labels"] == {"mine": "yes"}
+
+
+async def test_change_of_another_client_is_reported_although_the_response_to_our_write_arrives_first(
+    tmp_path,
+):
+    changes = []
+    async with running_informer(tmp_path, lambda: changes.append(True)) as (server, informer, _kubernetes):
+        changes.clear()
+        await server.put(PODS.path, pod("a", theirs="yes"))
+        informer.record_write(await server.put(PODS.path, pod("a", theirs="yes", mine="yes")))
+        await server.put(PODS.path, pod("b"))
+        await until(lambda: "b" in informer.objects)
+        assert len(changes) == 2
 
 
 async def test_watch_delivers_a_large_object(tmp_path):
