@@ -122,7 +122,7 @@ def own_repositories(
     """Return the names by which Argo CD refers to this repository, and whether they are a guess.
 
     A fork, a mirror or a new repository has no matching Git remote. The guess is then the repository for
-    which most paths exist here.
+    which most paths exist here, with its mirrors: the other candidates whose URLs end in the same name.
 
     Args:
         references: The repository name and path of each source and Git generator.
@@ -139,4 +139,5 @@ def own_repositories(
             scores[name] += 2
         elif path == ".":
             scores[name] += 1  # Every repository has a root, so it is weaker evidence.
-    return frozenset(name for name, _ in scores.most_common(1)), bool(scores)
+    best_names = [posixpath.basename(name) for name, _ in scores.most_common(1)]
+    return frozenset(name for name in scores if posixpath.basename(name) in best_names), bool(scores)

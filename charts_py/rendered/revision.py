@@ -199,7 +199,7 @@ class Revision:
             references, self._remote_urls, self._run.directories
         )
         is_doubtful = is_guess and (bool(self._remote_urls) or len({name for name, _ in references}) > 1)
-        self.guessed_repository = ", ".join(self._own_names) if is_doubtful else ""
+        self.guessed_repository = " and ".join(sorted(self._own_names)) if is_doubtful else ""
         secrets = [each.manifest for each in self.definitions if each.identity.kind == "Secret"]
         clusters = {cluster.name: cluster for cluster in filter(None, map(cluster_of_secret, secrets))}
         for listed in self.contents.settings.clusters:

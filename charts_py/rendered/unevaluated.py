@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.contract.accessors import mappings, text, texts, walk_mappings
 from charts_py.fleet.manifest_file import SUFFIXES
 from charts_py.rendered import settings
-from charts_py.rendered.applications import Definition
+from charts_py.rendered.applications import Definition, repository_name
 from charts_py.rendered.placement import Placement
 from charts_py.rendered.revision import Revision
 from charts_py.rendered.snapshot import ancestors
@@ -43,29 +43,32 @@ def lists_clusters(definition: Definition) -> bool:
 
 
 def revision_changes(targets: Mapping[Revision, Sequence[Target]]) -> Iterator[NotEvaluated]:
-    """Yield the Applications that switch to another revision of this repository, which is not read."""
+    """Yield the Applications that switch to another revision or mirror, which is not read."""
     before, after = targets
-    old_revisions: dict[tuple[str, str], set[str]] = {}
-    for target in targets[before]:
-        old_revisions.setdefault(target.owner, set()).update(_target_revisions(before, target))
-    for target in targets[after]:
-        old, new = old_revisions.get(target.owner), _target_revisions(after, target)
-        if old and target.application is not None and not new <= old:
-            yield NotEvaluated(
-                file=target.application.file,
-                application=target.application.name,
-                reason=f"its targetRevision changes from {min(old - new or old)} to {min(new - old)}",
-                remedy="check out the new revision, and compare it with the old one",
-            )
+    # A URL that is a Git remote is known to be this repository.
+    for field in ("targetRevision", "repoURL") if after.guessed_repository else ("targetRevision",):
+        old_values: dict[tuple[str, str], set[str]] = {}
+        for target in targets[before]:
+            old_values.setdefault(target.owner, set()).update(_local_values(before, target, field))
+        for target in targets[after]:
+            old, new = old_values.get(target.owner), _local_values(after, target, field)
+            if old and target.application is not None and not new <= old:
+                yield NotEvaluated(
+                    file=target.application.file,
+                    application=target.application.name,
+                    reason=f"its {field} changes from {min(old - new or old)} to {min(new - old)}",
+                    remedy="check out the new revision, and compare it with the old one",
+                )
 
 
-def _target_revisions(revision: Revision, target: Target) -> set[str]:
-    names = set()
-    for source in (target.request.settings, *target.request.sources):
-        if revision.has_url(text(source, "repoURL")) and not source.get("chart"):
-            name = str(source.get("targetRevision") or "")
-            names.add("HEAD" if name in MAIN_BRANCHES else name)
-    return names
+def _local_values(revision: Revision, target: Target, field: str) -> set[str]:
+    """Return the normalized values of a field in a target's sources that are in this repository."""
+    sources = (target.request.settings, *target.request.sources)
+    local = [each for each in sources if revision.has_url(text(each, "repoURL")) and not each.get("chart")]
+    values = {str(each.get(field) or "") for each in local}
+    if field == "repoURL":
+        return set(map(repository_name, values))
+    return {"HEAD" if value in MAIN_BRANCHES else value for value in values}
 
 
 def unevaluated_files(placement: Placement, changed_paths: frozenset[str]) -> Iterator[NotEvaluated]:

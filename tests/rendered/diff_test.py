@@ -310,6 +310,29 @@ def test_application_of_another_repository_does_not_sync_a_directory_of_the_same
     assert effects(repository.diff({"README": ""}, {"out/shop/data.yaml": None})) == {(VOLUME, PRUNED, "eu")}
 
 
+def test_without_a_matching_remote_a_mirror_counts_as_this_repository_and_a_neighbor_does_not(repository):
+    applications = [
+        application("out/shop"),
+        application("apps", name="root"),
+        application(name="mirrored", cluster="us", repoURL="https://mirror.example/config.git"),
+        application(name="neighbor", cluster="asia", repoURL="https://example.com/team/another.git"),
+    ]
+    report = repository.diff({**SHOP, "apps/all.yaml": applications}, {"out/shop/data.yaml": None})
+    assert {cluster for verdict in report["verdicts"] for cluster in verdict["clusters"]} == {"eu", "us"}
+
+
+def test_switch_to_a_mirror_is_not_evaluated_unless_the_mirror_is_a_git_remote(repository):
+    mirror = "https://mirror.example/config.git"
+    repository.commit({**SHOP, "apps/shop.yaml": application()})
+    git(repository.root, "remote", "add", "origin", URL)
+    report = repository.diff({"README": ""}, {"apps/shop.yaml": application(repoURL=mirror)})
+    assert [entry["reason"] for entry in report["not_evaluated"]] == [
+        "its repoURL changes from example.com/team/config to mirror.example/config"
+    ]
+    git(repository.root, "remote", "add", "mirror", mirror)
+    assert repository.gate() == 0
+
+
 @pytest.mark.parametrize(
     ("policy", "effect"),
     [
