@@ -51,13 +51,13 @@ class Origin:
     """Together with `line` and `column`, the position of a value of kind `file`."""
     line: int | None = None
     column: int | None = None
-    words: str | None = None
+    detail: str | None = None
     """For a value that no file sets, a description of its default or of what it is derived from."""
 
     def __str__(self) -> str:
         if self.kind == "file":
             return f"{self.file}:{self.line}:{self.column}"
-        return f"{self.kind}: {self.words}" if self.words else self.kind
+        return f"{self.kind}: {self.detail}" if self.detail else self.kind
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -69,7 +69,8 @@ class Row:
     origin: Origin
 
     def to_json(self) -> dict[str, Any]:
-        origin = {key: entry for key, entry in dataclasses.asdict(self.origin).items() if entry is not None}
+        fields = dataclasses.asdict(self.origin) | {"words": self.origin.detail}  # the key of release 3.2
+        origin = {key: entry for key, entry in fields.items() if entry is not None}
         return {"path": self.path, "value": self.value, "origin": origin}
 
 
@@ -258,5 +259,5 @@ def _row(
             origin = Origin(kind="file", file=file.source.file, line=line, column=column)
             return Row(path=path, value=value, origin=origin)
     is_derived = default_text is not None and value not in (None, [])
-    origin = Origin(kind="derived" if is_derived else "default", words=default_text)
+    origin = Origin(kind="derived" if is_derived else "default", detail=default_text)
     return Row(path=path, value=value, origin=origin)

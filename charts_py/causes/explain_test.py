@@ -119,6 +119,8 @@ def test_rows_render_as_aligned_text_and_as_json(files: tuple[FleetSource, ...])
         "lab.regions.us-east-1.api.resources.limits.cpu     -  default",
         "lab.regions.us-east-1.api.resources.limits.memory  -  default: the memory request",
     ]
+    default = "the memory request"
+    assert rows[1].to_json()["origin"] == {"kind": "default", "detail": default, "words": default}
     assert [row.to_json() for row in explain(files, "lab.version")] == [
         {
             "path": "lab.version",

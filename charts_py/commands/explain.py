@@ -18,7 +18,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "path", metavar="PATH", nargs="+", help="environment, region and setting, separated by dots or spaces"
     )
-    parser.add_argument("--json", action="store_true", help="print the values as JSON")
+    parser.add_argument(
+        "--json",
+        action="store_true",
+        help="print the values as JSON. `origin.detail` (also as `origin.words`) describes a default",
+    )
     parser.add_argument("--root", **ROOT_OPTION)
 
 
