@@ -8,12 +8,11 @@ from __future__ import annotations
 import argparse
 import datetime
 import gc
-from collections.abc import Iterable
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from charts_py.commands import ROOT_OPTION, exit_codes, synth_output
-from charts_py.contract.program.terminal import escape_line
 from charts_py.synth.model import Request
 from charts_py.synth.progress import stderr_progress
 from charts_py.synth.run import run as run_synth
@@ -99,17 +98,8 @@ def synth(request: Request, *, as_json: bool) -> int:
     return synth_output.exit_code(outcome)
 
 
-def _change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
-    # Imported here, so that the imports do not delay the start of Node.js.
-    from charts_py.generated_files.destination_files import hand_written_files
-    from charts_py.review.fleet.planned_writes import change_warnings, planned_objects
+def _change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
+    # Imported here, so that the import does not delay the start of Node.js.
+    from charts_py.rendered.synth_warnings import synth_warnings
 
-    plans = list(plans)
-    warnings = change_warnings(root, plans)
-    if hand_written := hand_written_files(root):
-        from charts_py.rendered.hand_written import HandWritten
-        from charts_py.renderers.cache import Cache
-
-        applications = HandWritten(root, hand_written, Cache())
-        warnings += map(escape_line, applications.overlap_warnings(planned_objects(root, plans)))
-    return warnings
+    return synth_warnings(root, plans)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from charts_py.output.write_plan import Difference, WritePlan
     from charts_py.validation.finding import Finding
 
-PlanReviewer = Callable[[Path, Iterable["WritePlan"]], list[str]]
+PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
 """Returns warnings about the files that a run is about to write in a repository."""
 
 

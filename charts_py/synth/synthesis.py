@@ -144,7 +144,7 @@ def _write_tree(
         outcome.differences += generator_version.differences(request.root)
     else:
         if reviewer is not None:
-            outcome.warnings += reviewer(request.root, plans.values())
+            outcome.warnings += reviewer(request.root, list(plans.values()))
         apply_plans(request.root, list(plans.values()))
         generator_version.record(request.root)
     if ARGOCD in all_plans and ARGOCD not in plans and all_plans[ARGOCD].differences:

@@ -20,7 +20,7 @@ from charts_py.charts.startup import starting_cdk8s
 from charts_py.contract.program.failure import Failure, describe_failure
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import APP, ARGOCD
-from charts_py.review.fleet.planned_writes import change_warnings
+from charts_py.rendered.synth_warnings import synth_warnings
 from charts_py.synth import streams
 from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress
@@ -120,7 +120,7 @@ def _run(request: Request, supervisor: _Supervisor, session: ResidentSession, lo
     outcome: SynthResult | Failure | None = None
     written: dict[str, int | None] = {}
     try:
-        outcome = run(request, supervisor, session, reviewer=change_warnings)
+        outcome = run(request, supervisor, session, reviewer=synth_warnings)
         outcome.built = session.built
         written = {} if request.check_only else _written_files(outcome, session.units)
     except _OutdatedRunError:

@@ -4,6 +4,7 @@ import pytest
 
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from tests.fakes.reviewed_change import manifest
+from tests.fakes.watch_session import watching
 from tests.repository import git
 from tests.review.small_fleet import URL, SmallFleet, risks
 
@@ -78,6 +79,13 @@ def test_object_that_two_applications_deliver_is_reported_by_synth_and_the_diff(
         shop=[SETTINGS]
     )
     assert risks(fleet.report(code=1)) == {"danger application-changed ConfigMap"}
+
+
+def test_object_that_two_applications_deliver_is_reported_by_synth_watch(fleet):
+    fleet.write({"fleet/manifests/lab/shop/objects.yaml": [SETTINGS]})
+    with watching(fleet.root) as session:
+        (warning,) = session.next_run()["warnings"]
+    assert f"the Application shop ({FILE}) also delivers ConfigMap shop/settings," in warning
 
 
 def test_takeover_compares_objects_only_in_the_cluster_of_the_old_application(fleet):

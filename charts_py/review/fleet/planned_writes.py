@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -35,12 +35,11 @@ a large fleet would take longer than generating them.
 """
 
 
-def change_warnings(root: Path, plans: Iterable[WritePlan]) -> list[str]:
+def change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
     """Return a line for each update that a cluster will reject, for ignored kinds and for endangered data.
 
     Data is endangered if it would be lost or become inaccessible.
     """
-    plans = list(plans)
     destinations = _destinations(root, plans)
     files = [
         ChangedFile(path=f"{plan.output_dir}/{path}", old=read_file(root / plan.output_dir / path), new=new)
