@@ -12,7 +12,7 @@ from charts_py.contract.manifest import Manifest
 
 IN_CLUSTER: Final = "in-cluster"
 """Argo CD's name for the cluster in which it runs."""
-_IN_CLUSTER_SERVER: Final = "https://kubernetes.default.svc"
+IN_CLUSTER_SERVER: Final = "https://kubernetes.default.svc"
 
 DEFAULT_NAMESPACE: Final = "argocd"
 """The namespace that is assumed for an Application whose manifest has none."""
@@ -48,7 +48,7 @@ class ArgoApplication:
         """The name or the host of the destination cluster."""
         destination = mapping(self.manifest, "spec", "destination")
         server = text(destination, "server").rstrip("/")
-        if server.removesuffix(":443") == _IN_CLUSTER_SERVER:
+        if server.removesuffix(":443") == IN_CLUSTER_SERVER:
             return IN_CLUSTER
         return text(destination, "name") or re.sub(r"^\w+://([^/]*@)?", "", server) or IN_CLUSTER
 

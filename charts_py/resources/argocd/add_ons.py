@@ -14,12 +14,11 @@ from typing import Any, Final
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import identify, mapping, walk_mappings
 from charts_py.contract.argocd import objects as argo
+from charts_py.contract.kinds import CLUSTER_SCOPED
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, INSTALL
-from charts_py.contract.schema.setting import setting_keys
-from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.fleet.merge import deep_merge
 from charts_py.resources.argocd.applications import (
@@ -29,7 +28,8 @@ from charts_py.resources.argocd.applications import (
     SYNC_POLICY,
 )
 from charts_py.resources.argocd.deployed import Deployed
-from charts_py.resources.argocd.projects import Destination, argocd_object
+from charts_py.resources.argocd.layers import dependency_depths
+from charts_py.resources.argocd.projects import Destination, argocd_object, git_source
 from charts_py.resources.prerequisites import availability
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.resources.prerequisites.helm import COMMON_KINDS, Chart
@@ -38,14 +38,6 @@ WAVES_PER_REGION: Final = 10
 """The number of sync waves reserved for each region. It must exceed the longest chain of chart
 dependencies.
 """
-
-_CLUSTER_KINDS: Final = frozenset(
-    {
-        *("Namespace", "ClusterRole", "ClusterRoleBinding", "CustomResourceDefinition", "APIService"),
-        *("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
-    }
-)
-"""The cluster-scoped kinds among those that the charts create."""
 
 _VELERO_CLEANUP: Final[Manifest] = {
     "apiVersion": "batch/v1",
@@ -99,15 +91,7 @@ def helm_releases(region: Region) -> Iterator[HelmRelease]:
             )
             values = deep_merge(defaults, user_values, keep_nulls=True)
             if _is_unset(values, chart.required_value):
-                setting = ".".join(
-                    (
-                        "addOns",
-                        dict(setting_keys(AddOns))[add_on.field],
-                        "values",
-                        chart.name,
-                        *chart.required_value,
-                    )
-                )
+                setting = f"addOns.{add_on.key}.values.{chart.name}.{'.'.join(chart.required_value)}"
                 raise UserError(
                     f"{region.path}: the {chart.name} chart needs a value that NovaCron cannot derive: set "
                     f"{setting}"
@@ -194,16 +178,8 @@ def dependent_depths(charts: Sequence[Chart]) -> dict[str, int]:
 
     This is the number of sync waves that must follow the chart's wave.
     """
-    depths: dict[str, int] = {}
-
-    def depth(name: str) -> int:
-        if name not in depths:
-            depths[name] = max(
-                (1 + depth(each.name) for each in charts if name in each.depends_on), default=0
-            )
-        return depths[name]
-
-    return {chart.name: depth(chart.name) for chart in charts}
+    depths = dependency_depths([(required, chart.name) for chart in charts for required in chart.depends_on])
+    return {chart.name: depths.get(chart.name, 0) for chart in charts}
 
 
 def charts_project(
@@ -249,7 +225,7 @@ def _whitelist(*, cluster_scoped: bool) -> list[dict[str, str]]:
     return [
         {"group": group, "kind": kind}
         for group, kind in sorted(allowed_kinds())
-        if (kind in _CLUSTER_KINDS) == cluster_scoped
+        if ((group, kind) in CLUSTER_SCOPED) == cluster_scoped
     ]
 
 
@@ -286,12 +262,7 @@ def _emptied_spec(argocd: ArgoCd) -> dict[str, Any]:
     finalizer is no alternative, because it would also delete the add-ons of a renamed region.
     """
     return {
-        "source": {
-            "repoURL": argocd.repo_url,
-            "targetRevision": argocd.revision,
-            "path": argocd.path(f"{ARGOCD}/{INSTALL}"),
-            "directory": {"exclude": "*"},
-        },
+        "source": git_source(argocd, argocd.path(f"{ARGOCD}/{INSTALL}"), {"exclude": "*"}),
         "syncPolicy": {**EMPTIED_SYNC_POLICY, "syncOptions": [*SYNC_POLICY["syncOptions"], "Prune=confirm"]},
     }
 

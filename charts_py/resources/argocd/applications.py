@@ -16,7 +16,7 @@ from charts_py.resources.argocd import handover, patches
 from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.deployed import ADOPTED
 from charts_py.resources.argocd.layers import RegionLayer
-from charts_py.resources.argocd.projects import Destination, argocd_object
+from charts_py.resources.argocd.projects import Destination, argocd_object, git_source
 
 SERVER_SIDE_DIFF: Final = {labels.COMPARE_OPTIONS: "ServerSideDiff=true"}
 """The annotation that makes Argo CD ask the API server what an apply would change. Otherwise Argo CD reports
@@ -100,7 +100,7 @@ def root_application(layer: str, argocd: ArgoCd, path: str) -> Manifest:
     """
     spec = {
         "project": argocd.project or names.fleet_project(layer),
-        "source": _source(argocd, path),
+        "source": git_source(argocd, argocd.path(path), {"recurse": True}),
         "destination": Destination.in_cluster().manifest(argocd.namespace),
         "syncPolicy": SYNC_POLICY,
     }
@@ -168,8 +168,7 @@ def charts_application_set(argocd: ArgoCd, environment: str) -> Manifest:
     It creates one Application, which creates those of the charts in the order of their dependencies.
     """
     # Each chart's directory also has the Jsonnet file of its rollout.
-    directory = {"recurse": True, "exclude": "*.jsonnet"}
-    source = {**_source(argocd, ""), "path": "{{.path}}", "directory": directory}
+    source = git_source(argocd, "{{.path}}", {"recurse": True, "exclude": "*.jsonnet"})
     body = _parent_spec(argocd, environment, names.APP_PART, names.charts_application(environment), source)
     return _application_set(argocd, environment, names.APP_PART, body)
 
@@ -251,12 +250,13 @@ def _region_spec(
     `region_name` may be a template placeholder. `layers` are those of the regions that share this spec.
     """
     environment, layer = layers[0].region.environment, layers[0].name
+    path = argocd.path(layer_directory(environment, region_name, layer))
     regions = [entry.region for entry in layers if entry.objects]
     # Argo CD does not count hooks when it checks whether a sync would prune everything.
     is_emptied = any(entry.has_only_hooks or not entry.objects for entry in layers)
     spec: dict[str, Any] = {
         "project": argocd.project or names.layer_project(environment, layer),
-        "source": _source(argocd, layer_directory(environment, region_name, layer)),
+        "source": git_source(argocd, path, {"recurse": True}),
         "destination": destination.manifest(namespace),
         "syncPolicy": {**(EMPTIED_SYNC_POLICY if is_emptied else SYNC_POLICY), "retry": _REGION_RETRY},
     }
@@ -289,15 +289,6 @@ def _contains_api(layer: str, regions: Sequence[Region]) -> bool:
     if layer == names.FEDERATION:
         return any(region.federated for region in regions)
     return layer == "core" and any(region.federation is None for region in regions)
-
-
-def _source(argocd: ArgoCd, path: str) -> dict[str, Any]:
-    return {
-        "repoURL": argocd.repo_url,
-        "targetRevision": argocd.revision,
-        "path": argocd.path(path),
-        "directory": {"recurse": True},
-    }
 
 
 def _labels(environment: str, layer: str, region: str = "") -> dict[str, str]:

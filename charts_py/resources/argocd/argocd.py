@@ -13,11 +13,13 @@ from functools import cached_property
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
+from charts_py.resources import redis
 from charts_py.resources.argocd import add_ons as argocd_add_ons
 from charts_py.resources.argocd import handover, install, patches
 from charts_py.resources.argocd import rollout as argocd_rollout
@@ -93,9 +95,7 @@ def layer_files(
     hub = [environment for environment in environments if environment.argocd.mode == "hub"]
     hub_settings = _shared_settings(hub) if hub else None
     namespaces = namespaces_by_region(layers)
-    by_environment: dict[str, list[RegionLayer]] = {}
-    for layer in layers:
-        by_environment.setdefault(layer.region.environment, []).append(layer)
+    by_environment = group_by(layers, lambda layer: layer.region.environment)
     for environment in environments:
         own_layers = by_environment.get(environment.name, [])
         order = _ChartOrder(dependencies.get(environment.name, ()))
@@ -134,6 +134,7 @@ def _earlier_rollout_projects(argocd: ArgoCd, layers: Sequence[RegionLayer], dep
 
 
 def _install_files(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> Files:
+    # Regions, add-ons and dependent charts wait for each other only if Applications have a health check.
     in_order = False
     for environment in environments:
         # A hub needs the check before it gets a second region, which would otherwise not wait.
@@ -143,19 +144,17 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
     separate_charts = any(environment.regions[0].separate_applications for environment in environments)
     has_app = any(layer.name not in names.PARTS for layer in layers)
-    has_redis = any(layer.region.redis is not None for layer in layers)
-    has_runtime = any(region.runtime for environment in environments for region in environment.regions)
+    health_checks = {}
+    if in_order or separate_charts:
+        chart_script = argocd_rollout.CHART_HEALTH_SCRIPT if separate_charts else ""
+        health_checks[argocd_rollout.HEALTH_KEY] = chart_script + argocd_rollout.HEALTH_SCRIPT
+    if any(region.runtime for environment in environments for region in environment.regions):
+        health_checks |= install.RUNTIME_HEALTH_CHECKS
+    if any(layer.region.redis is not None for layer in layers):
+        health_checks[redis.HEALTH_KEY] = redis.HEALTH_SCRIPT
     result: Files = {install.SETTINGS_FILE: [], install.GUARD_FILE: [], install.CONFIRMATIONS_FILE: []}
     for namespace in sorted({argocd.namespace for argocd in synced}):
-        result[install.SETTINGS_FILE].append(
-            install.health_config_map(
-                namespace,
-                in_order=in_order,
-                separate_charts=separate_charts,
-                has_redis=has_redis,
-                has_runtime=has_runtime,
-            )
-        )
+        result[install.SETTINGS_FILE].append(install.health_config_map(namespace, health_checks))
         result[install.CONFIRMATIONS_FILE] += install.confirmation_policy(namespace)
         result[install.GUARD_FILE] += install.single_fleet_policy(
             namespace, names.ALL_PARTS if has_app else names.PARTS
@@ -174,10 +173,7 @@ def jsonnet_programs(argocd_files: Mapping[str, Sequence[Manifest]]) -> dict[str
 
 def _grouped(layers: Sequence[RegionLayer]) -> dict[tuple[str, str, str], list[RegionLayer]]:
     """Group layers by Argo CD instance, environment and name. The regions of a group roll out together."""
-    groups: dict[tuple[str, str, str], list[RegionLayer]] = {}
-    for layer in layers:
-        groups.setdefault((layer.instance, layer.region.environment, layer.name), []).append(layer)
-    return groups
+    return group_by(layers, lambda layer: (layer.instance, layer.region.environment, layer.name))
 
 
 def _hub_files(

@@ -7,9 +7,7 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
-from charts_py.resources import redis
 from charts_py.resources.admission import match_writes, validating_policy
-from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
 
 SETTINGS_FILE: Final = "install/argocd-cm.yaml"
@@ -28,7 +26,7 @@ _FLEET_ID: Final = (
 """A CEL template that identifies the fleet of a root Application or project by repository and directory."""
 
 
-def single_fleet_policy(namespace: str, layers: Sequence[str] = names.PARTS) -> list[Manifest]:
+def single_fleet_policy(namespace: str, layers: Sequence[str]) -> list[Manifest]:
     """Return an admission policy that limits the Argo CD in `namespace` to one fleet.
 
     The manually applied objects have the same names in every fleet. Without this policy, the objects of a
@@ -96,24 +94,11 @@ def confirmation_policy(namespace: str) -> list[Manifest]:
     )
 
 
-def health_config_map(
-    namespace: str,
-    *,
-    in_order: bool,
-    has_runtime: bool,
-    separate_charts: bool = False,
-    has_redis: bool = False,
-) -> Manifest:
+def health_config_map(namespace: str, health_checks: dict[str, str]) -> Manifest:
     """Return the `argocd-cm` ConfigMap with the health checks for the Argo CD in `namespace`.
 
-    With `in_order`, it includes the Application health check that makes regions or add-ons wait for each
-    other. With `separate_charts`, that check also makes charts wait for their dependencies. The object has no
-    NovaCron labels, because it belongs to the Argo CD installation.
+    The object has no NovaCron labels, because it belongs to the Argo CD installation.
     """
-    script = (argocd_rollout.CHART_HEALTH_SCRIPT if separate_charts else "") + argocd_rollout.HEALTH_SCRIPT
-    ordered = {argocd_rollout.HEALTH_KEY: script} if in_order or separate_charts else {}
-    redis_health = {redis.HEALTH_KEY: redis.HEALTH_SCRIPT} if has_redis else {}
-    data = {**ordered, **(health_scripts() if has_runtime else {}), **redis_health}
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -123,7 +108,7 @@ def health_config_map(
             "labels": {"app.kubernetes.io/part-of": "argocd"},
         },
         # A field manager that applies empty `data` owns all of it.
-        **({"data": data} if data else {}),
+        **({"data": health_checks} if health_checks else {}),
     }
 
 
@@ -158,8 +143,6 @@ end
 return hs
 """
 
-
-def health_scripts() -> dict[str, str]:
-    return {
-        f"resource.customizations.health.{names.API_GROUP}_{kind}": HEALTH_SCRIPT for kind in HEALTH_KINDS
-    }
+RUNTIME_HEALTH_CHECKS: Final = {
+    f"resource.customizations.health.{names.API_GROUP}_{kind}": HEALTH_SCRIPT for kind in HEALTH_KINDS
+}

@@ -151,10 +151,10 @@ def destination_namespace(layers: Sequence[RegionLayer]) -> str:
 
 
 def dependency_depths(dependencies: Collection[tuple[str, str]]) -> dict[str, int]:
-    """Return the length of the longest chain of layers that each dependent layer requires.
+    """Return the length of the longest chain of requirements that starts at each dependent chart.
 
     Args:
-        dependencies: Pairs of a layer and a layer that it requires.
+        dependencies: Pairs of a chart and a chart that it requires.
 
     Raises:
         UserError: The dependencies form a cycle.

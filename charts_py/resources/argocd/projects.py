@@ -9,14 +9,14 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.argocd.application import IN_CLUSTER_SERVER
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.objects import manifest
 
 API_VERSION: Final = "argoproj.io/v1alpha1"
 COMPONENT: Final = "delivery"
-IN_CLUSTER_SERVER: Final = "https://kubernetes.default.svc"
-"""The address by which Argo CD refers to the cluster that it runs in."""
+
 _PATTERN: Final = re.compile(r"[*?\[{!]")
 
 
@@ -162,6 +162,16 @@ def _control_plane_project(name: str, argocd: ArgoCd, description: str, kinds: I
         "namespaceResourceWhitelist": [{"group": "argoproj.io", "kind": kind} for kind in sorted(kinds)],
     }
     return argocd_object(argocd, "AppProject", name, spec)
+
+
+def git_source(argocd: ArgoCd, path: str, directory: dict[str, Any]) -> dict[str, Any]:
+    """Return the `source` of an Application. `path` is relative to the root of the Git repository."""
+    return {
+        "repoURL": argocd.repo_url,
+        "targetRevision": argocd.revision,
+        "path": path,
+        "directory": directory,
+    }
 
 
 def argocd_object(argocd: ArgoCd, kind: str, name: str, spec: dict[str, Any], **metadata: Any) -> Manifest:

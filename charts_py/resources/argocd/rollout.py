@@ -17,6 +17,8 @@ from typing import Any, Final
 from charts_py.contract import labels
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.fleet.merge import deep_merge
+from charts_py.resources.argocd.projects import git_source
 
 DIRECTORY: Final = "rollouts"
 """The directory under `argocd/` for rollouts. Each rollout has its own subdirectory, because Argo CD reads
@@ -138,13 +140,9 @@ def first_wave(regions: Collection[str], previous_waves: Mapping[str, int]) -> i
 
 def source(argocd: ArgoCd, path: str) -> dict[str, Any]:
     """Return the `source` of a rollout Application, which evaluates the Jsonnet file in `path`."""
-    return {
-        "repoURL": argocd.repo_url,
-        "targetRevision": argocd.revision,
-        "path": path,
-        # Argo CD substitutes the commit that it is rolling out.
-        "directory": {"jsonnet": {"tlas": [{"name": "commit", "value": "$ARGOCD_APP_REVISION"}]}},
-    }
+    # Argo CD substitutes the commit that it is rolling out.
+    commit = {"name": "commit", "value": "$ARGOCD_APP_REVISION"}
+    return git_source(argocd, path, {"jsonnet": {"tlas": [commit]}})
 
 
 def to_jsonnet(applications: Sequence[Manifest]) -> str:
@@ -173,16 +171,9 @@ def from_jsonnet(text: str) -> list[Manifest]:
             json.JSONDecoder().raw_decode(text.partition(f"local {name} = ")[2])[0]
             for name in ("common", "regions")
         )
+        return [deep_merge(common, region, keep_nulls=True) for region in regions]
     except ValueError:
         return []
-    return [_merged(common, region) for region in regions]
-
-
-def _merged(common: Any, override: Any) -> Any:
-    """Merge `override` into `common`, as `std.mergePatch` does."""
-    if not isinstance(common, dict) or not isinstance(override, dict):
-        return override
-    return {**common, **{key: _merged(common.get(key), value) for key, value in override.items()}}
 
 
 def _json(value: Any) -> str:

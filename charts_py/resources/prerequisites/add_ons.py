@@ -50,11 +50,16 @@ class AddOn:
     charts: tuple[Chart, ...] = ()
     """The charts that Argo CD installs, in order."""
 
+    @property
+    def key(self) -> str | None:
+        """The add-on's key under `addOns` in a fleet file."""
+        return None if self.field is None else dict(setting_keys(AddOns))[self.field]
+
     def is_required(self, region: Region) -> bool:
         """Return whether the region's runtime needs the add-on, or a region without the runtime lists it."""
         if region.runtime:
             return self.runtime_needs(region)
-        return self.field is not None and dict(setting_keys(AddOns))[self.field] in region.listed_add_ons
+        return self.key in region.listed_add_ons
 
 
 def _apis(version: str) -> Callable[[Region], tuple[str, ...]]:
