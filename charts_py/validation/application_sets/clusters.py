@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.contract.accessors import mapping, text
+from charts_py.contract.argocd.application import IN_CLUSTER, IN_CLUSTER_SERVER
+from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
-
-SECRET_TYPE_LABEL: Final = "argocd.argoproj.io/secret-type"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,14 +24,12 @@ class Cluster:
     annotations: Mapping[str, str] = field(default_factory=dict)
 
 
-LOCAL_CLUSTER: Final = Cluster(name="in-cluster", server="https://kubernetes.default.svc")
+LOCAL_CLUSTER: Final = Cluster(name=IN_CLUSTER, server=IN_CLUSTER_SERVER)
 """The cluster in which Argo CD runs. It needs no Secret."""
 
 
 def is_cluster_secret(manifest: Manifest) -> bool:
-    return (
-        manifest["kind"] == "Secret" and text(manifest, "metadata", "labels", SECRET_TYPE_LABEL) == "cluster"
-    )
+    return manifest["kind"] == "Secret" and text(manifest, "metadata", "labels", ARGOCD_SECRET) == "cluster"
 
 
 def cluster_of_secret(secret: Manifest) -> Cluster | None:

@@ -12,10 +12,11 @@ from typing import Any, Final, Protocol
 from charts_py.contract import selectors
 from charts_py.contract.accessors import mapping, mappings, text, texts, value_at
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
+from charts_py.contract.labels import ARGOCD_SECRET
 from charts_py.contract.manifest import Manifest
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
-from charts_py.validation.application_sets.clusters import LOCAL_CLUSTER, SECRET_TYPE_LABEL, Cluster
+from charts_py.validation.application_sets.clusters import LOCAL_CLUSTER, Cluster
 from charts_py.validation.application_sets.globs import matches_directory
 from charts_py.validation.application_sets.go_templates import StringMap, normalize_name, to_text
 from charts_py.validation.application_sets.templates import (
@@ -176,7 +177,7 @@ class _Generators:
             clusters.append(LOCAL_CLUSTER)
         results = []
         for cluster in clusters:
-            labels = {**cluster.labels, SECRET_TYPE_LABEL: "cluster"}
+            labels = {**cluster.labels, ARGOCD_SECRET: "cluster"}
             if not selectors.matches(selector, labels):
                 continue
             parameters: dict[str, Any] = {

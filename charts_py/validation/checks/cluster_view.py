@@ -11,6 +11,7 @@ from charts_py.contract.accessors import mapping, mappings, string_map, text, va
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.names import TLS_FILES
 from charts_py.contract.selectors import Selector
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.validation.checks.label_index import LabelIndex
@@ -311,7 +312,6 @@ def pod_matches(selector: Selector, pod: PodTemplate) -> bool:
     return selectors.matches(selector, pod_labels)
 
 
-CERTIFICATE_KEYS: Final = frozenset(["tls.crt", "tls.key", "ca.crt"])
 KEYSTORES: Final[Mapping[str, tuple[str, ...]]] = {
     "jks": ("keystore.jks", "truststore.jks"),
     "pkcs12": ("keystore.p12", "truststore.p12"),
@@ -341,7 +341,7 @@ def secret_producers(
 
 
 def _certificate_keys(manifest: Manifest) -> frozenset[str]:
-    keys = set(CERTIFICATE_KEYS)
+    keys = set(TLS_FILES)
     for store, files in KEYSTORES.items():
         if value_at(manifest, "spec", "keystores", store, "create") is True:
             keys.update(files)

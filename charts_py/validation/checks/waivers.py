@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RISK_DOCS
 from charts_py.contract.settings.environment import Environment, Waiver
@@ -112,14 +113,10 @@ def _last_day(waiver: Waiver) -> datetime.date:
 
 
 def _expired_message(waiver: Waiver, matching: int) -> str:
-    effect = (
-        f"it no longer suppresses {matching} {'finding' if matching == 1 else 'findings'}"
-        if matching
-        else "it no longer matches any finding"
-    )
+    effect = f"suppresses {pluralize(matching, 'finding')}" if matching else "matches any finding"
     return (
-        f"the waiver of {waiver.rule} expired on {waiver.expires}, and {effect}. Renew the waiver, or "
-        "remove it and fix any findings."
+        f"the waiver of {waiver.rule} expired on {waiver.expires}, and it no longer {effect}. Renew the "
+        "waiver, or remove it and fix any findings."
     )
 
 

@@ -8,12 +8,13 @@ built-in Kubernetes schemas.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import zstandard
 
+from charts_py.contract.accessors import text, walk_mappings
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.validation.schemas import bundled
@@ -164,7 +165,7 @@ class CoreSchemas:
     def reachable_definitions(self, schema: Schema, *, required_by: str) -> dict[str, Schema]:
         """Return the definitions that `schema` refers to, directly or transitively."""
         reachable: dict[str, Schema] = {}
-        pending = sorted(set(_references(schema)), reverse=True)
+        pending = sorted(_references(schema), reverse=True)
         while pending:
             name = pending.pop()
             if name in reachable:
@@ -174,7 +175,7 @@ class CoreSchemas:
                     f"{required_by}: the Kubernetes schemas refer to {name}, but do not define it"
                 )
             reachable[name] = add_constraints(name, self.definitions[name])
-            pending.extend(sorted(set(_references(reachable[name])), reverse=True))
+            pending.extend(sorted(_references(reachable[name]), reverse=True))
         return reachable
 
 
@@ -182,13 +183,6 @@ def reference(name: str) -> Schema:
     return {"$ref": _LOCAL_REF + name}
 
 
-def _references(node: Any) -> Iterator[str]:
-    if isinstance(node, Mapping):
-        target = node.get("$ref")
-        if isinstance(target, str):
-            yield target.removeprefix(_LOCAL_REF)
-        for child in node.values():
-            yield from _references(child)
-    elif isinstance(node, list):
-        for child in node:
-            yield from _references(child)
+def _references(schema: Schema) -> set[str]:
+    """Return the names of the definitions that a schema refers to directly."""
+    return {text(node, "$ref").removeprefix(_LOCAL_REF) for _, node in walk_mappings(schema)} - {""}

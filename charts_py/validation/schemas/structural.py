@@ -88,19 +88,15 @@ def _root_schema(version: Mapping[str, Any], gvk: GroupVersionKind) -> Schema:
     schema["properties"] = {
         "apiVersion": {"type": "string", "enum": [gvk.api_version]},
         "kind": {"type": "string", "enum": [gvk.kind]},
-        "metadata": _translate(metadata, f"{gvk}.metadata", structural=False),
+        "metadata": to_strict_schema(metadata, f"{gvk}.metadata", structural=False),
         **schema["properties"],
     }
     schema["required"] = sorted({"apiVersion", "kind", "metadata", *schema.get("required", ())} - {"status"})
     return schema
 
 
-def to_strict_schema(node: Mapping[str, Any], *, path: str) -> Schema:
-    """Translate one structural schema. `path` identifies it in error messages."""
-    return _translate(node, path, structural=True)
-
-
-def _translate(node: Mapping[str, Any], path: str, *, structural: bool) -> Schema:
+def to_strict_schema(node: Mapping[str, Any], path: str, *, structural: bool = True) -> Schema:
+    """Translate one schema. `path` identifies it in error messages."""
     out: Schema = {}
     for key, value in node.items():
         if key in _CONSTRAINTS:
@@ -110,14 +106,14 @@ def _translate(node: Mapping[str, Any], path: str, *, structural: bool) -> Schem
         elif key == "format":
             _set_if(out, key, value if value in CHECKED_FORMATS else None)
         elif key == "items":
-            out[key] = _translate(value, f"{path}[]", structural=structural)
+            out[key] = to_strict_schema(value, f"{path}[]", structural=structural)
         elif key == "not":
-            out[key] = _translate(value, f"{path}.not", structural=False)
+            out[key] = to_strict_schema(value, f"{path}.not", structural=False)
         elif key in _COMBINATORS:
             # The branches of `anyOf` and similar keywords are not made strict, because each would reject the
             # fields that another branch or the node itself declares.
             branches = [
-                _translate(item, f"{path}.{key}[{i}]", structural=False) for i, item in enumerate(value)
+                to_strict_schema(item, f"{path}.{key}[{i}]", structural=False) for i, item in enumerate(value)
             ]
             _set_if(out, key, _without_int_or_string(key, branches) if _is_int_or_string(node) else branches)
         elif key == "x-kubernetes-list-type":
@@ -156,7 +152,7 @@ def _add_fields(out: Schema, node: Mapping[str, Any], path: str, *, structural: 
     properties = node.get("properties") or {}
     if properties:
         out["properties"] = {
-            name: _translate(child, f"{path}.{name}", structural=structural)
+            name: to_strict_schema(child, f"{path}.{name}", structural=structural)
             for name, child in properties.items()
         }
     embedded = bool(node.get("x-kubernetes-embedded-resource"))
@@ -165,7 +161,7 @@ def _add_fields(out: Schema, node: Mapping[str, Any], path: str, *, structural: 
         out["required"] = sorted({"apiVersion", "kind", *out.get("required", ())})
     additional = node.get("additionalProperties")
     if isinstance(additional, Mapping):
-        out["additionalProperties"] = _translate(additional, f"{path}.*", structural=structural)
+        out["additionalProperties"] = to_strict_schema(additional, f"{path}.*", structural=structural)
     elif additional is not None:
         out["additionalProperties"] = additional
     elif not structural or not (node.get("type") == "object" or properties or embedded):
