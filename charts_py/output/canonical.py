@@ -123,10 +123,8 @@ def _descend(depth: int) -> int:
     return depth - 1
 
 
-def _describe_object(manifest: object) -> str:
+def _describe_object(manifest: Manifest) -> str:
     """Return the object's kind and name for an error message, even if the object is malformed."""
-    if not isinstance(manifest, dict):
-        return "manifest"
     name = mapping(manifest, "metadata").get("name", "without a name")
     return f"{manifest.get('kind', 'object')} {name}"
 

@@ -16,14 +16,7 @@ _POLL_INTERVAL_SECONDS = 0.1
 
 
 @contextlib.contextmanager
-def run_lock(
-    path: Path,
-    *,
-    report: Callable[[str], None],
-    timeout_seconds: float = 600,
-    now: Callable[[], float] = time.monotonic,
-    sleep: Callable[[float], None] = time.sleep,
-) -> Iterator[None]:
+def run_lock(path: Path, *, report: Callable[[str], None], timeout_seconds: float = 600) -> Iterator[None]:
     """Hold an exclusive lock on `path`, such as the repository's `.novacron/lock`, while the block runs.
 
     The file is created if necessary. The kernel releases the lock when its holder dies, even from `kill -9`,
@@ -42,11 +35,11 @@ def run_lock(
             "again"
         ) from error
     try:
-        deadline = now() + timeout_seconds
+        deadline = time.monotonic() + timeout_seconds
         reported = False
         while not _try_lock(descriptor, path):
             holder = _describe_holder(descriptor)
-            if now() >= deadline:
+            if time.monotonic() >= deadline:
                 raise UserError(
                     f"{path}: still held by {holder} after {timeout_seconds:.0f} s; stop that run, or try "
                     "again later"
@@ -54,7 +47,7 @@ def run_lock(
             if not reported:
                 report(f"waiting for {holder}, up to {timeout_seconds:.0f} s")
                 reported = True
-            sleep(_POLL_INTERVAL_SECONDS)
+            time.sleep(_POLL_INTERVAL_SECONDS)
         os.ftruncate(descriptor, 0)
         os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
         yield

@@ -4,6 +4,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -53,19 +54,14 @@ def test_free_lock_is_acquired_silently_and_repeatedly(lock: Path) -> None:
 
 
 def test_waiting_for_the_lock_is_reported_once_and_times_out(
-    lock: Path, holder: subprocess.Popen[str]
+    lock: Path, holder: subprocess.Popen[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     times, messages = iter(range(100)), list[str]()
+    monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: next(times), sleep=lambda _: None))
 
     with (
         pytest.raises(UserError, match=rf"still held by another novacron run \(pid {holder.pid}\) after 5 s"),
-        run_lock(
-            lock,
-            report=messages.append,
-            timeout_seconds=5,
-            now=lambda: float(next(times)),
-            sleep=lambda _: None,
-        ),
+        run_lock(lock, report=messages.append, timeout_seconds=5),
     ):
         pass
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
@@ -68,9 +67,9 @@ class RateSchedule:
                 return bits
         return self.default_rate
 
-    def current_rate(self, clock: Callable[[], datetime] = datetime.now) -> int | None:
+    def current_rate(self) -> int | None:
         """Return the limit that applies now, in this computer's time zone."""
-        return self.rate_at(clock())
+        return self.rate_at(datetime.now())
 
 
 def _parse_period(text: str) -> tuple[int, int, int]:
