@@ -14,7 +14,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.inputs.documents import is_manifest_file, parse_objects
-from charts_py.inputs.git import git_output, read_at_commit, read_file, read_output, start_git
+from charts_py.inputs.git import read_at_commit, read_file, read_output, start_git
 
 _OUTPUT_DIRS: Final = (GENERATED, ARGOCD)
 
@@ -128,9 +128,3 @@ def objects_below(directory: Path) -> Iterator[Manifest]:
     for file in directory.rglob("*"):
         if is_manifest_file(file.name) and file.is_file():
             yield from (parse_objects(read_file(file)) or {}).values()
-
-
-def list_at_commit(root: Path, commit: str) -> list[str]:
-    """Return the files in `generated/` and `argocd/` at a commit, relative to `root`."""
-    output = git_output(root, "ls-tree", "-r", "--name-only", "-z", commit, "--", *_OUTPUT_DIRS)
-    return [path for path in output.split("\0") if path]

@@ -70,9 +70,7 @@ def existing_commits(root: Path, refs: Sequence[str]) -> list[str]:
     return [line.split()[0] for line in output.splitlines() if " commit " in line]
 
 
-def read_at_commit(
-    root: Path, base: str, paths: Sequence[str], *, follow_symlinks: bool = False
-) -> list[bytes | None]:
+def read_at_commit(root: Path, base: str, paths: Sequence[str]) -> list[bytes | None]:
     """Return the content of each path at a commit, or None if it is not a file there."""
     for path in paths:
         if "\n" in path:
@@ -81,7 +79,7 @@ def read_at_commit(
     ids = _blob_ids(root, base, paths) if len(paths) > _MAX_LOOKUPS_BY_PATH else {}
     names = [ids.get(path) or f"{base}:./{path}" for path in paths]
     distinct = list(dict.fromkeys(names))
-    contents = dict(zip(distinct, _read_blobs(root, distinct, follow_symlinks=follow_symlinks), strict=True))
+    contents = dict(zip(distinct, _read_blobs(root, distinct), strict=True))
     return [contents[name] for name in names]
 
 
@@ -97,11 +95,10 @@ def _blob_ids(root: Path, commit: str, paths: Sequence[str]) -> dict[str, str]:
     return ids
 
 
-def _read_blobs(root: Path, names: Sequence[str], *, follow_symlinks: bool) -> list[bytes | None]:
-    options = ["--follow-symlinks"] if follow_symlinks else []
-    sizes = _oversized_blobs(root, names, options)
+def _read_blobs(root: Path, names: Sequence[str]) -> list[bytes | None]:
+    sizes = _oversized_blobs(root, names)
     request = os.fsencode("".join(f"{name}\n" for name in names if name not in sizes))
-    output = BytesIO(run_git(root, "cat-file", "--batch", "--buffer", *options, stdin=request).stdout)
+    output = BytesIO(run_git(root, "cat-file", "--batch", "--buffer", stdin=request).stdout)
     contents: list[bytes | None] = []
     for name in names:
         if name in sizes:
@@ -115,17 +112,15 @@ def _read_blobs(root: Path, names: Sequence[str], *, follow_symlinks: bool) -> l
     return contents
 
 
-def _oversized_blobs(root: Path, names: Sequence[str], options: Sequence[str]) -> dict[str, int]:
+def _oversized_blobs(root: Path, names: Sequence[str]) -> dict[str, int]:
     """Return the size of each blob that is over the limit, without reading any content."""
     request = os.fsencode("".join(f"{name}\n" for name in names))
-    output = BytesIO(run_git(root, "cat-file", "--batch-check", "--buffer", *options, stdin=request).stdout)
+    output = BytesIO(run_git(root, "cat-file", "--batch-check", "--buffer", stdin=request).stdout)
     sizes = {}
     for name in names:
         match output.readline().split():
             case [_, b"blob", size] if size.isdigit() and int(size) > MAX_FILE_BYTES:
                 sizes[name] = int(size)
-            case [b"symlink" | b"dangling" | b"loop" | b"notdir", size] if size.isdigit():
-                output.read(int(size) + 1)  # Git prints the path of a link that it cannot follow.
     return sizes
 
 
@@ -147,6 +142,11 @@ def read_file(path: Path | str) -> bytes | None:
 def git_output(root: Path, *args: str) -> str:
     """Run Git and return its output. Raise UserError if it fails."""
     return read_output(start_git(root, *args))
+
+
+def git_paths(root: Path, command: str, *arguments: str) -> list[str]:
+    """Run a Git command that lists paths, and return its entries."""
+    return git_output(root, command, "-z", *arguments).split("\0")[:-1]
 
 
 def run_git(root: Path, *args: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:

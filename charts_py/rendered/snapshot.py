@@ -12,8 +12,8 @@ from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.manifest_file import SUFFIXES
-from charts_py.inputs.git import find_git_root, run_git
-from charts_py.renderers.tree import Tree, commit_tree, git_paths, working_tree
+from charts_py.inputs.git import find_git_root, git_paths, run_git
+from charts_py.renderers.tree import Tree, commit_tree, working_tree
 
 
 def is_below(path: str, directory: str) -> bool:

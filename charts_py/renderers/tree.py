@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.grouping import group_by
-from charts_py.inputs.git import git_output, read_at_commit, read_file
+from charts_py.inputs.git import git_output, git_paths, read_at_commit, read_file
 from charts_py.inputs.text import MAX_FILE_BYTES
 from charts_py.renderers.errors import BrokenSourceError, NotRenderedError
 
@@ -194,10 +194,6 @@ def working_tree(root: Path, ignored_paths: Iterable[str] = ()) -> Tree:
         if stat.S_ISDIR(mode) and git_output(root, "ls-files", "--stage", "--", path).startswith(_SUBMODULE)
     ]
     return Tree(modes, lambda path: read_file(f"{root}/{path}"), links, submodules)
-
-
-def git_paths(root: Path, command: str, *arguments: str) -> list[str]:
-    return git_output(root, command, "-z", *arguments).split("\0")[:-1]
 
 
 def zip_tree(archive: zipfile.ZipFile) -> Tree:

@@ -19,7 +19,6 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED, is_moved_copy, path_in_region
-from charts_py.generated_files import git_tree
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.inputs import git
 from charts_py.inputs.documents import parse_objects
@@ -149,7 +148,7 @@ def _merge_bases(root: Path, branches: Collection[str]) -> Iterator[str]:
 @lru_cache(maxsize=4)
 def _read_commit(root: Path, commit: str) -> Version:
     """Read a commit. `root` is absolute. The cache serves `--watch`, because a commit never changes."""
-    listed = git_tree.list_at_commit(root, commit)
+    listed = git.git_paths(root, "ls-tree", "-r", "--name-only", commit, "--", GENERATED, ARGOCD)
     read = partial(git.read_at_commit, root, commit)
     return _parsed(listed, {path for path in listed if path.startswith(f"{GENERATED}/")}, read)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from charts_py.contract.program.user_error import UserError
-from charts_py.inputs.git import run_git
+from charts_py.inputs.git import git_output, run_git
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
 from charts_py.watch.snapshot import Watch
 
@@ -28,12 +28,10 @@ def git_files(root: Path) -> GitFiles:
         arguments = []
         for name in ("index.lock", "HEAD", "MERGE_HEAD", "packed-refs", "reftable/tables.list", *branch):
             arguments += ["--git-path", name]
-        located = run_git(root, "rev-parse", *arguments)
+        located = git_output(root, "rev-parse", *arguments)
     except (UserError, OSError):
         return GitFiles(frozenset(watches))
-    if located.returncode != 0:
-        return GitFiles(frozenset(watches))
-    lock, *files = (root / line for line in os.fsdecode(located.stdout).splitlines())
+    lock, *files = (root / line for line in located.splitlines())
     watches.update(Watch("file", os.path.normpath(file)) for file in files)
     return GitFiles(frozenset(watches), lock)
 
