@@ -61,14 +61,9 @@ class _FleetVersions:
 
     @cached_property
     def edits(self) -> list[SettingChange]:
-        """The edits that can affect the generated manifests.
-
-        Waivers generate nothing, and an edit of an `x-` anchor also appears wherever the anchor is used.
-        """
+        """The edits that can affect the generated manifests. Waivers generate nothing."""
         all_edits = diff_settings(self.old.value, self.new.root) if self.old and self.new else ()
-        return [
-            edit for edit in all_edits if edit.path and not str(edit.path[0]).startswith(("waivers", "x-"))
-        ]
+        return [edit for edit in all_edits if edit.path and edit.path[0] != "waivers"]
 
     @cached_property
     def region_edits(self) -> dict[object, list[SettingChange]]:

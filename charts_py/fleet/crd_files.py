@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.manifest import Manifest
 from charts_py.fleet.manifest_file import SUFFIXES, read_documents
 from charts_py.fleet.problem import FleetError, Problem, file_problem
@@ -36,6 +37,4 @@ def read_crds(schemas: Path) -> Iterator[tuple[Path, Manifest]]:
         documents = read_documents(data, file.as_posix(), problems)
         if problems:
             raise FleetError(problems)
-        yield from (
-            (file, each) for _, each in documents if isinstance(each, dict) and each.get("kind") == CRD
-        )
+        yield from ((file, each) for _, each in documents if is_crd(each))

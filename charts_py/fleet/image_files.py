@@ -97,8 +97,6 @@ def attach_team_images(
     fleet: Path, sources: Sequence[FleetSource]
 ) -> tuple[list[FleetSource], list[Problem]]:
     files, problems = read_image_files(fleet)
-    if not files:
-        return list(sources), problems
     result = []
     for source in sources:
         environment = source.environment

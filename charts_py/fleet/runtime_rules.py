@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, sequence, value_at
 from charts_py.contract.region import FleetSettings, Region
-from charts_py.contract.schema.setting import setting_key, setting_keys, to_plain_data
+from charts_py.contract.schema.setting import setting_keys, to_plain_data
 from charts_py.contract.settings.add_ons import DEPENDENCIES
 from charts_py.contract.settings.additions import PodAdditions, Pods
 from charts_py.fleet.merge import listed_add_ons
@@ -31,9 +30,9 @@ _NEEDS_RUNTIME: Final = (
 def _runtime_paths() -> tuple[tuple[str, ...], ...]:
     """Return the paths of a region's settings that need the runtime."""
     paths: list[tuple[str, ...]] = []
-    for declared in dataclasses.fields(FleetSettings):
-        if setting_key(declared) not in INDEPENDENT_KEYS:
-            paths.append((setting_key(declared),))
+    for _, key in setting_keys(FleetSettings):
+        if key not in INDEPENDENT_KEYS:
+            paths.append((key,))
     for name, key in setting_keys(Pods):
         if (name, key) not in setting_keys(PodAdditions):
             paths.append(("pods", key))

@@ -62,7 +62,7 @@ class BrokenRule(NamedTuple):
     """
 
 
-def settings_findings(settings: Any) -> Iterator[BrokenRule]:
+def settings_findings(settings: FleetSettings) -> Iterator[BrokenRule]:
     for violation in rule_violations(settings):
         yield BrokenRule(violation.path, violation.message, scope=violation.path[:-1])
     values = tuple(_walk_values(settings, ()))
@@ -88,12 +88,10 @@ def settings_findings(settings: Any) -> Iterator[BrokenRule]:
         elif isinstance(value, PodAdditions):
             yield from _check_keys(path, value)
             yield from _check_tolerations(path, value)
-    if isinstance(settings, Additions):
-        yield from _check_keys((), settings)
-        yield from _check_patches(settings)
-    if isinstance(settings, FleetSettings):
-        yield from _check_feature_dependencies(settings)
-    if isinstance(settings, RegionSettings) and settings.dwcp.enabled:
+    yield from _check_keys((), settings)
+    yield from _check_patches(settings)
+    yield from _check_feature_dependencies(settings)
+    if settings.dwcp.enabled:
         agent, store = settings.agent, settings.store
         yield from _check_agent_memory(settings, "agent", agent.resources, agent.volume.capacity)
         yield from _check_agent_memory(settings, "store", store.resources, store.volume.size)
@@ -386,8 +384,6 @@ def _check_limits(path: KeyPath, resources: Resources) -> Iterator[BrokenRule]:
 
 
 def _check_cidr(path: KeyPath, value: str) -> Iterator[BrokenRule]:
-    if value == "0.0.0.0/0":
-        return
     try:
         network = ipaddress.ip_network(value, strict=False)
     except ValueError:
