@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import gc
-import json
 import os
 import re
 import sys
@@ -16,7 +15,7 @@ from typing import TYPE_CHECKING
 from charts_py.commands import ROOT_OPTION, cluster_option, exit_codes, fetch_option
 from charts_py.contract.program import terminal
 from charts_py.contract.program.user_error import UserError
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 if TYPE_CHECKING:
     from charts_py.review.model import Report
@@ -103,8 +102,9 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _run(arguments: argparse.Namespace) -> int:
+    full = arguments.full or arguments.json or arguments.html
     if arguments.directory is not None:
-        report = _build_directory_report(arguments)
+        report = _build_directory_report(arguments, full=full)
     elif arguments.cluster:
         raise UserError(
             "--cluster needs --directory; in a fleet repository, the fleet file names the clusters"
@@ -119,13 +119,13 @@ def _run(arguments: argparse.Namespace) -> int:
                 arguments.base,
                 synth_check=arguments.synth_check,
                 fetch=arguments.fetch,
-                full=arguments.full or arguments.json or arguments.html,
+                full=full,
             )
     from charts_py.contract.risks import Severity
     from charts_py.review.report import formats
 
     if arguments.json:
-        print_output(json.dumps(formats.to_json(report), indent=2))
+        print_json(formats.to_json(report))
     elif arguments.html:
         print_output(formats.to_html(report))
     elif arguments.markdown:
@@ -142,7 +142,7 @@ def _run(arguments: argparse.Namespace) -> int:
     return exit_codes.CHECK_FAILED if failed else exit_codes.OK
 
 
-def _build_directory_report(arguments: argparse.Namespace) -> Report:
+def _build_directory_report(arguments: argparse.Namespace, *, full: bool) -> Report:
     from charts_py.inputs.git import resolve_base
     from charts_py.rendered.compare import compare_directory
     from charts_py.rendered.snapshot import Snapshot
@@ -157,8 +157,8 @@ def _build_directory_report(arguments: argparse.Namespace) -> Report:
     clusters = cluster_option.clusters_by_path(
         arguments.cluster, arguments.root, replace(snapshot, commit=base), snapshot
     )
-    full = arguments.full or arguments.json or arguments.html
-    report = compare_directory(snapshot, base, clusters, cache=fetch_option.cache(arguments), full=full)
+    cache = fetch_option.cache(fetch=arguments.fetch)
+    report = compare_directory(snapshot, base, clusters, cache=cache, full=full)
     return replace(report, directories=(os.path.relpath(directory),))
 
 

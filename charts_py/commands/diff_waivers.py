@@ -10,23 +10,17 @@ from typing import Any
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import ARGOCD
-from charts_py.contract.risks import Severity
 from charts_py.review.model import Risk, Verdict
-from charts_py.review.review import sort_verdicts
 
 Waivers = Mapping[str, Sequence[Mapping[str, Any]]]
 """The waivers of each environment, as written in its fleet file."""
 
 
-def apply_waivers(verdicts: Iterable[Verdict], waivers: Waivers, today: datetime.date) -> list[Verdict]:
-    """Return the verdicts with each waived risk downgraded to a notice that gives the waiver's reason.
+def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> Verdict:
+    """Return the verdict with each waived risk downgraded to a notice that gives the waiver's reason.
 
     A risk counts as waived only if every affected environment waives it.
     """
-    return sort_verdicts(_apply_to_verdict(verdict, waivers, today) for verdict in verdicts)
-
-
-def _apply_to_verdict(verdict: Verdict, waivers: Waivers, today: datetime.date) -> Verdict:
     if not verdict.risks:
         return verdict
     environments = _affected_environments(verdict) or waivers.keys()
@@ -36,8 +30,7 @@ def _apply_to_verdict(verdict: Verdict, waivers: Waivers, today: datetime.date) 
         active = [each for each in matches if each is not None]
         if len(active) == len(matches) > 0:
             earliest = min(active, key=lambda each: str(each["expires"]))
-            message = f"accepted until {earliest['expires']}: {earliest['reason']}"
-            risk = replace(risk, reduced_severity=Severity.NOTICE, fix=message)
+            risk = risk.waived(earliest["expires"], earliest["reason"])
         risks.append(risk)
     return replace(verdict, risks=tuple(sorted(risks, key=lambda each: -each.severity)))
 

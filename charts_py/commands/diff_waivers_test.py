@@ -18,7 +18,7 @@ def severity(expires: str, *clusters: str) -> int:
     verdict = Verdict(
         clusters=clusters, object=OBJECT, effect=Effect.PRUNED, detail="", changes=(), risks=(RISK,)
     )
-    (waived,) = apply_waivers([verdict], {"lab": [waiver]}, TODAY)
+    waived = apply_waivers(verdict, {"lab": [waiver]}, TODAY)
     assert ("the region moves" in waived.risks[0].fix) is (waived.severity == Severity.NOTICE)
     return waived.severity
 
@@ -55,5 +55,5 @@ def test_argo_cd_object_needs_a_waiver_in_its_environment_or_in_all(environment,
         old=manifest,
     )
     waivers = {name: [waiver] if name in waived_in else [] for name in ("lab", "production")}
-    (waived,) = apply_waivers([verdict], waivers, TODAY)
+    waived = apply_waivers(verdict, waivers, TODAY)
     assert waived.severity == expected

@@ -9,6 +9,7 @@ import argparse
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
@@ -28,7 +29,6 @@ from charts_py.contract.repository import GENERATED, layer_directory
 from charts_py.fleet.read import read_sources
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
-from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
 from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_json, print_output
@@ -46,7 +46,6 @@ def run(arguments: argparse.Namespace) -> int:
     region = select_region(root, arguments.region)
     files = _read_manifests(root, region.path)
     kubectl = Kubectl(root, arguments.context)
-    kubectl.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
     sources = read_sources(root / "fleet")
     # Server-side apply removes the fields that their manager no longer sends, so use the real manager.
     manager = "argocd-controller" if region.synced_by_argocd else "kubectl"
@@ -103,38 +102,31 @@ _REFUSED, _WARNING, _NOT_TRIED = "refused", "warning", "not tried"
 """The outcomes of a dry run. Each one is the rule of its findings."""
 
 
+@dataclass
 class _DryRun:
     """Applies each object with `dryRun=All`, starting with the CRDs."""
 
-    def __init__(
-        self,
-        request: RequestSender,
-        pool: ThreadPoolExecutor,
-        manager: str,
-        region: str,
-        files: Mapping[str, Manifest],
-    ) -> None:
-        self._request = request
-        self._region = region
-        self._pool = pool
-        self._options = f"?dryRun=All&force=true&fieldValidation=Strict&fieldManager={manager}"
-        self._files = files
-        self._generated_crds = dry_run.crd_kinds(files.values())
+    request: RequestSender
+    pool: ThreadPoolExecutor
+    manager: str
+    region: str
+    files: Mapping[str, Manifest]
 
     def run(self, progress: Progress) -> Iterator[Finding]:
+        self._generated_crds = dry_run.crd_kinds(self.files.values())
         self._groups = {each["name"] for each in self._get_all(["/apis"])["/apis"]["groups"]}
-        versions = {each["apiVersion"] for each in self._files.values()}
+        versions = {each["apiVersion"] for each in self.files.values()}
         resource_lists = self._get_all(map(dry_run.discovery_path, versions))
         self._kinds = {
             each: dry_run.served_kinds(resource_lists[dry_run.discovery_path(each)]) for each in versions
         }
-        namespaces = {each["metadata"].get("namespace") for each in self._files.values()} - {None}
+        namespaces = {each["metadata"].get("namespace") for each in self.files.values()} - {None}
         self._namespaces = self._get_all(map(_NAMESPACE_PATH.format, namespaces))
-        progress.phase("server-side dry run", len(self._files), f"{len(self._files)} objects")
+        progress.phase("server-side dry run", len(self.files), f"{len(self.files)} objects")
         self._outdated_crds: set[str] = set()
-        crds = {file for file, each in self._files.items() if is_crd(each)}
-        for files in (crds, self._files.keys() - crds):
-            for file, findings in zip(sorted(files), self._pool.map(self._apply, sorted(files)), strict=True):
+        crds = {file for file, each in self.files.items() if is_crd(each)}
+        for files in (crds, self.files.keys() - crds):
+            for file, findings in zip(sorted(files), self.pool.map(self._apply, sorted(files)), strict=True):
                 progress.advance(file)
                 yield from findings
 
@@ -142,7 +134,7 @@ class _DryRun:
         """Fetch the paths concurrently and return each response body, or None for a 404."""
         sorted_paths = sorted(paths)
         responses = dict(
-            zip(sorted_paths, self._pool.map(partial(self._request, "GET"), sorted_paths), strict=True)
+            zip(sorted_paths, self.pool.map(partial(self.request, "GET"), sorted_paths), strict=True)
         )
         for path, response in responses.items():
             if not response.ok and response.status != HTTPStatus.NOT_FOUND:
@@ -150,11 +142,11 @@ class _DryRun:
         return {path: response.body if response.ok else None for path, response in responses.items()}
 
     def _apply(self, file: str) -> list[Finding]:
-        manifest = self._files[file]
+        manifest = self.files[file]
         identity = ObjectId.of(manifest)
 
         def finding(outcome: str, message: str, field: str = "") -> Finding:
-            return Finding(outcome, self._region, identity, field, message)
+            return Finding(outcome, self.region, identity, field, message)
 
         api_version, kind = manifest["apiVersion"], (identity.group, identity.kind)
         resource = self._kinds[api_version].get(identity.kind)
@@ -172,8 +164,9 @@ class _DryRun:
                 "metadata": {**manifest["metadata"], "namespace": namespace, "name": name},
             }
         path = dry_run.object_path(manifest, resource, namespace=namespace, name=name)
-        before = self._request("GET", path) if is_crd(manifest) else None
-        response = self._request("PATCH", path + self._options, manifest)
+        before = self.request("GET", path) if is_crd(manifest) else None
+        options = f"?dryRun=All&force=true&fieldValidation=Strict&fieldManager={self.manager}"
+        response = self.request("PATCH", path + options, manifest)
         if before is not None and response.ok and before.generation != response.generation:
             self._outdated_crds.add(identity.name)
         warnings = [finding(_WARNING, message) for message in response.warnings]

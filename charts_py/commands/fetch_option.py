@@ -19,7 +19,8 @@ def add_argument(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def cache(arguments: argparse.Namespace) -> Cache:
+def cache(*, fetch: bool) -> Cache:
+    # Imported here, because most changes render nothing.
     from charts_py.renderers.cache import Cache
 
-    return Cache(fetch=arguments.fetch, progress=print_diagnostic)
+    return Cache(fetch=fetch, progress=print_diagnostic)

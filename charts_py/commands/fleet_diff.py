@@ -6,18 +6,15 @@ import datetime
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import GitComparison, WorkingTree
 from charts_py.inputs.git import file_at, read_file, resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk
-from charts_py.synth.streams import print_diagnostic
-
-if TYPE_CHECKING:
-    from charts_py.renderers.cache import Cache
 
 _CHECK_FAILED: Final = Risk(
     RiskRule.MANIFESTS_OUTDATED,
@@ -65,7 +62,7 @@ def build_report(
     if hand_written:
         from charts_py.rendered.hand_written import HandWritten
 
-        applications = HandWritten(root, hand_written, _cache(fetch=fetch))
+        applications = HandWritten(root, hand_written, fetch_option.cache(fetch=fetch))
         added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
         takeovers = applications.takeovers(base, added)
         others = applications.report(base, takeovers, full=full)
@@ -78,7 +75,7 @@ def build_report(
     if any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
         from charts_py.review.fleet.add_on_charts import review_charts
 
-        charts = review_charts(files, verdicts, root, _cache(fetch=fetch), sources.fleet_file)
+        charts = review_charts(files, verdicts, root, fetch_option.cache(fetch=fetch), sources.fleet_file)
         verdicts += charts.verdicts
         not_evaluated += charts.not_evaluated
         notes += charts.notes
@@ -91,21 +88,15 @@ def build_report(
     elif synth_check is None:
         risks += _outdated_risks(root, comparison.paths, regenerated=bool(files))
     today = datetime.datetime.now(tz=datetime.UTC).date()
+    verdicts = [apply_waivers(verdict, waivers, today) for verdict in verdicts]
     return Report(
-        verdicts=sort_verdicts([*apply_waivers(verdicts, waivers, today), *others.verdicts]),
+        verdicts=sort_verdicts([*verdicts, *others.verdicts]),
         other_files=list(dict.fromkeys([*other_files(files, verdicts), *others.other_files])),
         not_evaluated=not_evaluated,
         risks=risks,
         base=base,
         notes=notes,
     )
-
-
-def _cache(*, fetch: bool) -> Cache:
-    # Imported here, because most changes render nothing.
-    from charts_py.renderers.cache import Cache
-
-    return Cache(fetch=fetch, progress=print_diagnostic)
 
 
 def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:

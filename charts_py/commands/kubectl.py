@@ -61,17 +61,6 @@ class RequestSender(Protocol):
     ) -> ApiResponse: ...
 
 
-class _UnixConnection(http.client.HTTPConnection):
-    def __init__(self, socket_path: str) -> None:
-        super().__init__("localhost", timeout=3 * REQUEST_TIMEOUT_SECONDS)
-        self._socket_path = socket_path
-
-    def connect(self) -> None:
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(self.timeout)
-        self.sock.connect(self._socket_path)
-
-
 def _send_request(
     socket_path: str, method: str, path: str, applied: Manifest | None = None, *, metadata_only: bool = False
 ) -> ApiResponse:
@@ -80,8 +69,11 @@ def _send_request(
     `applied` is the manifest for a server-side apply. It is sent as JSON, which is valid YAML.
     `metadata_only` asks for a list of the objects' metadata.
     """
-    connection = _UnixConnection(socket_path)
+    connection = http.client.HTTPConnection("localhost")
+    connection.sock = socket.socket(socket.AF_UNIX)
     try:
+        connection.sock.settimeout(3 * REQUEST_TIMEOUT_SECONDS)
+        connection.sock.connect(socket_path)
         body = None if applied is None else json.dumps(applied)
         headers = {} if body is None else {"Content-Type": "application/apply-patch+yaml"}
         if metadata_only:
@@ -183,6 +175,7 @@ class Kubectl:
 
         The proxy listens on a Unix socket that no other user of this computer can open.
         """
+        self.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
         with tempfile.TemporaryDirectory(prefix="novacron-") as directory:
             socket_path = f"{directory}/api"
             command = [self._program, "--context", self.context, "proxy", f"--unix-socket={socket_path}"]

@@ -20,10 +20,10 @@ from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, GENERATED
+from charts_py.contract.repository import GENERATED
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
+from charts_py.generated_files.destination_files import read_argocd_files
 from charts_py.output.file_names import identity_of_file
-from charts_py.resources.prerequisites.prerequisites import VERSION_PATH
 from charts_py.review.fleet.leftovers import Leftover, find_leftover
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_json, print_output
@@ -56,12 +56,8 @@ def run(arguments: argparse.Namespace) -> int:
     if not region.synced_by_argocd:
         raise UserError(f"Argo CD does not sync {region.path}, because its fleet file sets no argocd.mode")
     generated = _generated_objects(root, region)
-    argocd_files = {file.relative_to(root).as_posix(): file for file in (root / ARGOCD).rglob("*.*")}
-    deployed = parse_deployed(
-        {path: file.read_bytes() for path, file in argocd_files.items() if is_argocd_file(path)}
-    )
+    deployed = parse_deployed(read_argocd_files(root, is_argocd_file))
     kubectl = Kubectl(root, arguments.context)
-    kubectl.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
     with stderr_progress(as_json=arguments.json) as progress, kubectl.proxy() as request:
         listings = _list_cluster(request, progress)
     leftovers = []

@@ -6,7 +6,6 @@ The work itself is done in `charts_py.synth`.
 from __future__ import annotations
 
 import argparse
-import datetime
 import gc
 from collections.abc import Sequence
 from pathlib import Path
@@ -68,7 +67,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     request = Request(
         root=arguments.root,
-        today=datetime.datetime.now(tz=datetime.UTC).date(),
         all_warnings=arguments.all_warnings or arguments.json,
         check_only=arguments.check,
         environment=arguments.environment,

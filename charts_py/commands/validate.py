@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import argparse
-import json
 from pathlib import Path
 
 from charts_py.commands import cluster_option, exit_codes, fetch_option
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
-from charts_py.synth.streams import print_output
+from charts_py.synth.streams import print_json, print_output
 
 HELP = "validate a directory's manifests, kustomizations and charts against their schemas and each other"
 EXAMPLE = "novacron validate rendered"
@@ -70,14 +69,14 @@ def run(arguments: argparse.Namespace) -> int:
         cluster_option.clusters_by_path(arguments.cluster, Path(), snapshot),
         kubernetes=arguments.kubernetes,
         schemas=arguments.schemas or bundled.SCHEMAS,
-        cache=fetch_option.cache(arguments),
+        cache=fetch_option.cache(fetch=arguments.fetch),
         ignored_rules={*arguments.ignore, *(() if arguments.style else STYLE_RULES)},
         full=arguments.json or arguments.sarif,
     )
     if arguments.json:
-        print_output(json.dumps(diagnostic_formats.to_json(validation), indent=2))
+        print_json(diagnostic_formats.to_json(validation))
     elif arguments.sarif:
-        print_output(json.dumps(diagnostic_formats.to_sarif(validation), indent=2))
+        print_json(diagnostic_formats.to_sarif(validation))
     elif arguments.github:
         print_output("\n".join(diagnostic_formats.github_lines(validation)))
     else:

@@ -33,7 +33,7 @@ def read_destinations(
     root: Path, files: Sequence[ChangedFile], before: FleetFileReader, after: FleetFileReader
 ) -> Destinations:
     """Return the cluster of each layer before and after the change that consists of `files`."""
-    new = read_destination_files(root)
+    new = read_argocd_files(root, is_destination_file)
     old = {**new, **{file.path: file.old or b"" for file in files if is_destination_file(file.path)}}
     # The projects are slow to parse, and they matter only for a removed object or a changed project.
     has_removal = any(file.new is None for file in files)
@@ -83,11 +83,11 @@ def _without_projects(files: Mapping[str, bytes]) -> dict[str, bytes]:
     return {path: content for path, content in files.items() if _PROJECT_FILE not in path}
 
 
-def read_destination_files(root: Path) -> dict[str, bytes]:
-    """Return the working tree's content of every file that satisfies `is_destination_file`."""
+def read_argocd_files(root: Path, is_wanted: Callable[[str], bool]) -> dict[str, bytes]:
+    """Return the content of the wanted files in the working tree's `argocd/`, by path."""
     candidates = (file for file in (root / ARGOCD).rglob("*.*") if file.is_file())
     with_paths = ((file.relative_to(root).as_posix(), file) for file in candidates)
-    return {path: file.read_bytes() for path, file in with_paths if is_destination_file(path)}
+    return {path: file.read_bytes() for path, file in with_paths if is_wanted(path)}
 
 
 def with_moved_files(

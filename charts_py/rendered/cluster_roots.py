@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
+from charts_py.contract.grouping import group_by
 from charts_py.rendered.snapshot import ancestors
 
 _CLUSTER_PARENTS: Final = frozenset({"clusters", "environments", "envs"})
@@ -54,9 +55,7 @@ def _divergences(paths: Collection[str]) -> Iterator[str]:
     if len(paths) < 2:
         return
     depth = len(posixpath.commonprefix([path.split("/") for path in paths]))
-    branches: dict[str, list[str]] = {}
-    for path in paths:
-        branches.setdefault("/".join(path.split("/")[: depth + 1]), []).append(path)
+    branches = group_by(paths, lambda path: "/".join(path.split("/")[: depth + 1]))
     for branch, members in branches.items():
         yield branch
         yield from _divergences(members)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from charts_py.contract.risks import RiskRule, Severity
-from charts_py.contract.settings.environment import Waiver
+from charts_py.contract.risks import RiskRule
 from charts_py.rendered.settings import FILE, Settings
 from charts_py.review.model import OtherFile, Report, Risk
 from charts_py.review.review import sort_verdicts
@@ -16,7 +15,10 @@ def apply(report: Report, settings: Settings) -> Report:
     """Turn each waived risk, and each waived change that was not evaluated, into a notice with the reason."""
     verdicts = []
     for verdict in report.verdicts:
-        risks = [_waived(risk, settings.waiver(risk.rule.id, str(verdict.object))) for risk in verdict.risks]
+        risks = []
+        for risk in verdict.risks:
+            waiver = settings.waiver(risk.rule.id, str(verdict.object))
+            risks.append(risk.waived(waiver.expires, waiver.reason) if waiver else risk)
         verdicts.append(replace(verdict, risks=tuple(sorted(risks, key=lambda risk: -risk.severity))))
     not_evaluated, notices = [], []
     for entry in report.not_evaluated:
@@ -25,17 +27,9 @@ def apply(report: Report, settings: Settings) -> Report:
             not_evaluated.append(entry)
         else:
             risk = Risk(RiskRule.NOT_EVALUATED, f"the change to {waiver.object} was not evaluated", "")
-            notices.append(_waived(risk, waiver))
+            notices.append(risk.waived(waiver.expires, waiver.reason))
     risks = [*report.risks, *dict.fromkeys(notices)]
     return replace(report, verdicts=sort_verdicts(verdicts), not_evaluated=not_evaluated, risks=risks)
-
-
-def _waived(risk: Risk, waiver: Waiver | None) -> Risk:
-    if waiver is None:
-        return risk
-    return replace(
-        risk, reduced_severity=Severity.NOTICE, fix=f"accepted until {waiver.expires}: {waiver.reason}"
-    )
 
 
 def with_settings_change(report: Report, old_content: bytes | None, new_content: bytes | None) -> Report:

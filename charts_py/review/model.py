@@ -6,8 +6,8 @@ result for that object: an `Effect` and any number of `Risk`s. A `Report` collec
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
@@ -77,6 +77,9 @@ class Risk:
     def severity(self) -> Severity:
         return self.reduced_severity or self.rule.severity
 
+    def waived(self, expires: str, reason: str) -> Risk:
+        return replace(self, reduced_severity=Severity.NOTICE, fix=f"accepted until {expires}: {reason}")
+
 
 @dataclass(frozen=True)
 class Removal:
@@ -119,25 +122,6 @@ class SyncNote(NamedTuple):
     clause: str
     skips: bool = False
     """Whether no sync applies the change."""
-
-
-class ContentKey(NamedTuple):
-    """Everything about an `ObjectReview` that a cached effect or risk may depend on."""
-
-    old: int
-    new: int
-    has_application: bool
-    no_longer_synced: bool
-    applied_manually: bool
-    client_side_apply: bool
-    unprunable: bool
-    built_in: bool
-    layers: tuple[str, str] | None
-    new_application: str
-    taken_over_from: str
-    removal: Removal | None
-    sync_note: SyncNote | None
-    move: tuple[str, ...] | None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -189,27 +173,28 @@ class ObjectReview:
     """The risks that follow from other files of the repository, which the rules cannot see."""
 
     @property
-    def content_key(self) -> ContentKey:
-        """A value that is equal for reviews that differ only in their region, for as long as both exist.
+    def content_key(self) -> Hashable:
+        """Everything that a cached effect or risk may depend on.
 
-        A risk can name the region or its cluster only if the region moves.
+        It is equal for reviews that differ only in their region, for as long as both exist. A risk can name
+        the region or its cluster only if the region moves.
         """
         move = (self.cluster, self.argocd_cluster, self.other_cluster, self.previous_region)
-        return ContentKey(
-            old=id(self.old),
-            new=id(self.new),
-            has_application=bool(self.application),
-            no_longer_synced=self.no_longer_synced,
-            applied_manually=self.applied_manually,
-            client_side_apply=self.client_side_apply,
-            unprunable=self.unprunable,
-            built_in=self.built_in,
-            layers=self.layers,
-            new_application=self.new_application,
-            taken_over_from=self.taken_over_from,
-            removal=self.removal,
-            sync_note=self.sync_note,
-            move=move if self.moves else None,
+        return (
+            id(self.old),
+            id(self.new),
+            bool(self.application),
+            self.no_longer_synced,
+            self.applied_manually,
+            self.client_side_apply,
+            self.unprunable,
+            self.built_in,
+            self.layers,
+            self.new_application,
+            self.taken_over_from,
+            self.removal,
+            self.sync_note,
+            move if self.moves else None,
         )
 
     def changed(self, *paths: str) -> Iterator[Change]:
@@ -235,6 +220,11 @@ class ObjectReview:
         """Return the old and the new value at a dotted path, or at a tuple of keys."""
         keys = path.split(".") if isinstance(path, str) else path
         return value_at(self.old, *keys), value_at(self.new, *keys)
+
+    def turns_off(self, path: str) -> bool:
+        """Return whether the value at a dotted path was set, and is now absent, empty or false."""
+        old, new = self.old_and_new(path)
+        return bool(old) and not new
 
     @property
     def updated(self) -> bool:

@@ -17,13 +17,17 @@ PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
 """Returns warnings about the files that a run is about to write in a repository."""
 
 
+def utc_today() -> datetime.date:
+    return datetime.datetime.now(tz=datetime.UTC).date()
+
+
 @dataclass(frozen=True, kw_only=True)
 class Request:
     """The options of one synth run."""
 
     root: Path
     """The fleet repository, which contains `fleet/`, `schemas/`, `generated/` and `argocd/`."""
-    today: datetime.date
+    today: datetime.date = field(default_factory=utc_today)
     """The date that decides which waivers have expired."""
     all_warnings: bool = False
     """List every finding that is a warning, even if there are too many for one screen."""

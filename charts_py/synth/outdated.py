@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 from pathlib import Path
 
 from charts_py.contract.program.user_error import UserError
@@ -16,9 +15,8 @@ def outdated_warning(root: Path) -> str:
     from charts_py.synth.progress import Progress
     from charts_py.synth.run import run
 
-    today = datetime.datetime.now(tz=datetime.UTC).date()
     try:
-        outcome = run(Request(root=root, today=today, check_only=True), Progress())
+        outcome = run(Request(root=root, check_only=True), Progress())
     except NotBuiltError as error:
         return f"generated/ may be out of date, because {error}"
     except UserError:

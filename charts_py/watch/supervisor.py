@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import time
 from collections.abc import Generator
 from dataclasses import dataclass, replace
@@ -10,7 +9,7 @@ from typing import Final
 
 from charts_py.contract.program.failure import Failure
 from charts_py.contract.repository import APP
-from charts_py.synth.model import Request, SynthResult
+from charts_py.synth.model import Request, SynthResult, utc_today
 from charts_py.synth.progress import Progress
 from charts_py.watch.messages import Finished, ProgressCall, ReadyToWrite
 from charts_py.watch.snapshot import checksum
@@ -51,10 +50,6 @@ def watch(request: Request, progress: Progress) -> Generator[Report, None, None]
         supervisor.stop_worker()
 
 
-def _today() -> datetime.date:
-    return datetime.datetime.now(tz=datetime.UTC).date()
-
-
 class _Supervisor:
     def __init__(self, request: Request, progress: Progress) -> None:
         self._request = request
@@ -70,7 +65,7 @@ class _Supervisor:
         if self._worker is None:
             self._worker = WorkerProcess(self._request.root)  # It warms up until it gets a request.
         self._changed = set()
-        while not self._changed and self._request.today == _today():
+        while not self._changed and self._request.today == utc_today():
             time.sleep(self._files.seconds_until_poll())
             if self._files.has_changes():
                 self._accept_changes()
@@ -106,7 +101,7 @@ class _Supervisor:
     def _run(self, *, may_abandon: bool) -> tuple[Finished, bool]:
         """Run synth once. Also return whether the run was abandoned because an input changed."""
         worker = self._worker = self._worker or WorkerProcess(self._request.root)
-        self._request = replace(self._request, today=_today())
+        self._request = replace(self._request, today=utc_today())
         self._saved_during_previous_run, self._saved_during_run = self._saved_during_run, {}
         self._files.start_run()
         worker.send(self._request)

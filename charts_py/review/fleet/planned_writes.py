@@ -10,7 +10,7 @@ from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.repository import ARGOCD, containing_layer_directory
 from charts_py.generated_files.argocd_files import parse_deployed
-from charts_py.generated_files.destination_files import read_destination_files
+from charts_py.generated_files.destination_files import read_argocd_files
 from charts_py.generated_files.destinations import Destinations, Revision, is_destination_file
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.inputs.git import read_file
@@ -88,7 +88,7 @@ def _files_to_review(plan: WritePlan, destinations: Destinations) -> Mapping[str
 
 def _destinations(root: Path, plans: Sequence[WritePlan]) -> Destinations:
     """Return the cluster of each layer, as it is on disk and as it will be after the plans are applied."""
-    before = read_destination_files(root)
+    before = read_argocd_files(root, is_destination_file)
     planned = next((plan for plan in plans if plan.output_dir == ARGOCD), None)
     after = before
     if planned is not None:

@@ -149,8 +149,7 @@ def projects(review: ObjectReview) -> Iterator[Risk]:
                     "list what they need",
                     reduced_severity=Severity.WARNING,
                 )
-    old, new = review.old_and_new("spec.conditions")
-    if review.is_a("ClusterSecretStore.external-secrets.io") and old and not new:
+    if review.is_a("ClusterSecretStore.external-secrets.io") and review.turns_off("spec.conditions"):
         consequence = "every namespace can read secrets through it"
         yield Risk(RiskRule.MORE_SUBJECTS, consequence, "keep its conditions")
 
@@ -189,8 +188,7 @@ def databases(review: ObjectReview) -> Iterator[Risk]:
             consequence = "the postgres superuser can log in over the network"
             fix = "use a role with fewer privileges"
             yield Risk(RiskRule.AUTHENTICATION_WEAKENED, consequence, fix, reduced_severity=Severity.WARNING)
-    old, new = review.old_and_new("spec.kubernetesConfig.redisSecret")
-    if review.is_a(REDIS) and old and not new:
+    if review.is_a(REDIS) and review.turns_off("spec.kubernetesConfig.redisSecret"):
         yield Risk(
             RiskRule.AUTHENTICATION_WEAKENED, "Redis accepts clients without a password", "keep redisSecret"
         )

@@ -13,13 +13,13 @@ from charts_py.contract.schema.quantity import is_smaller, parse_quantity
 from charts_py.review.model import POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk
 from charts_py.review.restart import format_pod_count
 
-_AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
+AUTOSCALERS: Final = ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io")
 _REPLICAS: Final = {
     **dict.fromkeys(
         (*WORKLOADS, "ReplicaSet.apps", "OpenTelemetryCollector.opentelemetry.io"), "spec.replicas"
     ),
     **dict.fromkeys((POSTGRESQL, "Pooler.postgresql.cnpg.io"), "spec.instances"),
-    **dict.fromkeys(_AUTOSCALERS, "spec.minReplicas"),
+    **dict.fromkeys(AUTOSCALERS, "spec.minReplicas"),
     REDIS: "spec.clusterSize",
 }
 _PAUSED: Final[Mapping[str, tuple[tuple[str, ...], Any]]] = {
@@ -45,7 +45,7 @@ def replicas(review: ObjectReview) -> Iterator[Risk]:
     kind = qualified_kind(review.object)
     if path := _REPLICAS.get(kind):
         # A workload without `replicas` leaves the number to an autoscaler or an operator.
-        unset = 1 if kind in _AUTOSCALERS else -1
+        unset = 1 if kind in AUTOSCALERS else -1
         old, new = (integer(side, *path.split("."), default=unset) for side in (review.old, review.new))
         if new == 0 != old and not _has_rollout(review):
             yield Risk(
@@ -81,7 +81,7 @@ def _has_rollout(review: ObjectReview) -> bool:
 def capacity(review: ObjectReview) -> Iterator[Risk]:
     fix = "make sure that the new limit covers the peak load"
     old, new = review.old_and_new("spec.maxReplicas")
-    if review.is_a(*_AUTOSCALERS) and is_smaller(new, old):
+    if review.is_a(*AUTOSCALERS) and is_smaller(new, old):
         yield Risk(RiskRule.CAPACITY_REDUCED, f"spec.maxReplicas drops from {old} to {new}", fix)
     if path := _LIMITS.get(qualified_kind(review.object)):
         # NovaCron derives its quotas from the workloads, so they shrink only when the workloads do.

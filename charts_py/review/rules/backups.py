@@ -69,8 +69,7 @@ def schedules(review: ObjectReview) -> Iterator[Risk]:
         if lost := _no_longer_included(review, suffix):
             consequence = f"backups no longer include these {suffix.lower()}: {', '.join(sorted(lost))}"
             yield Risk(RiskRule.BACKUPS_END, consequence, fix)
-    old, new = review.old_and_new("spec.template.hooks")
-    if old and not new:
+    if review.turns_off("spec.template.hooks"):
         yield Risk(RiskRule.SNAPSHOT_WITHOUT_HOOK, "snapshots are only crash-consistent", "keep the hooks")
 
 

@@ -56,10 +56,10 @@ def retention(review: ObjectReview) -> Iterator[Risk]:
         if new == "Delete" != old:
             consequence = f"{path} becomes Delete, so the data is deleted as soon as it is released"
             yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep Retain")
-    if review.is_a(REDIS) and _turned_off(review, "spec.storage.keepAfterDelete"):
+    if review.is_a(REDIS) and review.turns_off("spec.storage.keepAfterDelete"):
         consequence = "its PVCs will be deleted when the RedisCluster is deleted"
         yield Risk(RiskRule.VOLUMES_DELETED_LATER, consequence, "keep keepAfterDelete")
-    if review.is_a(REDIS) and _turned_off(review, "spec.persistenceEnabled"):
+    if review.is_a(REDIS) and review.turns_off("spec.persistenceEnabled"):
         consequence = "Redis stops writing to disk, so a restart loses its keys"
         yield Risk(RiskRule.VOLUME_REPLACED, consequence, "keep persistenceEnabled")
     if (
@@ -74,11 +74,6 @@ def retention(review: ObjectReview) -> Iterator[Risk]:
 
 def _is_protected(manifest: Manifest | None) -> bool:
     return argo.is_never_pruned(manifest) or argo.needs_confirmation(manifest)
-
-
-def _turned_off(review: ObjectReview, path: str) -> bool:
-    old, new = review.old_and_new(path)
-    return bool(old) and not new
 
 
 def volumes(review: ObjectReview) -> Iterator[Risk]:

@@ -8,13 +8,12 @@ from typing import Final
 from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.risks import RiskRule, Severity
-from charts_py.review.model import APPLICATIONS, POSTGRESQL, REDIS, WORKLOADS, ObjectReview, Risk
-from charts_py.review.rules import access, exposure, hosts
+from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview, Risk
+from charts_py.review.rules import access, exposure, hosts, removal
 
 _RUNNING_KINDS: Final = (
-    *(*WORKLOADS, "CronJob.batch", "Pod", "ReplicaSet.apps", POSTGRESQL, REDIS, "Pooler.postgresql.cnpg.io"),
-    *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io", "NodePool.karpenter.sh"),
-    *("Schedule.velero.io", "ScheduledBackup.postgresql.cnpg.io"),
+    *removal.KINDS_WITH_PODS,
+    *(POSTGRESQL, "NodePool.karpenter.sh", "Schedule.velero.io", "ScheduledBackup.postgresql.cnpg.io"),
     *APPLICATIONS,
 )
 _DELETE: Final = "delete it manually when you no longer need it"

@@ -137,8 +137,7 @@ def tls(review: ObjectReview) -> Iterator[Risk]:
     for path in sorted(after - before):
         yield Risk(RiskRule.TLS_WEAKENED, f"{path} turns off TLS or its verification", "keep TLS turned on")
     for path in ("spec.TLS",) if review.is_a(REDIS) else ("spec.tls",) if review.is_a(INGRESS) else ():
-        old, new = review.old_and_new(path)
-        if old and not new:
+        if review.turns_off(path):
             yield Risk(RiskRule.TLS_WEAKENED, "clients connect without TLS", f"keep {path}")
     if (
         review.is_a(GATEWAY)

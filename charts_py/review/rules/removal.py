@@ -20,6 +20,7 @@ from charts_py.review.model import (
     ObjectReview,
     Risk,
 )
+from charts_py.review.rules.availability import AUTOSCALERS
 
 _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
@@ -60,6 +61,10 @@ _ROLE_KEPT: Final = Risk(
     "run DROP ROLE, or ALTER ROLE with NOLOGIN, unless you also delete the database cluster",
     reduced_severity=Severity.WARNING,
 )
+KINDS_WITH_PODS: Final = (
+    *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
+    *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io"),
+)
 _REDIS_GROUP: Final = "redis.redis.opstreelabs.in"
 
 _DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
@@ -94,13 +99,7 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
         ),
         _BACKUPS,
     ),
-    **dict.fromkeys(
-        (
-            *(*WORKLOADS, REDIS, "CronJob.batch", "Pod", "ReplicaSet.apps", "Pooler.postgresql.cnpg.io"),
-            *("OpenTelemetryCollector.opentelemetry.io", "VirtualMachine.kubevirt.io"),
-        ),
-        _WORKLOAD,
-    ),
+    **dict.fromkeys(KINDS_WITH_PODS, _WORKLOAD),
     **dict.fromkeys(
         (
             *("Service", "Ingress.networking.k8s.io", "DNSEndpoint.externaldns.k8s.io"),
@@ -109,9 +108,7 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
         ),
         _ROUTE,
     ),
-    **dict.fromkeys(
-        ("HorizontalPodAutoscaler.autoscaling", "FederatedHPA.autoscaling.karmada.io"), _AUTOSCALER
-    ),
+    **dict.fromkeys(AUTOSCALERS, _AUTOSCALER),
     **dict.fromkeys(
         (
             *(f"{kind}.external-secrets.io" for kind in ("ClusterSecretStore", "SecretStore")),
