@@ -89,8 +89,8 @@ lint: $(ENV) ## Check formatting, lint rules, types and import layers
 PYTEST := $(BIN)/python -m pytest -q -n 4 --dist worksteal
 
 .PHONY: test
-test: test-tools ## Run the quick tests; needs no cluster and no root
-	$(PYTEST) -m 'not (slow or validator or long)'
+test: bytecode ## Run the quick tests; needs no cluster, no root and no built tools
+	$(PYTEST) -m 'not (slow or validator or tools or long)'
 	@echo 'Run `make test-all` to include the slow tests.'
 
 .PHONY: test-all
@@ -99,9 +99,9 @@ test-all: test-all-tools ## Run all tests, including the slow ones
 	$(PYTEST)
 
 .PHONY: test-extended
-test-extended: test-tools ## Run the tests that take a few seconds each or need a validator; CI runs them all
+test-extended: test-tools ## Run the tests that take a few seconds each or need etcd or a validator; CI runs them all
 	$(BIN)/python tools/build.py checks
-	$(PYTEST) -m '(slow or validator) and not long'
+	$(PYTEST) -m '(slow or validator or tools) and not long'
 
 .PHONY: test-sample
 test-sample: test-all-tools ## Run a random sample of the long tests (WITHIN=seconds, SEED=number)
@@ -111,12 +111,18 @@ test-sample: test-all-tools ## Run a random sample of the long tests (WITHIN=sec
 test-pythons: test-tools ## Test the runtime on the images' Python, and a subset on the oldest and newest one
 	$(BIN)/python tools/pythons.py
 
+# Collecting the tests first, one half on each core, compiles their bytecode once instead of once per worker.
+COLLECT := $(BIN)/python -m pytest --collect-only -qq
+
+.PHONY: bytecode
+bytecode: $(ENV)
+	@[ -d "$(PYTHONPYCACHEPREFIX)$(CURDIR)/tests" ] || { echo 'Compiling the tests (first run only)'; \
+	$(COLLECT) dwcp_runtime bench images tools >/dev/null & $(COLLECT) charts_py tests >/dev/null; wait; }
+
 # Tests build and download nothing, so these two targets provide everything before pytest starts.
 .PHONY: test-tools
-test-tools: $(ENV)
-	@# Collecting the tests during the build compiles their bytecode once instead of once per worker.
-	@[ -d "$(PYTHONPYCACHEPREFIX)$(CURDIR)/tests" ] || $(BIN)/python -m pytest --collect-only -qq >/dev/null & \
-	$(BIN)/python tools/build.py consensus; status=$$?; wait; exit $$status
+test-tools: bytecode
+	$(BIN)/python tools/build.py consensus
 
 .PHONY: test-all-tools
 test-all-tools: test-tools images

@@ -7,7 +7,7 @@ import logging
 import os
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
 
 import pytest
@@ -61,13 +61,18 @@ def _restore_runtime_logger() -> Iterator[None]:
     log.propagate, log.handlers = propagate, handlers
 
 
-def pytest_collection_finish() -> None:
-    """Exclude the collected modules and tests from garbage collection.
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Exclude the collected modules and tests from garbage collection, which would find no garbage there.
 
     Many tests call `gc.collect()` to surface unobserved exceptions. Freezing keeps those calls fast.
     """
-    gc.collect()
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 ASYNC_TEST_TIMEOUT_SECONDS = 240.0

@@ -79,6 +79,7 @@ def test_failover_rarely_splits_the_vote_when_survivors_are_colocated():
     assert row.within > 99
 
 
+@pytest.mark.tools
 def test_same_seed_produces_the_same_table():
     first, repeated, other = (
         run("-kills=100", "-hours=0.1", f"-seed={seed}", selected_timings()).stdout for seed in (1, 1, 2)
@@ -101,6 +102,7 @@ def test_same_seed_produces_the_same_table():
         (("-kills=0",), "-kills"),
     ],
 )
+@pytest.mark.tools
 def test_invalid_simulation_arguments_are_rejected_with_the_allowed_values(arguments, message):
     result = run(*arguments)
     assert result.returncode == 2

@@ -1,6 +1,6 @@
 """Fixtures that run a real etcd, and `Lab`, which runs agents as processes.
 
-`make test` builds etcd. To build it manually, run `python tools/build.py consensus`.
+`make test-extended` builds etcd. To build it manually, run `python tools/build.py consensus`.
 """
 
 import asyncio

@@ -149,6 +149,7 @@ async def test_hung_etcd_is_restarted_but_a_starting_one_is_not(tmp_path):
             assert not await starting.reconcile()
 
 
+@pytest.mark.tools
 async def test_member_with_unresponsive_etcd_restarts_after_the_cluster_is_recovered(tmp_path):
     clock = Clock()
     async with reconciling("http://127.0.0.1:1", tmp_path, clock=clock) as (reconciler, grant):

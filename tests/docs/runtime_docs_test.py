@@ -54,6 +54,7 @@ FINAL_CHECKS: Final = {
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if runnable_examples(page)])
+@pytest.mark.slow
 def test_examples_on_the_page_work_as_written(tmp_path: Path, page: str):
     run_examples([*runnable_examples(page), Example(text=FINAL_CHECKS.get(page, ""))], tmp_path)
 

@@ -30,6 +30,7 @@ async def test_successful_transfer_prints_only_its_summary(receiver, image, send
     assert (receiver.directory / "a" / "disk.img").read_bytes() == source.read_bytes()
 
 
+@pytest.mark.slow
 async def test_reset_stream_loses_only_its_own_blocks_and_the_transfer_continues(proxy, image, sender_tls):
     source = image(24)
     sending = await SenderProcess.start(

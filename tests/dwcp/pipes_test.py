@@ -20,6 +20,7 @@ async def shell(receiver, line):
     )
 
 
+@pytest.mark.slow
 async def test_piped_data_survives_a_round_trip(tmp_path):
     async with receiving(tmp_path, "--readable") as receiver:
         sent = await shell(receiver, "seq 1000000 | {dwcp} send - {host}/dumps/numbers --insecure")

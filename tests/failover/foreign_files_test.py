@@ -227,6 +227,7 @@ def test_script_succeeds_with_another_name_where_it_can(new_host, script, name):
     assert result.code == 0, result.output
 
 
+@pytest.mark.slow
 def test_proxmox_script_leaves_nothing_and_removes_only_a_directory_that_it_created(new_host):
     host = new_host()
     point = recovery_point(host, "proxmox")

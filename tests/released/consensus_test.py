@@ -46,6 +46,7 @@ def member(tmp_path):
     return Member(tmp_path)
 
 
+@pytest.mark.tools
 def test_member_serves_its_released_data_and_public_interface(member):
     with public.running(member.command(), member.value):
         assert member.value() == b"node-7"

@@ -33,6 +33,7 @@ async def test_failover_killed_at_any_point_resumes_and_starts_each_vm_once_in_o
     assert all(each["takeover"] for each in listed["vms"])
 
 
+@pytest.mark.slow
 async def test_failover_keeps_unrelated_vm_with_the_same_name_and_starts_the_others(host):
     for name in ("db-1", "web"):
         host.add_point(name)
@@ -49,6 +50,7 @@ async def test_failover_keeps_unrelated_vm_with_the_same_name_and_starts_the_oth
     assert (code, host.started) == (exit_codes.PARTIAL, ["web"])
 
 
+@pytest.mark.slow
 async def test_dry_run_lists_missing_prerequisites_of_all_vms_without_downloading(host):
     host.add_point("db-1", network="br-a", memory=1 << 22)
     host.add_point("web", network="br-a")
@@ -67,6 +69,7 @@ async def test_dry_run_lists_missing_prerequisites_of_all_vms_without_downloadin
     assert (await host.recover(dry_run=True, settings=settings, only=("web",)))[0] == 0
 
 
+@pytest.mark.slow
 async def test_failover_refuses_vm_running_elsewhere_and_ignores_stale_disks_after_failback(host):
     host.add_point("web")
     assert (await host.recover())[0] == 0
@@ -86,6 +89,7 @@ async def test_failover_refuses_vm_running_elsewhere_and_ignores_stale_disks_aft
     assert f"{result['machines'][0]['point']}/vda.qcow2" in (host.libvirt / "web.xml").read_text()
 
 
+@pytest.mark.slow
 async def test_vm_that_does_not_respond_is_reported_as_still_running(host):
     host.add_point("web")
     code, result = await host.recover(settings=replace(host.options.settings, boot_timeout=0))

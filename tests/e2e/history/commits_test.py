@@ -2,6 +2,7 @@ from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
 
+import pytest
 import yaml
 
 from tests.e2e.history.commits import WEIGHTS, history, may_follow
@@ -19,20 +20,24 @@ from tests.e2e.history.operations import HOOKS, is_valid
 from tests.e2e.history.sources import Setup, source_files
 
 SETUP = Setup(changes_regions=True, features=("layer",), toggles=("layer", "add-on"))
-HISTORIES = [history(seed, SETUP, 40) for seed in range(6)]
+
+
+@pytest.fixture(scope="module")
+def histories():
+    return [history(seed, SETUP, 40) for seed in range(6)]
 
 
 def item(kind, namespace="", name="amber", owner="charts/shop"):
     return Item(kind=kind, namespace=namespace, name=name, owner=owner)
 
 
-def test_seed_determines_the_history():
-    assert history(1, SETUP, 40) == HISTORIES[1]
-    assert HISTORIES[1] != HISTORIES[2]
+def test_seed_determines_the_history(histories):
+    assert history(1, SETUP, 40) == histories[1]
+    assert histories[1] != histories[2]
 
 
-def test_every_commit_is_valid_and_changes_the_fleet_and_the_last_one_is_synced():
-    for requests in HISTORIES:
+def test_every_commit_is_valid_and_changes_the_fleet_and_the_last_one_is_synced(histories):
+    for requests in histories:
         assert len(requests) == 41
         assert requests[-1].pace == Pace.SYNCED
         for earlier, later in pairwise(requests):
@@ -48,9 +53,11 @@ def test_duplicates_and_objects_without_their_namespace_or_crd_are_invalid():
     assert not is_valid([item("Namespace"), item("Namespace", owner="charts/mail")])
 
 
-def test_a_few_histories_use_every_operation_pace_and_hook_and_remove_the_last_object_of_every_kind():
+def test_a_few_histories_use_every_operation_pace_and_hook_and_remove_the_last_object_of_every_kind(
+    histories,
+):
     operations, paces, hooks, emptied_kinds = Counter(), set(), set(), set()
-    for requests in HISTORIES:
+    for requests in histories:
         for earlier, later in pairwise(requests):
             operations.update(operation for operation, _ in later.operations)
             paces.add(later.pace)
