@@ -6,7 +6,7 @@ import cdk8s
 
 from charts_py.charts.component import BuiltIn
 from charts_py.contract import names
-from charts_py.resources.additions import USER_COMPONENT
+from charts_py.contract.repository import USER_COMPONENT
 
 
 class Namespaces(BuiltIn):

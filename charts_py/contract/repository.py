@@ -32,6 +32,14 @@ updates it.
 """
 
 
+USER_COMPONENT: Final = "own"
+"""The name of the component that holds the user's objects from `fleet/manifests/`."""
+
+FORGOTTEN_FILE: Final = "forgotten.txt"
+"""The file in `argocd/` that counts the runs of `--forget-removed`. It distinguishes records that a commit
+has dropped on purpose from those that a revert or a merge conflict has lost.
+"""
+
 EMPTIED_FILE: Final = "emptied.txt"
 """Keeps the directory of an Application that has no objects left. Argo CD prunes nothing if a path is
 missing.

@@ -14,15 +14,13 @@ from charts_py.contract.data_holders import with_confirmed_deletion, with_ignore
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
+from charts_py.contract.repository import USER_COMPONENT
 from charts_py.contract.settings.additions import Additions, PodAdditions, patch_keys
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.patch import DIRECTIVE, patched
 from charts_py.resources.pods import variables as env_variables
 from charts_py.resources.precedence import Neighbors, gaps, neighbors_by_namespace
 from charts_py.resources.team_images import with_team_images
-
-USER_COMPONENT: Final = "own"
-"""The name of the component that holds the user's objects from `fleet/manifests/`."""
 
 _PODS_KEYS: Final = {
     names.API: "api",

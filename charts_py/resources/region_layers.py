@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
+from charts_py.contract.repository import USER_COMPONENT
 from charts_py.resources import (
     additions,
     external_secrets,
@@ -145,7 +146,7 @@ CORE: Final[Components] = {
         "access: {operators: [novacron-operators]}",
     ),
     "image-policy": ComponentEntry(image_policy.manifests),
-    additions.USER_COMPONENT: ComponentEntry(additions.user_manifests),
+    USER_COMPONENT: ComponentEntry(additions.user_manifests),
 }
 """The control plane, and everything that the region's cluster needs to run it."""
 
@@ -173,7 +174,7 @@ def _only_with_runtime(layers: Mapping[str, Components]) -> Mapping[str, Compone
     result = {layer: dict(components) for layer, components in layers.items()}
     for layer, components in layers.items():
         for name, component in components.items():
-            if name != additions.USER_COMPONENT:
+            if name != USER_COMPONENT:
                 result[layer][name] = component._replace(manifests=partial(_runtime_manifests, component))
     return result
 

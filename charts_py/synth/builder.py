@@ -15,11 +15,10 @@ from charts_py.charts.manifests import synthesize
 from charts_py.charts.region import ArgoCdChart, RegionApp, empty_app
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
-from charts_py.contract.repository import APP
+from charts_py.contract.repository import APP, USER_COMPONENT
 from charts_py.fleet.custom_manifests import MANIFESTS_DIR
 from charts_py.output.canonical import provenance_header, to_yaml
 from charts_py.output.file_names import PlacementError, assign_paths
-from charts_py.resources.additions import USER_COMPONENT
 from charts_py.resources.argocd import argocd
 from charts_py.synth.config_checksums import with_config_checksums
 from charts_py.synth.determinism import AppObjects, app_objects

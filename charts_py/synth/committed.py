@@ -18,7 +18,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import ARGOCD, GENERATED, is_moved_copy, path_in_region
+from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED, is_moved_copy, path_in_region
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.inputs import git
 from charts_py.inputs.documents import parse_objects
@@ -26,11 +26,6 @@ from charts_py.output.canonical import provenance_header
 from charts_py.output.file_names import identity_of_file
 from charts_py.resources.argocd.deployed import HUB, Deployed, combined
 from charts_py.resources.argocd.projects import Grants
-
-FORGOTTEN_FILE: Final = "forgotten.txt"
-"""The file in `argocd/` that counts the runs of `--forget-removed`. It tells records that a commit has
-dropped on purpose from those that a revert or a merge conflict has lost.
-"""
 
 _FORGOTTEN_PATH: Final = f"{ARGOCD}/{FORGOTTEN_FILE}"
 _COUNT: Final = re.compile(rb"^\d{1,9}(?=\s*$)", re.MULTILINE)

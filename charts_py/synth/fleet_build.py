@@ -15,7 +15,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.program.workers import parallel_map
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, GENERATED
+from charts_py.contract.repository import ARGOCD, FORGOTTEN_FILE, GENERATED
 from charts_py.contract.settings.delivery import REPOSITORY_ROOT
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import argocd as argocd_files
@@ -27,7 +27,7 @@ from charts_py.resources.argocd.layers import (
     with_handovers,
 )
 from charts_py.resources.argocd.patches import refuse_unknown_layers
-from charts_py.synth.committed import FORGOTTEN_FILE, Committed, forgotten_text
+from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress

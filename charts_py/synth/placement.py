@@ -15,9 +15,10 @@ from charts_py.contract.argocd.objects import is_crd
 from charts_py.contract.data_holders import CRD, with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.repository import USER_COMPONENT
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds, normalize_manifest
 from charts_py.output.file_names import directory_name
-from charts_py.resources.additions import USER_COMPONENT, is_omitted, with_additions
+from charts_py.resources.additions import is_omitted, with_additions
 from charts_py.resources.argocd.layers import application_layer
 from charts_py.resources.region_layers import LAYERS
 from charts_py.synth.delete_hooks import is_helm_delete_hook, without_helm_delete_types

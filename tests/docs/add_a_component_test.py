@@ -24,7 +24,7 @@ def test_guide_for_adding_a_component_works_as_written(tmp_path):
     (resources / "region_info_test.py").write_text(test)
     layers_file = resources / "region_layers.py"
     text = layers_file.read_text().replace("    namespaces,\n", "    namespaces,\n    region_info,\n")
-    last_entry = "    additions.USER_COMPONENT: "
+    last_entry = "    USER_COMPONENT: "
     assert last_entry in text
     layers_file.write_text(text.replace(last_entry, line + last_entry))
 

@@ -15,7 +15,11 @@ import pytest
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.access.certificates import Role
-from charts_py.contract.access.clients import (
+from charts_py.contract.access.ports import PORT_GUARDS
+from dwcp_runtime.api.auth import scoped_token, tokens
+from tests.fakes.region_programs import STORE_TOKEN, Endpoint, running_programs
+from tests.harness.wait import wait_until
+from tools.docgen.clients import (
     AGENT,
     API,
     AUTHENTICATED_ENDPOINTS,
@@ -26,10 +30,6 @@ from charts_py.contract.access.clients import (
     STORE,
     STORE_ADMIN,
 )
-from charts_py.contract.access.ports import PORT_GUARDS
-from dwcp_runtime.api.auth import scoped_token, tokens
-from tests.fakes.region_programs import STORE_TOKEN, Endpoint, running_programs
-from tests.harness.wait import wait_until
 
 POINT: Final = "20260101T000000.000Z"
 DISK: Final = f"{http_paths.API_VMS}/db/points/{POINT}/vda"

@@ -7,12 +7,12 @@ from itertools import groupby
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.access.clients import CLIENTS, Client
 from charts_py.contract.access.flows import FLOWS, ExternalPeer, Flow, Workload
 from charts_py.contract.access.ports import PORT_GUARDS, Port, PortGuard
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import ServiceMesh
 from charts_py.resources.mesh.sidecar import bypass_ports, in_mesh
+from tools.docgen.clients import CLIENTS, Client
 from tools.docgen.markdown import table
 
 _CALLERS: Final[dict[ExternalPeer, str]] = {

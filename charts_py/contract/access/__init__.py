@@ -1,6 +1,5 @@
 """The platform's access model: which client connects to which port, and how it authenticates.
 
 Start with `ports.py` (every port and its authentication) and `flows.py` (the allowed connections).
-`http_paths.py` lists the HTTP endpoints, `certificates.py` the TLS identities, and `clients.py` the
-permissions of each kind of client.
+`http_paths.py` lists the HTTP endpoints, and `certificates.py` the TLS identities.
 """

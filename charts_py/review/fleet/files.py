@@ -15,7 +15,9 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (
     ARGOCD,
+    FORGOTTEN_FILE,
     GENERATED,
+    USER_COMPONENT,
     chart_directory,
     containing_layer_directory,
     is_moved_copy,
@@ -43,9 +45,7 @@ from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.review.unified_diff import Line, text_diff
 
-_USER_COMPONENT: Final = "own"
-"""The component that holds the manifests from `fleet/manifests/`."""
-_BOOKKEEPING_FILES: Final = (INDEX_NAME, "forgotten.txt")
+_BOOKKEEPING_FILES: Final = (INDEX_NAME, FORGOTTEN_FILE)
 
 _COPY_DROPPED: Final = Risk(
     RiskRule.RECORD_DROPPED,
@@ -294,7 +294,7 @@ def is_user_manifest(path: str) -> bool:
     if containing_layer_directory(path) is None:
         return False
     layer, *directories = path.split("/")[3:-1]
-    return directories[1 if layer == names.APP_PART else 0 :] == [_USER_COMPONENT]
+    return directories[1 if layer == names.APP_PART else 0 :] == [USER_COMPONENT]
 
 
 def _cluster(path: str) -> str:

@@ -1,7 +1,7 @@
 """The maximum permissions of each kind of client, regardless of what the network allows.
 
 Each port enforces these permissions itself. Ports without authentication (see `ports.PORT_GUARDS`) respond to
-any client that can reach them.
+any client that can reach them. The security model shows this table, and a test compares it with the programs.
 """
 
 from __future__ import annotations
