@@ -1,4 +1,4 @@
-"""Checks what the strict site build does not: that the navigation is complete."""
+"""Checks what the strict site build does not: the navigation, and Markdown that only GitHub renders."""
 
 import re
 
@@ -11,3 +11,14 @@ def test_navigation_lists_every_page_once():
     assert sorted(re.findall(r"\S+\.md$", navigation, re.MULTILINE)) == sorted(pages), (
         "update nav in mkdocs.yml"
     )
+
+
+def test_no_table_escapes_a_vertical_bar_in_code():
+    rows = [
+        (page.name, line)
+        for page in (ROOT / "docs").rglob("*.md")
+        for line in page.read_text().splitlines()
+        if line.startswith("|")
+    ]
+    pages = {name for name, line in rows if any("\\|" in code for code in line.split("`")[1::2])}
+    assert not pages, "the site shows the backslash; write <code>&#124;</code>"
