@@ -35,7 +35,8 @@ def _run(site: Site, text: str, replacements: Mapping[str, str], host: Libvirt |
         "dwcp drill ": "dwcp drill --expect 'vm: up' ",
         **replacements,
     }
-    pattern = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
+    alternatives = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
+    pattern = rf"(?:{alternatives})(?!\d)"  # The name of a site, such as web-19, can start with web-1.
     script = f"cd {_directory(site)}\n{re.sub(pattern, lambda match: replacements[match[0]], text)}"
     log = _directory(site) / "output"
     with log.open("w") as output:

@@ -78,13 +78,18 @@ def _check_drill_and_failover(site: Site, store: Path) -> None:
     region = site.start_region()
     status = region.vm(site.name)
     assert (status["newest"]["frozen"], status["newest"]["hypervisor"]) == (True, "kubevirt"), status
-    drill = recover_scenarios.recover_command(site, region)
+    _assert_boots(site, [*recover_scenarios.recover_command(site, region), "--drill"])
+    if not Path("/dev/kvm").exists():
+        raise StepSkippedError("replication and drills passed, but the failover to libvirt needs /dev/kvm")
     recover = recover_scenarios.recover_command(site, region, site.libvirt("-anywhere"))
     assert run_json([*recover, "--only", site.name, "--dry-run"])["missing"] == []
-    for command in ([*drill, "--drill"], [*recover, "--old-side-is-off"]):
-        (result,) = run_json([*command, "--only", site.name, "--expect", BOOT_MESSAGE])["machines"]
-        assert result["state"] == "answered", result
+    _assert_boots(site, [*recover, "--old-side-is-off"])
     assert region.vm(site.name)["takeover"] is not None
+
+
+def _assert_boots(site: Site, command: list[str]) -> None:
+    (result,) = run_json([*command, "--only", site.name, "--expect", BOOT_MESSAGE])["machines"]
+    assert result["state"] == "answered", result
 
 
 def _make_bootable(disk: Path) -> None:

@@ -53,8 +53,8 @@ def untracked_writes(site: Site) -> None:
     domain.start(**disks)
     domain.protect()
     _write_untracked(disks["sda"], 1 << 20)
-    _write_untracked(disks["sdb"], SIZE - 1)
-    assert domain.protect() == 0, "the first slice does not reach the changed blocks"
+    _write_untracked(disks["sdb"], SIZE // 2)
+    assert domain.protect() == 0, "neither the first slice nor the end of a disk has the changed blocks"
     assert not images.is_replicated("sda", disks["sda"])
     result = site.protect(domain.host)
     assert "warning: changed block tracking missed a write to sda near byte 1048576" in result["stderr"], (
