@@ -9,7 +9,9 @@ from typing import Any, Final
 from tests.fakes.source_repositories import Files, chart, config_map
 from tests.fakes.source_server import SourceServer
 
-BUILD_OPTIONS: Final = "--enable-helm --load-restrictor LoadRestrictionsNone"
+BUILD_OPTIONS: Final = (
+    "--enable-helm --load-restrictor LoadRestrictionsNone --enable-managedby-label --reorder none"
+)
 API_VERSION: Final = "argoproj.io/v1alpha1/Application"
 """An API that the cluster has, and that Helm does not assume by default."""
 
@@ -184,7 +186,8 @@ def applications(own: str, remote: str) -> dict[str, list[dict[str, Any]]]:
         "kustomize-link": local("links/overlay", kustomize={"nameSuffix": "-z"}),
         "kustomize-names": kustomize(namePrefix="a-", nameSuffix="-z", namespace="elsewhere"),
         "kustomize-images": kustomize(images=["web=registry.example.com/web:$ARGOCD_APP_NAME", "proxy:2"]),
-        "kustomize-replicas": kustomize(replicas=[{"name": "web", "count": "3"}]),
+        # With only `replicas`, the repo-server shares its edited checkout with the other Applications.
+        "kustomize-replicas": kustomize(replicas=[{"name": "web", "count": "3"}], nameSuffix="-z"),
         "kustomize-labels": kustomize(commonLabels=labels, forceCommonLabels=True),
         "kustomize-selector": kustomize(commonLabels=labels, labelWithoutSelector=True),
         "kustomize-templates": kustomize(
