@@ -77,7 +77,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if not kubeconfig:
             prerequisites.check()
         toolchain = find_toolchain("delivery") if kubeconfig else find_toolchain("pods", "kube-router")
-        archives = [] if kubeconfig else images.find_archives(options.images)
+        archives = [] if kubeconfig else images.find_archives(options.images.resolve())
         previous = options.upgrade_from and options.upgrade_from.resolve()
         if previous:
             archives += images.find_archives(previous / STATE_DIR.relative_to(CHECKOUT))

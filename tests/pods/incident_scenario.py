@@ -14,8 +14,8 @@ from tests.harness.wait import wait_until
 from tests.pods import consensus, network
 from tests.pods.consensus import ensure_three_members, status, wait_for_voters
 from tests.pods.delivery import DeployedRegion
+from tests.pods.images import UNBUILT_VERSION
 
-UNBUILT_VERSION = "3.1.9"
 DETECTION_TIMEOUT_SECONDS = 120
 REVERT_TIMEOUT_SECONDS = 240
 RECOVERY_TIMEOUT_SECONDS = 300

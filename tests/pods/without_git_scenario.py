@@ -10,10 +10,10 @@ from tests.harness.report import CheckError, Report
 from tests.harness.wait import wait_until
 from tests.pods import images
 from tests.pods.delivery import pod_problem
+from tests.pods.images import NEW_VERSION
 from tests.pods.local_cluster import Cluster, host_path_volume
 
 CLUSTER_NAME, REGION = "small", "local"
-NEW_VERSION = "3.1.1"
 TIMEOUT_SECONDS = 600
 VOLUMES = 5
 """The number of volumes to create for PVCs of the default size, in place of a provisioner."""
