@@ -6,6 +6,7 @@ import time
 import urllib.error
 import urllib.request
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
 import pytest
 import trustme
@@ -100,15 +101,17 @@ def test_certificates_without_the_region_name_are_rejected_once_all_members_have
     put(lab, 0, "a", b"1", retry_on=(503, 504))
     for ordinal in range(3):
         host = f"{lab.net}.{ordinal + 1}"
-        lab.wait(ordinal, lambda _, host=host: rejects_after_restart(host, other))
+        lab.wait(ordinal, partial(rejects_after_restart, host, other))
         assert is_rejected(host, PEER, other)
     lab.wait_for_voters(0, 0, 1, 2)
     assert get(lab, 1, "a") == b"1"
     assert not any(lab.status(ordinal)["restart_due"] for ordinal in range(3))
 
 
-def rejects_after_restart(host, context):
+def rejects_after_restart(host, context, status):
     """Return whether the client port rejects the certificate. Return False while the port is down."""
+    if status.get("restart_due", True):
+        return False  # An etcd that is stopping resets the connection, which looks like a rejection.
     try:
         return is_rejected(host, CLIENT, context)
     except ConnectionRefusedError:

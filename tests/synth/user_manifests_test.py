@@ -226,6 +226,7 @@ def test_objects_of_an_app_follow_the_same_rules(project: Project) -> None:
     project.write("fleet/app/objects.yaml", objects)
     outcome = project.synth(
         f"{HUB}defaults: {{labels: {{team: platform, cost: a}}, "
+        "checks: {rules: {argo-application-not-read: ignore}}, "
         "patches: {Deployment/shop/web: {spec: {replicas: 2}}}}"
     )
     assert any(each.startswith("fleet/app/main.py:9: requests-missing") for each in outcome["warnings"])
