@@ -11,10 +11,10 @@ from collections.abc import Generator, Iterator
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
 
 import pytest
-import uvloop
 from hypothesis import HealthCheck, settings
 
 from dwcp_runtime.process import logs
+from dwcp_runtime.process.event_loop import EventLoop
 from tests import sample
 from tools.build import NO_BUILD
 
@@ -93,7 +93,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
                     arguments[name] = await stack.enter_async_context(value)
             await test(**arguments)
 
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=EventLoop) as runner:
         runner.run(run_test())
     return True
 

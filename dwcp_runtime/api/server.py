@@ -17,7 +17,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-import uvloop
 from aiohttp import web
 from prometheus_client import CollectorRegistry
 
@@ -41,6 +40,7 @@ from dwcp_runtime.api.serving.processes import BACKLOG, ExitReason, ProcessSuper
 from dwcp_runtime.api.serving.shared_metrics import ProcessMetrics, SharedMetrics
 from dwcp_runtime.process import logs, metrics, traces
 from dwcp_runtime.process.clocks import Clocks
+from dwcp_runtime.process.event_loop import EventLoop
 
 UPKEEP_INTERVAL_SECONDS: Final = 1.0
 """The interval between heartbeats, token reloads and flushes of the refusal log."""
@@ -76,7 +76,7 @@ def run(
 
     def run_worker(number: int) -> int:
         try:
-            with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+            with asyncio.Runner(loop_factory=EventLoop) as runner:
                 runner.run(
                     serve(
                         options,

@@ -14,8 +14,6 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-import uvloop
-
 from charts_py.contract.access import ports
 from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.terminal import escape_line
@@ -26,6 +24,7 @@ from dwcp_runtime.cli.shared import console, exit_codes, progress_line, quantiti
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, keep_prefix, user_errors
 from dwcp_runtime.cli.shared.target import parse_receiver
 from dwcp_runtime.process import logs
+from dwcp_runtime.process.event_loop import EventLoop
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_context import TlsDirectory
 from dwcp_runtime.transport.connection.channel import describe_os_error
@@ -169,7 +168,8 @@ def _run(arguments: argparse.Namespace) -> int:
     retention.set_policy(arguments.folder, retention_policy)
     with closing(Scrubber(arguments.folder, scrub)) as scrubber:
         scrubber.start()
-        return uvloop.run(_receive(arguments, listen_address, certificates, host_groups, quotas))
+        with asyncio.Runner(loop_factory=EventLoop) as runner:
+            return runner.run(_receive(arguments, listen_address, certificates, host_groups, quotas))
 
 
 def _parse_host_groups(values: Sequence[str], allowed: Sequence[str]) -> list[list[str]]:

@@ -66,10 +66,10 @@ def keep_prefix(parser: argparse.ArgumentParser, prefix: str, option: str) -> No
 
 
 def run_async(work: Coroutine[Any, Any, T]) -> T:
-    import uvloop
+    from dwcp_runtime.process.event_loop import EventLoop
 
     # Do not close the runner. Closing would wait for threads, and `console.exit_now` exits without them.
-    return asyncio.Runner(loop_factory=uvloop.new_event_loop).run(work)
+    return asyncio.Runner(loop_factory=EventLoop).run(work)
 
 
 @contextmanager
