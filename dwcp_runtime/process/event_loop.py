@@ -1,4 +1,4 @@
-"""The event loop of every program: uvloop, with a workaround for a descriptor that is closed twice."""
+"""The event loop of every program: uvloop, with a workaround for a double close of a file descriptor."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class EventLoop(uvloop.Loop):
     aiohttp connects a socket itself, and passes it to `create_connection`. If the peer resets the connection
     before that call resumes, uvloop 0.23 closes the descriptor without detaching the socket. The socket later
     closes the same number again, which can then belong to any other file. If libuv polls that file, it aborts
-    the process.
+    the process with SIGABRT.
     """
 
     async def create_connection(self, *args: Any, **options: Any) -> Any:

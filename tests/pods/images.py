@@ -14,10 +14,10 @@ from images.build import ROLES, STATE_DIR, image_name
 from tests.harness.toolchain import BINARIES, MissingToolError
 from tests.pods.node import PAUSE, Node
 
-_MINOR_VERSION, _, _PATCH = VERSION.rpartition(".")
-NEW_VERSION = f"{_MINOR_VERSION}.{int(_PATCH) + 1}"
+_MAJOR_AND_MINOR, _, _PATCH = VERSION.rpartition(".")
+NEW_VERSION = f"{_MAJOR_AND_MINOR}.{int(_PATCH) + 1}"
 """The version that a scenario upgrades to. `tag` creates its images."""
-UNBUILT_VERSION = f"{_MINOR_VERSION}.{int(_PATCH) + 2}"
+UNBUILT_VERSION = f"{_MAJOR_AND_MINOR}.{int(_PATCH) + 2}"
 
 
 def find_archives(directory: Path = STATE_DIR) -> list[Path]:

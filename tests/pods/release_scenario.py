@@ -35,7 +35,7 @@ REQUEST_TIMEOUT_SECONDS = 10
 OK_STATUS = "200 OK"
 NOT_SENT = f"not sent, because {MAX_OPEN_REQUESTS} requests were open"
 
-ROLLOUT_STEP = f"all workloads are upgraded under up to {REQUESTS_PER_SECOND} requests per second"
+ROLLOUT_STEP = f"all workloads are upgraded while the API gets up to {REQUESTS_PER_SECOND} requests a second"
 
 
 def run_release(region: DeployedRegion, report: Report) -> None:
