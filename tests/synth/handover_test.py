@@ -1,12 +1,17 @@
 """Applications outlive changes to the list of regions, and their hooks and retries delete nothing unasked."""
 
+import json
+import shutil
+import subprocess
+
 import pytest
 import yaml
 
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
 from charts_py.contract.data_holders import with_annotation
-from charts_py.resources.argocd.handover import unowned_applications
+from charts_py.contract.manifest import ObjectId
+from charts_py.resources.argocd.handover import ignore_rules, skipped_copy, unowned_applications
 from charts_py.resources.argocd.rollout import HEALTH_KEY, from_jsonnet
 from charts_py.validation.application_sets.generators import expand_application_set
 from tests.fakes.team_fleet import TeamFleet, claim, config_map, fleet_file
@@ -133,6 +138,20 @@ def test_previous_owner_ignores_a_moved_object_until_it_moves_back(fleet):
     assert "ignoreDifferences" not in fleet.read(path)["spec"]["template"]["spec"]
     fleet.commit("--forget-removed")
     assert not list((fleet.root / "argocd").rglob("released_*"))
+
+
+@pytest.mark.skipif(not shutil.which("jq"), reason="jq is not installed")
+@pytest.mark.parametrize("karmada_labels", [{}, {"propagationpolicy.karmada.io/permanent-id": "1f0c"}])
+def test_ignore_rules_exclude_only_the_identity_the_skip_hook_and_karmadas_label(karmada_labels):
+    moved = skipped_copy(with_annotation(claim("default"), labels.SYNC_WAVE, "1"))
+    expected = {"name": "data", "namespace": "default", "annotations": {labels.HOOK: "Skip"}}
+    moved["metadata"]["labels"] = {"team": "shop", **karmada_labels}
+    if karmada_labels:
+        expected["labels"] = karmada_labels
+    (rule,) = ignore_rules([ObjectId.of(moved)])
+    program = " | ".join(f"del({expression})" for expression in rule["jqPathExpressions"])
+    compared = json.loads(subprocess.check_output(["jq", program], input=json.dumps(moved), text=True))
+    assert compared == {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": expected}
 
 
 @pytest.mark.parametrize(

@@ -27,6 +27,7 @@ _METADATA: Final = [
     f"/metadata/{field}" for field in ("annotations", "finalizers", "labels", "ownerReferences")
 ]
 _CONTENT: Final = '.[keys[] | select(. != "apiVersion" and . != "kind" and . != "metadata")]'
+_KARMADA_ID: Final = "propagationpolicy.karmada.io/permanent-id"
 
 
 def skipped_copy(manifest: Manifest) -> Manifest:
@@ -71,17 +72,27 @@ def unowned_applications(application_set: Manifest) -> set[str]:
 
 
 def ignore_rules(objects: Collection[ObjectId]) -> list[dict[str, Any]]:
-    """Return the `ignoreDifferences` entries with which these objects are never OutOfSync."""
+    """Return the `ignoreDifferences` entries with which these objects are never OutOfSync.
+
+    With `RespectIgnoreDifferences`, Argo CD applies the live values of ignored fields, and then owns them. So
+    the entries omit the annotation that skips a copy, and a label that Karmada forbids its owner to remove.
+    """
+    fields = [_metadata_except("labels", _KARMADA_ID), _metadata_except("annotations", labels.HOOK), _CONTENT]
     return [
         {
             "group": identity.group,
             "kind": identity.kind,
             "name": identity.name,
             **({"namespace": identity.namespace} if identity.namespace else {}),
-            "jqPathExpressions": [".metadata.labels", ".metadata.annotations", _CONTENT],
+            "jqPathExpressions": fields,
         }
         for identity in sorted(objects)
     ]
+
+
+def _metadata_except(field: str, key: str) -> str:
+    """Return a jq path to all entries but `key`. It leaves no empty map, which differs from a missing one."""
+    return f'.metadata.{field} | if .["{key}"] then .[keys[] | select(. != "{key}")] else . end'
 
 
 def release_set(argocd: ArgoCd, application: Manifest) -> Manifest:
