@@ -1,7 +1,6 @@
 """Applications outlive changes to the list of regions, and their hooks and retries delete nothing unasked."""
 
 import json
-import shutil
 import subprocess
 
 import pytest
@@ -140,7 +139,7 @@ def test_previous_owner_ignores_a_moved_object_until_it_moves_back(fleet):
     assert not list((fleet.root / "argocd").rglob("released_*"))
 
 
-@pytest.mark.skipif(not shutil.which("jq"), reason="jq is not installed")
+@pytest.mark.needs("jq")
 @pytest.mark.parametrize("karmada_labels", [{}, {"propagationpolicy.karmada.io/permanent-id": "1f0c"}])
 def test_ignore_rules_exclude_only_the_identity_the_skip_hook_and_karmadas_label(karmada_labels):
     moved = skipped_copy(with_annotation(claim("default"), labels.SYNC_WAVE, "1"))
