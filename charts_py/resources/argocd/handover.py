@@ -74,8 +74,8 @@ def unowned_applications(application_set: Manifest) -> set[str]:
 def ignore_rules(objects: Collection[ObjectId]) -> list[dict[str, Any]]:
     """Return the `ignoreDifferences` entries with which these objects are never OutOfSync.
 
-    With `RespectIgnoreDifferences`, Argo CD applies the live values of ignored fields, and then owns them. The
-    entries therefore do not ignore the `Skip` hook annotation or Karmada's immutable label.
+    With `RespectIgnoreDifferences`, Argo CD applies the live values of ignored fields, and then owns them.
+    The entries therefore do not ignore the `Skip` hook annotation or Karmada's immutable label.
     """
     fields = [_metadata_except("labels", _KARMADA_ID), _metadata_except("annotations", labels.HOOK), _CONTENT]
     return [
