@@ -59,7 +59,7 @@ docs-serve: $(DOCS_ENV)/.installed ## Preview the documentation site at http://l
 check: $(ENV) ## Fail if the generated manifests are out of date or kubeconform rejects them
 	@$(BIN)/novacron synth --check
 	@$(BIN)/python tools/build.py kubeconform
-	@$(BIN)/python tools/second_opinion.py
+	@$(BIN)/python tools/run_kubeconform.py
 
 .PHONY: tools
 tools: $(ENV) ## Build the tools of the tests and of make e2e from pinned Go modules
@@ -109,7 +109,7 @@ test-sample: test-all-tools ## Run a random sample of the long tests (WITHIN=sec
 
 .PHONY: test-pythons
 test-pythons: test-tools ## Test the runtime on the images' Python, and a subset on the oldest and newest one
-	$(BIN)/python tools/pythons.py
+	$(BIN)/python tools/run_other_pythons.py
 
 # Collecting the tests first, one half on each core, compiles their bytecode once instead of once per worker.
 COLLECT := $(BIN)/python -m pytest --collect-only -qq
@@ -127,7 +127,7 @@ test-tools: bytecode
 .PHONY: test-all-tools
 test-all-tools: test-tools images
 	$(BIN)/python tools/build.py checks long-tests
-	$(BIN)/python -m tools.prefetch
+	$(BIN)/python -m tools.fetch_test_packages
 
 .PHONY: simulate-acp
 simulate-acp: $(ENV) ## Simulate consensus decisions on 50,000 random schedules (SCHEDULES=number)
@@ -180,7 +180,7 @@ e2e-upgrade: $(ENV) ## Upgrade a running region from an earlier release, as root
 .PHONY: lab
 lab: $(ENV) ## Run a local region until Ctrl-C, as root
 	$(BIN)/python -m tests.pods.prerequisites
-	$(BIN)/python tools/official.py pods
+	$(BIN)/python tools/download_binaries.py pods
 	$(BIN)/python tools/build.py pods
 	$(BIN)/python -m images build
 	@$(BIN)/python -m tests.pods.lab
@@ -249,7 +249,7 @@ bench-operator: $(ENV) ## Benchmark deployment without Git against Argo CD, with
 .PHONY: schemas
 schemas: $(ENV) ## Update schemas/ from the releases in schemas/lock.yaml (MIRROR=directory works offline)
 	$(BIN)/novacron schemas update $(if $(MIRROR),--mirror $(MIRROR))
-	$(BIN)/python -m tools.kubernetes_schemas
+	$(BIN)/python -m tools.generate_kubernetes_schemas
 
 .PHONY: clean
 clean: ## Remove the environment, caches and built tools

@@ -10,7 +10,7 @@ updates:
 
   # The consensus image contains etcd. The other modules are tools for the tests.
   - package-ecosystem: gomod
-    directories: ["/tools/*"]
+    directories: ["/tools/go/*"]
     schedule: {interval: weekly}
     commit-message: {prefix: tools}
     groups:

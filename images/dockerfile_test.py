@@ -17,7 +17,7 @@ from images.architecture import ARCHITECTURES
 from images.build import CHECKOUT, ETCD_PROGRAMS, ROLES, Commit, image_config
 from tests.repository import program_output
 from tests.worker import port
-from tools.prefetch import DOCKERFILE_INPUTS
+from tools.fetch_test_packages import DOCKERFILE_INPUTS
 
 REVISION = "5e" * 20
 BY_NAME = {role.image: role for role in ROLES}
@@ -65,7 +65,7 @@ def test_target_has_the_user_entry_point_and_health_check_of_the_image_builder(t
 def buildah(tmp_path_factory):
     """The buildah command, with its own storage that holds the image localhost/base."""
     if os.geteuid() != 0 or not (DOCKERFILE_INPUTS / "base.tar").exists():
-        pytest.skip("needs root, and the base image from: python -m tools.prefetch")
+        pytest.skip("needs root, and the base image from: python -m tools.fetch_test_packages")
     storage = tmp_path_factory.mktemp("buildah")
     command = ("buildah", "--storage-driver=vfs", f"--root={storage}/root", f"--runroot={storage}/run")
     container = program_output(*command, "from", "scratch").strip()

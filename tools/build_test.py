@@ -23,13 +23,13 @@ def module(tmp_path):
 
 def test_every_tool_is_pinned_by_hash():
     for tool in build.TOOLS_BY_NAME.values():
-        directory = HERE / tool.module
+        directory = build.MODULES / tool.module
         version = build.pinned_version((directory / "go.mod").read_text(), tool.pinned)
         assert f"{tool.pinned} {version} h1:" in (directory / "go.sum").read_text(), tool.name
 
 
 def test_every_go_module_directory_defines_a_tool():
-    directories = {path.parent.name for path in HERE.glob("*/go.mod")}
+    directories = {path.parent.name for path in build.MODULES.glob("*/go.mod")}
     assert directories == {tool.module for tool in build.TOOLS_BY_NAME.values()}
 
 

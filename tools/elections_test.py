@@ -1,4 +1,4 @@
-"""Tests the Raft election simulator in `tools/elections`, and the election timings that NovaCron selects."""
+"""Tests the Raft election simulator in `tools/go/elections`, and the timings that NovaCron selects."""
 
 import re
 import subprocess
@@ -49,7 +49,7 @@ def selected_timings():
 
 
 def test_simulator_pins_the_same_raft_version_as_etcd():
-    modules = [(HERE / name / "go.mod").read_text() for name in ("elections", "etcd")]
+    modules = [(HERE / "go" / name / "go.mod").read_text() for name in ("elections", "etcd")]
     pins = {version for text in modules for version in re.findall(r"go\.etcd\.io/raft/v3 (\S+)", text)}
     assert len(pins) == 1
 

@@ -6,7 +6,7 @@ on:
     - cron: "17 4 * * 1"
   push:
     branches: [main]
-    paths: [requirements.lock, tools/etcd/go.sum, .github/workflows/scan.yaml]
+    paths: [requirements.lock, tools/go/etcd/go.sum, .github/workflows/scan.yaml]
   workflow_dispatch:
 
 permissions:
@@ -24,7 +24,7 @@ jobs:
       - run: |
           mkdir parts
           cp requirements.lock parts/requirements.txt
-          cp tools/etcd/go.mod tools/etcd/go.sum parts/
+          cp tools/go/etcd/go.mod tools/go/etcd/go.sum parts/
       - uses: aquasecurity/trivy-action@ed142fd0673e97e23eac54620cfb913e5ce36c25 # v0.36.0
         with:
           scan-type: fs

@@ -42,7 +42,7 @@ def test_each_field_of_the_crd_is_handled_or_refused_on_purpose(kind, prefix, al
 
 @pytest.mark.parametrize("module", ["github.com/Masterminds/sprig/v3", "sigs.k8s.io/yaml"])
 def test_helm_has_the_template_libraries_of_argo_cd(module):
-    helm, argocd = ((build.TOOLS / name / "go.mod").read_text() for name in ("helm", "argocd"))
+    helm, argocd = ((build.MODULES / name / "go.mod").read_text() for name in ("helm", "argocd"))
     assert build.pinned_version(helm, module) == build.pinned_version(argocd, module)
 
 

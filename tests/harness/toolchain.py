@@ -39,7 +39,7 @@ def find_toolchain(*groups: str, unused: Collection[str] = ()) -> Toolchain:
             f"not built: {', '.join(missing)}; run `python tools/build.py {' '.join(groups)}`"
         )
     versions = {
-        tool.name: build.pinned_version((build.TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
+        tool.name: build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
         for tool in tools
     }
     return Toolchain(go=next(iter(build.go_candidates()), None), versions=versions)

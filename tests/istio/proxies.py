@@ -17,7 +17,7 @@ from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.harness.wait import is_listening, responds_ok
 from tests.istio.mesh import SUBNET, Mesh, containers_of, named_ports
-from tools.prefetch import fetch_istio_source
+from tools.fetch_test_packages import fetch_istio_source
 
 BRIDGE_ADDRESS: Final = f"{SUBNET}.1"
 

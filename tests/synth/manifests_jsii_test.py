@@ -9,7 +9,7 @@ import pytest
 
 from tests.repository import ROOT, run_program
 
-BUILDER = runpy.run_path(str(ROOT / "tools" / "manifests_jsii.py"))
+BUILDER = runpy.run_path(str(ROOT / "tools" / "compile_jsii_library.py"))
 
 
 def contents(archive: Path) -> dict[str, bytes]:
@@ -28,7 +28,7 @@ def test_committed_archive_contains_the_committed_source(member: str) -> None:
 @pytest.mark.long(seconds=8)
 def test_compiling_the_source_reproduces_the_committed_archive(tmp_path: Path) -> None:
     output = tmp_path / "built.tgz"
-    result = run_program(sys.executable, "tools/manifests_jsii.py", output)
+    result = run_program(sys.executable, "tools/compile_jsii_library.py", output)
     if result.returncode and any(code in result.stderr for code in BUILDER["NO_REGISTRY"]):
         pytest.skip("the npm registry is unreachable, so the source was compared but not compiled")
     assert result.returncode == 0, result.stdout + result.stderr

@@ -42,5 +42,7 @@ def test_new_repositories_pin_the_helm_and_kustomize_that_the_tests_use():
     gitlab = yaml.safe_load(STARTER.with_name("gitlab-jobs.yml").read_text())
     variables = gitlab["novacron-manifests"]["variables"] | gitlab["novacron-review"]["variables"]
     assert versions.items() <= variables.items()
-    assert f"helm.sh/helm/v4 {versions['HELM_VERSION']}\n" in (ROOT / "tools/helm/go.mod").read_text()
-    assert f"kustomize/v5 {versions['KUSTOMIZE_VERSION']} " in (ROOT / "tools/kubernetes/go.mod").read_text()
+    assert f"helm.sh/helm/v4 {versions['HELM_VERSION']}\n" in (ROOT / "tools/go/helm/go.mod").read_text()
+    assert (
+        f"kustomize/v5 {versions['KUSTOMIZE_VERSION']} " in (ROOT / "tools/go/kubernetes/go.mod").read_text()
+    )

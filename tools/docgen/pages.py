@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from tools import prerequisites_page
 from tools.docgen import (
     access,
     alerts,
@@ -15,6 +14,7 @@ from tools.docgen import (
     fleet_file,
     markdown,
     metrics,
+    prerequisites_page,
     python_api,
     routes,
     validation_rules,

@@ -21,7 +21,7 @@ _MODULES: Final = {
     "external-dns": "sigs.k8s.io/external-dns",
     "vpa": "k8s.io/autoscaler/vertical-pod-autoscaler",
 }
-"""The Go module that each directory of `tools/` pins."""
+"""The Go module that each directory of `tools/go/` pins."""
 
 
 def download() -> None:
@@ -38,7 +38,7 @@ def module_directory(tool: str) -> Path:
     if go is None:
         raise LookupError("charts and CRDs come from Go modules, but Go is not installed; run `make env`")
     command = [str(go), "mod", "download", "-json", _MODULES[tool]]
-    return Path(json.loads(run(command, cwd=CHECKOUT / "tools" / tool))["Dir"])
+    return Path(json.loads(run(command, cwd=CHECKOUT / "tools" / "go" / tool))["Dir"])
 
 
 def crds(group: str, kinds: Collection[str] = ()) -> list[Object]:

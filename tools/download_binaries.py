@@ -159,7 +159,7 @@ def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[s
 
 def release_version(release: Release) -> str:
     tool = build.TOOLS_BY_NAME[release.tools[0]]
-    return build.pinned_version((build.TOOLS / tool.module / "go.mod").read_text(), tool.pinned)
+    return build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
 
 
 def _download_text(url: str) -> str:
@@ -236,9 +236,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     Exit with 0 even if none is available, because `build.py` builds the rest.
     """
     parser = argparse.ArgumentParser(
-        prog="python tools/official.py",
+        prog="python tools/download_binaries.py",
         description="Download official release binaries into .novacron/bin. build.py builds the other tools.",
-        epilog="example: python tools/official.py pods && python tools/build.py pods",
+        epilog="example: python tools/download_binaries.py pods && python tools/build.py pods",
     )
     parser.add_argument("names", nargs="+", metavar="TOOL", help="tool or group names, as for build.py")
     parser.add_argument(

@@ -3,7 +3,7 @@
 // Package tools pins the monitoring stack that the platform tests run in pods.
 //
 // Prometheus has the version that the operator deploys by default. The Kubernetes libraries
-// have the versions of tools/kubernetes, so that both modules share Go's build cache.
+// have the versions of tools/go/kubernetes, so that both modules share Go's build cache.
 package tools
 
 import (

@@ -57,7 +57,7 @@ def fetch_dockerfile_inputs(scratch: Path) -> None:
 def fetch_istio_source() -> Path:
     """Return the directory of Istio's Go module, which has the bootstrap template of its proxies."""
     command = [next(build.go_candidates()), "mod", "download", "-json", "istio.io/istio"]
-    module = subprocess.check_output(command, cwd=CHECKOUT / "tools" / "istio", env=build.go_environment())
+    module = subprocess.check_output(command, cwd=build.MODULES / "istio", env=build.go_environment())
     return Path(json.loads(module)["Dir"])
 
 

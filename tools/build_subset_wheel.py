@@ -19,7 +19,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
-BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/subset_wheel.py")
+BUILD_FILES: Final = ("pyproject.toml", "README.md", "tools/build_subset_wheel.py")
 """The other files of the checkout that these hooks read."""
 
 

@@ -12,7 +12,7 @@ from charts_py.validation.schemas.catalog import Catalog, CoreSchemas
 from charts_py.validation.schemas.check import SchemaCheck
 from charts_py.validation.schemas.releases import read_lock
 from charts_py.validation.schemas.structural import GroupVersionKind
-from tools.second_opinion import find_invalid_files
+from tools.run_kubeconform import find_invalid_files
 
 ROOT = Path(__file__).parents[1]
 KUBERNETES = "1.37"

@@ -1,7 +1,7 @@
 """Compile `charts_py/charts/_jsii/src` with jsii and pack it as `novacron-manifests.tgz`, which Python loads.
 
-Run it as `python tools/manifests_jsii.py [OUTPUT]`. It needs the npm registry unless the packages are in
-npm's cache.
+Run it as `python tools/compile_jsii_library.py [OUTPUT]`. It needs the npm registry unless the packages are
+in npm's cache.
 """
 
 from __future__ import annotations

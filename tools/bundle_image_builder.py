@@ -14,7 +14,7 @@ from typing import Any, Final
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 BUNDLED_PATHS: Final = (
-    *("images", "tools/build.py", "tools/etcd", "tools/subset_wheel.py"),
+    *("images", "tools/build.py", "tools/go/etcd", "tools/build_subset_wheel.py"),
     *("pyproject.toml", "dwcp_runtime/pyproject.toml", "requirements.lock"),
 )
 BUNDLE_DIR: Final = "charts_py/bundled/checkout"

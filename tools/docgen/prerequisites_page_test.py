@@ -1,7 +1,7 @@
 from dataclasses import replace
 
 from charts_py.contract.schema.quantity import parse
-from tools.prerequisites_page import region_requests, starter_region
+from tools.docgen.prerequisites_page import region_requests, starter_region
 
 
 def amounts(**quantities):

@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from tools import build, official
+from tools import build, download_binaries
 
 CONTENT = b"#!/bin/sh\necho %s\n"
 
@@ -18,9 +18,9 @@ CONTENT = b"#!/bin/sh\necho %s\n"
 def mirror_dir(tmp_path):
     """Create a mirror of all amd64 releases, with checksum files in each project's format."""
     root = tmp_path / "mirror"
-    source = official.ReleaseSource(mirror=str(root), architecture="amd64")
-    for release in official.RELEASES:
-        version = official.release_version(release)
+    source = download_binaries.ReleaseSource(mirror=str(root), architecture="amd64")
+    for release in download_binaries.RELEASES:
+        version = download_binaries.release_version(release)
         path, checksums = (
             root.joinpath(source.expand(text, version)) for text in (release.url, release.checksums_url)
         )
@@ -53,11 +53,11 @@ def mirror(mirror_dir):
 
 @pytest.fixture
 def fetch(mirror, tmp_path, monkeypatch):
-    monkeypatch.setattr(official.platform, "machine", lambda: "x86_64")
+    monkeypatch.setattr(download_binaries.platform, "machine", lambda: "x86_64")
 
     def run(*, source=mirror):
         into = tmp_path / "bin"
-        assert official.main(["pods", "--mirror", source, "--into", str(into)]) == 0
+        assert download_binaries.main(["pods", "--mirror", source, "--into", str(into)]) == 0
         return into
 
     return run
@@ -65,7 +65,7 @@ def fetch(mirror, tmp_path, monkeypatch):
 
 def test_downloaded_lab_tools_are_not_rebuilt(fetch):
     into = fetch()
-    published = {tool for release in official.RELEASES for tool in release.tools}
+    published = {tool for release in download_binaries.RELEASES for tool in release.tools}
     outdated = build.outdated(build.wanted(["pods"]), into, build.GoToolchain(path=into, version=(1, 30, 0)))
     assert {tool.name for tool in outdated} == {"pause", "redis-server"}
     assert published >= set(build.GROUPS["pods"]) - {"pause", "redis-server"}
@@ -97,5 +97,5 @@ def test_unreachable_server_is_not_retried_for_every_release(fetch, capsys):
     into = fetch(source="http://127.0.0.1:1")
     output = capsys.readouterr().out.splitlines()
     assert not any(path.is_file() for path in into.iterdir() if path.name != ".lock")
-    assert len(output) <= official.MAX_PARALLEL_DOWNLOADS + 1
+    assert len(output) <= download_binaries.MAX_PARALLEL_DOWNLOADS + 1
     assert "not downloaded" in output[-1]

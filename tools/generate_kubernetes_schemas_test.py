@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from charts_py.validation.schemas.catalog import CoreSchemas
-from tools.kubernetes_schemas import convert, schemas_by_version
+from tools.generate_kubernetes_schemas import convert, schemas_by_version
 
 GVK = {"group": "", "version": "v1", "kind": "Widget"}
 

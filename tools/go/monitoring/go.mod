@@ -308,7 +308,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// client-go imports these modules. With the versions of tools/kubernetes, Go does not compile client-go again.
+// client-go imports these modules. With the versions of tools/go/kubernetes, Go does not compile client-go again.
 exclude (
 	github.com/fxamacker/cbor/v2 v2.9.2
 	github.com/go-logr/logr v1.4.4

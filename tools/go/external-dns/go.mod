@@ -89,5 +89,5 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// Keep the versions of tools/kubernetes, so that both modules share compiled packages.
+// Keep the versions of tools/go/kubernetes, so that both modules share compiled packages.
 exclude github.com/google/gnostic-models v0.7.1

@@ -71,7 +71,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// Keep the versions of tools/kubernetes, so that both modules share compiled packages.
+// Keep the versions of tools/go/kubernetes, so that both modules share compiled packages.
 exclude github.com/google/gnostic-models v0.7.1
 
 exclude github.com/fxamacker/cbor/v2 v2.9.2
