@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import value_at
-from charts_py.contract.data_holders import with_confirmed_deletion, with_ignored_removal
+from charts_py.contract.deletion_protection import with_confirmed_deletion, with_ignored_removal
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region

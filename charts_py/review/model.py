@@ -386,7 +386,7 @@ class Report:
     """What the clusters of the verdicts are called."""
 
     def fails(self, min_severity: Severity) -> bool:
-        """Return whether the change fails a `--fail-on` gate."""
+        """Return whether `--fail-on` with this severity rejects the change."""
         if self.not_evaluated or any(verdict.effect is Effect.REFUSED for verdict in self.verdicts):
             return True
         if any(risk.severity >= min_severity for risk in self.risks):

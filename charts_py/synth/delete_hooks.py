@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.resources.argocd import add_ons

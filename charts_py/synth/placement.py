@@ -12,7 +12,7 @@ from charts_py.charts.region import RegionApp
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd.objects import is_crd
-from charts_py.contract.data_holders import CRD, with_annotation
+from charts_py.contract.deletion_protection import CRD, with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import USER_COMPONENT

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from charts_py.contract import names
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import lacks_prune_option
+from charts_py.contract.deletion_protection import lacks_prune_option
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
@@ -114,7 +114,7 @@ def _moved_copy(manifest: Manifest, new_path: str) -> bytes:
 
 
 def _refuse_unconfirmed_data_loss(paths: Sequence[str], committed: Version) -> None:
-    """Raise UserError if a removed file has a data holder from before NovaCron added `Prune=confirm`.
+    """Raise UserError if a removed object holds data and was written before NovaCron added `Prune=confirm`.
 
     Argo CD reads that option from the live object, so the commit that removes the object cannot add it.
     """

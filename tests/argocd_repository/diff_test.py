@@ -330,7 +330,7 @@ def test_switch_to_a_mirror_is_not_evaluated_unless_the_mirror_is_a_git_remote(r
         "its repoURL changes from example.com/team/config to mirror.example/config"
     ]
     git(repository.root, "remote", "add", "mirror", mirror)
-    assert repository.gate() == 0
+    assert repository.diff_exit_code() == 0
 
 
 @pytest.mark.parametrize(

@@ -158,7 +158,7 @@ def test_change_that_cannot_be_evaluated_is_named_fails_the_check_and_predicts_n
     assert (not_evaluated(report), report["verdicts"]) == ({expected}, [])
     assert "not evaluated" in report["summary"]
     assert "no manifest" not in report["summary"]
-    assert repository.gate() == 1
+    assert repository.diff_exit_code() == 1
 
 
 @pytest.mark.parametrize("is_new", [True, False])
@@ -178,7 +178,10 @@ def test_unchanged_source_that_cannot_be_rendered_does_not_fail_the_check(reposi
     others = [with_values(name="db"), application_set(PULL_REQUESTS, application("out/previews"))]
     before = {**SHOP, **APPLICATION, "out/apps.yaml": others, "out/values.yaml": "a: 1"}
     report = repository.diff(before, {"out/shop/web.yaml": deployment(3), "out/README.md": "Hello"})
-    assert (effects(report), repository.gate()) == ({("Deployment.apps shop/web", PATCHED, "eu")}, 0)
+    assert (effects(report), repository.diff_exit_code()) == (
+        {("Deployment.apps shop/web", PATCHED, "eu")},
+        0,
+    )
 
 
 @pytest.mark.parametrize(
@@ -219,7 +222,7 @@ def test_file_that_stops_a_plain_directory_is_an_error(repository, name, text):
 
 def test_unrelated_yaml_in_a_plain_directory_is_ignored_as_in_argo_cd(repository):
     repository.diff({**SHOP, **APPLICATION}, {"out/shop/values.yaml": "replicas: {"})
-    assert (repository.gate(), repository.run("validate", "out")[0]) == (0, 0)
+    assert (repository.diff_exit_code(), repository.run("validate", "out")[0]) == (0, 0)
 
 
 def test_new_exclusion_applies_only_after_the_merge(repository):
@@ -230,7 +233,7 @@ def test_new_exclusion_applies_only_after_the_merge(repository):
     report = repository.diff(
         {"out/other.yaml": volume()}, {"out/shop/web.yaml": HEADER + "  name: {{ a }}\n"}
     )
-    assert (report["verdicts"], report["risks"], repository.gate()) == ([], [], 0)
+    assert (report["verdicts"], report["risks"], repository.diff_exit_code()) == ([], [], 0)
     assert report["notes"] == [f"{SETTINGS} excludes these changed files: out/shop/web.yaml."]
     assert repository.validate({})["findings"] == []
 
@@ -245,7 +248,7 @@ def test_excluded_directory_is_read_once_an_application_deploys_it(repository):
 def test_waiver_turns_a_danger_into_a_notice_until_it_expires(repository, expires, code):
     changes = {"out/shop/data.yaml": None, SETTINGS: waiver("data-deleted", VOLUME, expires)}
     report = repository.diff({**SHOP, **APPLICATION}, changes)
-    assert repository.gate() == code
+    assert repository.diff_exit_code() == code
     assert ("It is a cache." in report["verdicts"][0]["risks"][0]["fix"]) is (code == 0)
     assert repository.run("diff", "HEAD", "--directory", "out", "--fail-on", "warning")[0] == 1
 
@@ -253,7 +256,7 @@ def test_waiver_turns_a_danger_into_a_notice_until_it_expires(repository, expire
 def test_waived_application_that_is_not_evaluated_stays_in_the_report(repository):
     before = {**SHOP, "apps/shop.yaml": application(plugin={}), SETTINGS: waiver("not-evaluated", "shop")}
     report = repository.diff(before, {"out/shop/data.yaml": None})
-    assert ([risk["severity"] for risk in report["risks"]], repository.gate()) == (["notice"], 0)
+    assert ([risk["severity"] for risk in report["risks"]], repository.diff_exit_code()) == (["notice"], 0)
     assert "no manifest" not in report["summary"]
     assert "unchanged" not in report["summary"]
 
@@ -316,7 +319,7 @@ def test_malformed_definitions_never_end_in_a_traceback(repository):
         container[key] = rng.choice([None, 1, "", "{{", "../..", [], [1], {}, {"a": None}])
         repository.write({"out/apps.yaml": damaged})
         with contextlib.suppress(UserError):
-            assert repository.gate() in (0, 1)
+            assert repository.diff_exit_code() in (0, 1)
 
 
 def test_missing_directory_of_one_source_does_not_hide_the_error_of_another(repository):

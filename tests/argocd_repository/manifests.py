@@ -148,7 +148,7 @@ class ManifestRepository:
     def report(self, *options):
         return json.loads(self.run("diff", "HEAD", "--directory", "out", "--json", *options)[1])
 
-    def gate(self):
+    def diff_exit_code(self):
         """Return the exit code of the documented check for the working tree."""
         return self.run("diff", "HEAD", "--directory", "out", "--fail-on", "danger")[0]
 

@@ -81,7 +81,7 @@ def test_patch_is_the_cause_of_its_danger_and_of_nothing_else(repository):
 def test_change_that_an_overlay_overrides_has_no_effect(repository):
     before = {**KUSTOMIZED, KUSTOMIZATION: {**RESOURCES, "replicas": [{"name": "web", "count": 5}]}}
     report = repository.diff(before, {"out/shop/web.yaml": deployment(0)})
-    assert (report["verdicts"], repository.gate()) == ([], 0)
+    assert (report["verdicts"], repository.diff_exit_code()) == ([], 0)
 
 
 def test_new_kustomization_of_the_same_files_changes_nothing(repository):
@@ -102,7 +102,10 @@ def test_kustomization_that_breaks_is_not_evaluated_and_neither_is_its_repair(re
     assert (not_evaluated(report), report["verdicts"]) == ({(KUSTOMIZATION, "shop")}, [])
     assert repository.run("validate", "out")[0] == 1
     report = repository.diff({}, {KUSTOMIZATION: RESOURCES})
-    assert (effects(report), repository.gate()) == ({(VOLUME, CREATED, "eu"), (WEB, CREATED, "eu")}, 1)
+    assert (effects(report), repository.diff_exit_code()) == (
+        {(VOLUME, CREATED, "eu"), (WEB, CREATED, "eu")},
+        1,
+    )
     assert "invalid at the base commit" in report["files"][0]["reason"]
 
 

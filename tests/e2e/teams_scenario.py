@@ -197,11 +197,11 @@ def _check_removal(context: TeamsContext) -> None:
         context.wait(
             "the Deployment is pruned", partial(_is_gone, kubectl, "deployment", "web", "-n", "search")
         )
-        for data_holder in (("namespace", "search"), ("crd", "indexs.example.com")):
+        for protected in (("namespace", "search"), ("crd", "indexs.example.com")):
             check_equal(
-                f"deletion of {data_holder}",
+                f"deletion of {protected}",
                 None,
-                kubectl.get(*data_holder)["metadata"].get("deletionTimestamp"),
+                kubectl.get(*protected)["metadata"].get("deletionTimestamp"),
             )
         context.confirm_deletion(names.region_application("lab", region, "app/search"))
         context.wait("the Namespace is pruned", partial(_is_gone, kubectl, "namespace", "search"))

@@ -99,7 +99,7 @@ def test_a_new_region_repeats_only_the_charts_that_differ_from_the_other_regions
     assert (service["effect"], service["clusters"]) == ("created", ["lab/south"])
 
 
-def test_a_cached_chart_that_fails_to_render_fails_the_gate(fleet):
+def test_a_cached_chart_that_fails_to_render_fails_the_check(fleet):
     fleet.change(FLEET, "version: 1.21.1", "version: 1.21.3")
     fleet.set_objects()
     assert "set an issuer" in fleet.report("--fetch", code=1)["not_evaluated"][0]["reason"]

@@ -1,4 +1,4 @@
-"""The gate sees what happens to a fleet's Applications, projects and removal records."""
+"""`novacron diff` reports what happens to a fleet's Applications, projects and removal records."""
 
 import json
 
@@ -166,7 +166,7 @@ def test_fleet_with_an_app_passes_only_after_a_successful_check(fleet):
     assert not fleet.report("--synth-check", "success", code=0)["not_evaluated"]
 
 
-def test_fleet_edit_without_synth_fails_the_gate(fleet):
+def test_fleet_edit_without_synth_fails_the_check(fleet):
     fleet.write({"fleet/manifests/lab/payments/objects.yaml": [LEDGER, manifest("ConfigMap", "new")]})
     assert risks(fleet.report(code=1)) == {"danger manifests-outdated"}
 

@@ -9,7 +9,7 @@ import yaml
 from charts_py.application_sets.generators import expand_application_set
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import RESOURCES_FINALIZER
-from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import ObjectId
 from charts_py.resources.argocd import application_health
 from charts_py.resources.argocd.handover import ignore_rules, skipped_copy, unowned_applications
@@ -209,7 +209,7 @@ def test_change_of_mode_is_refused_while_an_application_has_a_delete_hook(fleet)
     assert "ConfigMap default/uninstall" in novacron(fleet, "synth").stderr
 
 
-def test_data_holder_that_is_a_hook_is_rejected_with_a_patch_that_fixes_it(fleet):
+def test_object_with_data_that_is_a_hook_is_rejected_with_a_patch_that_fixes_it(fleet):
     fleet.set_directory("shop", with_annotation(claim("default"), labels.HELM_HOOK, "pre-install"))
     output = novacron_output(fleet, "synth", code=1)
     assert "argo-hook-holds-data" in output
@@ -221,7 +221,7 @@ def test_data_holder_that_is_a_hook_is_rejected_with_a_patch_that_fixes_it(fleet
     assert "Prune=confirm" in synced["metadata"]["annotations"][labels.SYNC_OPTIONS]
 
 
-def test_data_holder_that_every_sync_replaces_is_rejected(fleet):
+def test_object_with_data_that_every_sync_replaces_is_rejected(fleet):
     fleet.set_directory(
         "shop", with_annotation(claim("default"), labels.SYNC_OPTIONS, "Force=true,Replace=true")
     )

@@ -139,7 +139,7 @@ def test_upgrade_does_not_allow_what_the_released_version_left_behind(fleet):
     assert allowed_names(fleet) == []
 
 
-def test_data_holder_cannot_be_removed_in_the_commit_that_upgrades(fleet):
+def test_object_with_data_cannot_be_removed_in_the_commit_that_upgrades(fleet):
     fleet.set_directory("", config_map("default"), claim("default"))
     fleet.commit()
     as_released_version(fleet)

@@ -108,7 +108,7 @@ def test_forgetting_on_a_branch_drops_only_what_the_main_branch_has_removed(flee
     merge_and_check(fleet, tmp_path)
 
 
-def test_data_holder_cannot_be_removed_in_the_pull_request_that_protects_it(fleet, tmp_path):
+def test_object_with_data_cannot_be_removed_in_the_pull_request_that_protects_it(fleet, tmp_path):
     for path, content in fleet.generated_files().items():
         lines = content.decode().splitlines(keepends=True)
         new_lines = (labels.PRUNES_REMOVED, "Prune=confirm")

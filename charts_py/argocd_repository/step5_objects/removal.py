@@ -9,7 +9,7 @@ from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
-from charts_py.contract.data_holders import holds_data
+from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.review.breakage.controllers import is_run_by_operator

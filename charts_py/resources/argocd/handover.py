@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, text, texts
-from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.argocd.projects import argocd_object

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import with_annotation
+from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import (

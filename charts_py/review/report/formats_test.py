@@ -42,7 +42,7 @@ def test_unevaluated_change_is_named_and_is_never_reported_as_no_change(render):
 
 
 @pytest.mark.parametrize("render", FORMATS.values(), ids=FORMATS)
-def test_risk_of_the_whole_change_is_shown_and_fails_the_gate_at_its_severity(render):
+def test_risk_of_the_whole_change_is_shown_and_fails_the_check_at_its_severity(render):
     report = Report(risks=[Risk(RiskRule.BUDGET_REMOVED, "the regions overlap", "rename one")])
     assert "regions overlap" in render(report)
     assert "nothing changes" not in render(report).lower()

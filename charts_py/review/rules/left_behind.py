@@ -7,7 +7,7 @@ from typing import Final
 
 from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import holds_data
+from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview, Risk
 from charts_py.review.rule_registry import on_leave

@@ -8,7 +8,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, text, value_at
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.data_holders import holds_data
+from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
@@ -79,7 +79,7 @@ _DATA_LOSS_BY_KIND: Final[Mapping[str, Risk]] = {
         "keep the CRD until its objects are unused",
     ),
 }
-"""The data holders that lose something other than volumes."""
+"""The kinds whose deletion destroys data other than volumes."""
 
 _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
     "NodePool.karpenter.sh": Risk(

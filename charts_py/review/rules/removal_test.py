@@ -36,7 +36,7 @@ def test_force_and_replace_count_from_either_version(old, new):
     assert [risk.rule.id for risk in verdict.risks] == ["data-deleted"]
 
 
-def test_new_data_holder_with_force_and_replace_is_a_danger():
+def test_new_object_with_data_with_force_and_replace_is_a_danger():
     claim = manifest("PersistentVolumeClaim", "orders", **options("Force=true,Replace=true"))
     assert ratings([], [claim]) == {"danger volumes-deleted-later"}
 

@@ -8,7 +8,7 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd.application import IN_CLUSTER
-from charts_py.contract.data_holders import holds_data
+from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd

@@ -29,7 +29,7 @@ class RetentionRequest:
 
     @classmethod
     def for_vm(cls, keep: int, failover_ids: FailoverIds) -> RetentionRequest:
-        """The request of a VM whose definition contains the failover IDs `starts`."""
+        """Return the request of a VM whose definition contains `failover_ids`."""
         return cls(keep=min(keep, _MAX_KEEP), start_digest=_digest(failover_ids))
 
     def add_to(self, name: str) -> str:

@@ -24,7 +24,7 @@ TAKEN_OVER: Final = "taken over"
 TRACKING_ID: Final = "argocd.argoproj.io/tracking-id"
 
 _WORKLOADS: Final = ("DaemonSet", "Deployment", "StatefulSet")
-_DATA_HOLDERS: Final = ("CustomResourceDefinition", "Namespace", "PersistentVolumeClaim")
+_KINDS_WITH_DATA: Final = ("CustomResourceDefinition", "Namespace", "PersistentVolumeClaim")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -157,7 +157,7 @@ def unconfirmed_deletions(
         announced: The objects for which the diff mentions a confirmation.
     """
     for key, effect in observed.items():
-        needs_confirmation = key[1].kind in _DATA_HOLDERS or key in announced
+        needs_confirmation = key[1].kind in _KINDS_WITH_DATA or key in announced
         if effect == Effect.PRUNED and needs_confirmation and not {key, _namespace(key)} & {*confirmed}:
             yield f"{_name(key)}: deleted without a confirmation"
         if key in confirmed and key not in announced:

@@ -1,4 +1,4 @@
-"""Check that no data holder loses its UID, and no delete hook runs, without consent to that object.
+"""Check that no object with data loses its UID, and no delete hook runs, without consent to that object.
 
 Consent has two parts: `novacron diff` reported a danger, and someone confirmed the object. Argo CD cannot ask
 before it runs a hook or replaces an object with `Force=true,Replace=true`. For these, merging a pull request
@@ -63,7 +63,7 @@ class Ledger:
 
     Attributes:
         confirmed: The UIDs of the objects that were waiting when someone confirmed their deletion.
-        lost: The data holders that have been deleted, by UID.
+        lost: The objects with data that have been deleted, by UID.
         hook_runs: The delete hooks that have run.
     """
 

@@ -27,7 +27,7 @@ from tests.e2e.history.model import (
 OWNERS: Final = ("manifests/blog", "manifests/wiki", "charts/shop", "charts/search")
 HOOKS: Final = ("PreSync", "PostSync", "PreDelete", "PostDelete", "pre-upgrade", "pre-delete", "post-delete")
 _FAVORED_KINDS: Final = (NAMESPACE, CRD, CLAIM, CLAIM, "Deployment", "StatefulSet", "StatefulSet")
-"""The data holders and the workloads, which are added more often than other kinds."""
+"""The kinds that hold data and the workloads, which are added more often than other kinds."""
 
 Proposal = tuple[str, Fleet]
 """The subject of an operation, and the fleet after it. An operation that is not possible changes nothing."""

@@ -81,8 +81,8 @@ def test_upgraded_repository_is_up_to_date(upgrade):
 @pytest.mark.slow
 def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
     repository = Repository(root=shutil.copytree(upgrade.repository.root, tmp_path / "copy", symlinks=True))
-    gate = ("diff", "HEAD", "--synth-check", "success", "--fail-on")
-    assert repository.novacron(*gate, "danger").returncode == 1
+    fail_on = ("diff", "HEAD", "--synth-check", "success", "--fail-on")
+    assert repository.novacron(*fail_on, "danger").returncode == 1
     waivers = [
         {"rule": risk["rule"], "object": verdict["object"], "reason": "reviewed", "expires": "2999-01-01"}
         for verdict in upgrade.verdicts
@@ -92,5 +92,5 @@ def test_dangers_of_the_upgrade_can_be_waived(upgrade, tmp_path):
     fleet = yaml.safe_load(fleet_file.read_text())
     fleet_file.write_text(yaml.safe_dump(fleet | {"waivers": [*fleet.get("waivers", ()), *waivers]}))
     repository.synth()
-    diff = repository.novacron(*gate, "warning")
+    diff = repository.novacron(*fail_on, "warning")
     assert diff.returncode == 0, diff.stdout + diff.stderr

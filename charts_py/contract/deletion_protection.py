@@ -29,8 +29,8 @@ _KINDS: Final = frozenset(
 )
 
 CONFIRM_DELETION: Final = {"Prune": "confirm", "Delete": "confirm", "PruneLast": "true"}
-"""The sync options of a data holder. An unconfirmed prune stops its whole sync wave, so `PruneLast` lets
-Argo CD apply and prune everything else first.
+"""The sync options of an object that holds data. An unconfirmed prune stops its whole sync wave, so
+`PruneLast` lets Argo CD apply and prune everything else first.
 """
 
 

@@ -1,7 +1,7 @@
 import pytest
 
 from charts_py.contract import labels
-from charts_py.contract.data_holders import with_confirmed_deletion, with_ignored_removal
+from charts_py.contract.deletion_protection import with_confirmed_deletion, with_ignored_removal
 
 CONFIRMED = "Prune=confirm,Delete=confirm,PruneLast=true"
 
@@ -40,7 +40,7 @@ def options(item):
         ({**manifest("v1", "PersistentVolumeClaim"), "sops": {"mac": "x"}}, None),
     ],
 )
-def test_only_data_holders_get_the_options_that_they_do_not_set(item, expected):
+def test_only_objects_with_data_get_the_options_that_they_do_not_set(item, expected):
     assert options(item) == expected
 
 
