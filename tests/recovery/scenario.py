@@ -15,8 +15,8 @@ from tests.recovery import backup_checks, data
 from tests.recovery.lab import Lab, Site
 from tests.recovery.velero import BUCKET
 
-_STEPS = 9
-_SECOND_KILL_SECONDS = {5: 2, 6: 6, 7: 3}
+_STEPS = 8
+_SECOND_KILL_SECONDS = {4: 2, 5: 6, 6: 3}
 """The steps that replace data are also killed this long after they begin."""
 
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any, Final
 
 from charts_py.commands import exit_codes
 from charts_py.commands.kubectl import Kubectl
+from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.synth.streams import print_diagnostic
@@ -164,6 +165,19 @@ class Cluster(Kubectl):
                 )
             time.sleep(interval)
             interval = min(interval * 1.3, _MAX_POLL_SECONDS)
+
+
+def namespaces_of(qualified_names: Collection[str]) -> list[str]:
+    return sorted({each.partition("/")[0] for each in qualified_names})
+
+
+def mounted_claims(pod: Manifest, namespace: str) -> dict[str, str]:
+    """Return the PVCs of a pod or pod template as NAMESPACE/NAME, by the name of their volume."""
+    claims = {}
+    for volume in mappings(pod, "spec", "volumes"):
+        if name := text(volume, "persistentVolumeClaim", "claimName"):
+            claims[volume["name"]] = f"{namespace}/{name}"
+    return claims
 
 
 def qualified_name(manifest: Manifest) -> str:

@@ -8,13 +8,15 @@ from __future__ import annotations
 import json
 import os
 import tempfile
+from collections.abc import Sequence
 from typing import Any, Final
 
-from charts_py.commands.recovery import claims, velero
+from charts_py.commands.recovery import claims, holds, velero
 from charts_py.commands.recovery.cluster import Cluster, Container, KubectlError, RestoreError
 from charts_py.commands.recovery.progress import Recovery
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import integer, text, texts, value_at
+from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.bootstrap_lease import bootstrap_lease
 from charts_py.contract.processes.commands import DATA_MOUNT, REHEARSE_COMMAND, RUNTIME, SAVE_COMMAND
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
@@ -34,19 +36,19 @@ _HIDE_OTHER_SNAPSHOTS: Final = (
 """The backup pod keeps the last snapshot of an earlier etcd cluster, whose revision can be higher."""
 
 
-def fetch_snapshot(recovery: Recovery) -> None:
+def fetch_snapshot(recovery: Recovery, objects: Sequence[velero.StoredObject]) -> None:
+    """Download the snapshot into a separate namespace, and test it. Only a download proves the password."""
     cluster, progress = recovery.cluster, recovery.progress
     manifest = restore.snapshot_restore(progress.backup, progress.id)
-    cluster.wait(lambda: _prepare_namespace(cluster, manifest["metadata"]["name"]))
-    for secret in cluster.items("secrets", names.NAMESPACE):
-        if secret["type"] == "kubernetes.io/dockerconfigjson":
-            metadata = {"name": secret["metadata"]["name"], "namespace": names.RESTORE_NAMESPACE}
-            cluster.apply({**secret, "metadata": metadata})
-    advice = (
-        "Check that the Secret velero/velero-repo-credentials has the lost cluster's Kopia password and that "
-        "Velero's node agent runs"
-    )
-    velero.run_restore(cluster, manifest, advice)
+    cluster.wait(lambda: _prepare_namespace(cluster, manifest))
+    _copy_pull_secrets(cluster, objects)
+
+    velero.start_restore(cluster, manifest)
+    if failure := velero.wait_for_restore(cluster, manifest["metadata"]["name"]):
+        raise RestoreError(
+            f"cannot download the etcd snapshot: {failure}. Check that Velero's node agent runs, and that "
+            "the Secret velero/velero-repo-credentials has the backup's Kopia password. No data was changed"
+        )
 
     container = _backup_container(cluster, names.RESTORE_NAMESPACE)
     if progress.snapshot_id is not None:
@@ -55,18 +57,31 @@ def fetch_snapshot(recovery: Recovery) -> None:
         rehearsal = cluster.execute_json(container, *REHEARSE_COMMAND)
     except KubectlError as error:
         raise RestoreError(
-            f"{error}\nNo data was deleted. To use another backup, pass --start-over --backup NAME"
+            f"{error}\nNo data was changed. To use another backup, pass --backup NAME"
         ) from None
     progress.snapshot, progress.keys = rehearsal["snapshot"], rehearsal.get("permanent_keys")
 
 
-def _prepare_namespace(cluster: Cluster, restore_name: str) -> str | None:
+def _copy_pull_secrets(cluster: Cluster, objects: Sequence[velero.StoredObject]) -> None:
+    """Give the snapshot's pod the backup's pull Secrets, or the cluster's if it has them."""
+    stored = [
+        each.manifest for each in objects if (each.resource, each.namespace) == ("secrets", names.NAMESPACE)
+    ]
+    for secret in [*stored, *cluster.items("secrets", names.NAMESPACE)]:
+        if secret["type"] == "kubernetes.io/dockerconfigjson":
+            metadata = {"name": secret["metadata"]["name"], "namespace": names.RESTORE_NAMESPACE}
+            cluster.apply({**secret, "metadata": metadata, "immutable": False})
+
+
+def _prepare_namespace(cluster: Cluster, snapshot_restore: Manifest) -> str | None:
     """Create the namespace, and delete the pod of an earlier restore, which Velero would not replace."""
+    if interrupted := velero.cancel_restores(cluster, like=snapshot_restore):
+        return f"Velero is canceling the interrupted Restore {interrupted[0]}"
     namespace = names.RESTORE_NAMESPACE
     cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
     if text(cluster.find("namespace", namespace), "status", "phase") != "Active":
         return f"the previous namespace {namespace} is being deleted"
-    outdated = cluster.items("pods", namespace, f"{_BACKUP_PODS},{velero.RESTORE_LABEL}!={restore_name}")
+    outdated = cluster.items("pods", namespace, _BACKUP_PODS)
     for pod in outdated:
         cluster.remove_exactly("pods", pod)
     if outdated or cluster.find("serviceaccount", "default", namespace) is None:
@@ -108,7 +123,7 @@ def empty_members(recovery: Recovery) -> None:
     )
     # The backup pod's volume has a snapshot of the replaced data.
     cluster.remove("pods", f"--selector={_BACKUP_PODS}", names.NAMESPACE)
-    claims.release(cluster, member_claims)
+    holds.release(cluster, holds.CLAIMS, member_claims)
 
 
 def load_snapshot(recovery: Recovery) -> None:

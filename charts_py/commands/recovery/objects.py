@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from charts_py.commands.recovery import velero
-from charts_py.commands.recovery.cluster import KubectlError
+from charts_py.commands.recovery.cluster import KubectlError, RestoreError
 from charts_py.commands.recovery.progress import Recovery
 from charts_py.commands.recovery.velero import StoredObject
 from charts_py.contract import labels, names
@@ -16,9 +16,10 @@ _NOT_COMPARED: Final = ("persistentvolumeclaims", velero.LEASES, "backups.postgr
 
 
 def restore_secrets(recovery: Recovery) -> None:
-    velero.run_restore(
-        recovery.cluster, restore.secrets_restore(recovery.progress.backup, recovery.progress.id)
-    )
+    manifest = restore.secrets_restore(recovery.progress.backup, recovery.progress.id)
+    velero.start_restore(recovery.cluster, manifest)
+    if failure := velero.wait_for_restore(recovery.cluster, manifest["metadata"]["name"]):
+        raise RestoreError(f"{failure}. Fix the cause, and run the command again with --start-over")
 
 
 def verify(recovery: Recovery) -> None:

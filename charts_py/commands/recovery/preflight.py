@@ -5,12 +5,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from charts_py.commands.recovery import selection, velero, volumes
+from charts_py.commands.recovery import etcd, selection, velero, volumes
 from charts_py.commands.recovery.cluster import Cluster, RestoreError
 from charts_py.commands.recovery.progress import Recovery, Request
 from charts_py.commands.recovery.selection import Backup
 from charts_py.contract import names
 from charts_py.contract.accessors import number, text, value_at
+from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.resources.backup import locations, restore
 from charts_py.resources.prerequisites.externals import externals, user_provided_secrets
@@ -70,7 +71,7 @@ def _paused_generation(cluster: Cluster) -> int | None:
 
 
 def prepare(recovery: Recovery) -> None:
-    cluster, request, progress = recovery.cluster, recovery.request, recovery.progress
+    cluster, request = recovery.cluster, recovery.request
     available = _wait_for_locations(recovery)
     backups = velero.list_backups(cluster, [name for name in available if available[name]])
     lease = cluster.find(velero.LEASES, names.CONSENSUS_BOOTSTRAP_LEASE, names.NAMESPACE)
@@ -85,23 +86,40 @@ def prepare(recovery: Recovery) -> None:
         raise selection.choice_required("an unavailable bucket may have newer backups")
     else:
         backup = selection.default_backup(backups, live_id)
+    _check_consent(request, backups, lease)
 
-    velero.check_repository(cluster, backup.location)
     objects = velero.stored_objects(cluster, backup.name)
     _check_dependencies(recovery, objects)
+    _record_choice(recovery, backup, lease)
+    if request.loss is not None:
+        volumes.select(recovery, objects)
 
-    progress.backup, progress.recovery_point = backup.name, backup.started_at
+    print_diagnostic(f"  testing the Kopia password and the etcd snapshot of backup {backup.name}")
+    velero.check_repository(cluster, backup.location)
+    etcd.fetch_snapshot(recovery, objects)
+
+    _show_consequences(recovery, backup)
+    _confirm(recovery)
+    recovery.progress.incident = incident(cluster)
+
+
+def _record_choice(recovery: Recovery, backup: Backup, lease: Manifest | None) -> None:
+    request, progress = recovery.request, recovery.progress
+    progress.backup = backup.name
+    progress.location = backup.location
+    progress.recovery_point = backup.started_at
     progress.epoch = max(backup.epoch, velero.lease_epoch(lease))
     progress.snapshot_id = backup.data_id
     if request.loss is None:
         # The source region may return, and two running etcd clusters must not share an ID.
-        progress.data_id = live_id
+        progress.data_id = velero.lease_id(lease)
         progress.not_restored.append("Secrets, volumes and PostgreSQL: --into restores only the etcd keys")
     else:
         progress.data_id = backup.data_id
-        volumes.select(recovery, objects)
-    _show_consequences(recovery, backup)
 
+
+def _check_consent(request: Request, backups: Sequence[Backup], lease: Manifest | None) -> None:
+    live_id = velero.lease_id(lease)
     is_replacement = request.loss in ("cluster", "namespace")
     may_hold_keys = not is_replacement or (lease is not None and selection.was_in_service(backups, live_id))
     if may_hold_keys and not request.replace_keys:
@@ -109,8 +127,6 @@ def prepare(recovery: Recovery) -> None:
             f"the etcd cluster of {request.target.path} has been in service, and the restore replaces all of "
             "its keys. To accept that, add --replace-keys"
         )
-    _confirm(recovery)
-    progress.incident = incident(cluster)
 
 
 def _wait_for_locations(recovery: Recovery) -> dict[str, bool]:

@@ -43,6 +43,8 @@ class Progress:
     incident: str = ""
     """See `preflight.incident`."""
     backup: str = ""
+    location: str = ""
+    """The backup's BackupStorageLocation."""
     recovery_point: str = ""
     data_id: str | None = None
     """The ID that the restored etcd cluster gets."""

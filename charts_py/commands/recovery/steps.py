@@ -7,8 +7,17 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from charts_py.commands.recovery import claims, database, etcd, objects, preflight, velero, volumes
-from charts_py.commands.recovery.cluster import Cluster
+from charts_py.commands.recovery import (
+    claims,
+    database,
+    etcd,
+    file_systems,
+    objects,
+    preflight,
+    velero,
+    volumes,
+)
+from charts_py.commands.recovery.cluster import Cluster, RestoreError
 from charts_py.commands.recovery.progress import Progress, Recovery, Request, read_progress
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
@@ -27,17 +36,12 @@ class Step:
 
 def steps_for(loss: Loss | None) -> list[Step]:
     steps = [
-        Step("check", "check the cluster, choose one backup and confirm the loss", preflight.prepare),
+        Step("check", "check the cluster, choose and test one backup, and confirm the loss", _check),
         Step("retain", "set the reclaim policy of every volume to Retain", claims.retain_all),
     ]
     if restore.restores_secrets(loss):
         steps.append(Step("secrets", "restore the missing Secrets", objects.restore_secrets))
     steps += [
-        Step(
-            "snapshot",
-            "fetch and test the etcd snapshot, which proves the Kopia password",
-            etcd.fetch_snapshot,
-        ),
         Step("empty-etcd", "replace the etcd members' volumes with empty ones", etcd.empty_members),
         Step("etcd", "start etcd from the snapshot and count its keys", etcd.load_snapshot),
     ]
@@ -108,9 +112,22 @@ def _resumable_progress(request: Request, cluster: Cluster) -> Progress | None:
     )
 
 
+def _check(recovery: Recovery) -> None:
+    try:
+        preflight.prepare(recovery)
+    except RestoreError:
+        # The temporary objects show why a check failed.
+        raise
+    except UserError:
+        # The user declined, or must first choose a backup.
+        _clean_up(recovery)
+        raise
+
+
 def _clean_up(recovery: Recovery) -> None:
     cluster, request = recovery.cluster, recovery.request
     cluster.remove("namespace", names.RESTORE_NAMESPACE)
+    file_systems.delete_requests(recovery)
     if request.loss is not None:
         return
     for location in restore.foreign_locations(request.source):

@@ -31,6 +31,7 @@ from charts_py.synth.streams import print_diagnostic
 
 NAMESPACE: Final = names.VELERO_NAMESPACE
 LOCATIONS: Final = "backupstoragelocations.velero.io"
+POD_VOLUME_RESTORES: Final = "podvolumerestores.velero.io"
 RESTORE_LABEL: Final = "velero.io/restore-name"
 LEASES: Final = "leases.coordination.k8s.io"
 
@@ -144,15 +145,16 @@ def _read_objects(url: str) -> Iterator[StoredObject]:
                     )
 
 
-def stored_volumes(cluster: Cluster, backup: str) -> dict[str, Manifest]:
-    """Return Velero's record of how it backed up each PVC's data, by NAMESPACE/NAME."""
+def stored_volumes(cluster: Cluster, backup: str) -> list[Manifest]:
+    """Return Velero's record of each volume whose data it tried to back up."""
     with _download(_signed_urls(cluster, "BackupVolumeInfos", [backup])[backup]) as response:
         records = json.loads(gzip.decompress(response.read())) or []
-    volumes = {}
-    for record in records:
-        if record.get("pvcName") and not record.get("skipped"):
-            volumes[f"{record['pvcNamespace']}/{record['pvcName']}"] = record
-    return volumes
+    return [record for record in records if not record.get("skipped")]
+
+
+def claim_of(record: Manifest) -> str:
+    """Return the PVC of a volume's record as NAMESPACE/NAME, or "" for a volume such as an emptyDir."""
+    return f"{record['pvcNamespace']}/{record['pvcName']}" if record.get("pvcName") else ""
 
 
 @contextmanager
@@ -228,15 +230,48 @@ def data_downloads(cluster: Cluster, restore: str) -> list[Manifest]:
     return cluster.items("datadownloads.velero.io", NAMESPACE, f"{RESTORE_LABEL}={restore}")
 
 
+def is_download_finished(download: Manifest) -> bool:
+    return text(download, "status", "phase") in ("Completed", "Failed", "Canceled")
+
+
+def download_problem(download: Manifest) -> str | None:
+    phase = text(download, "status", "phase") or "New"
+    if phase == "Completed":
+        return None
+    return f"the download of its data is {phase}: {text(download, 'status', 'message')}"
+
+
+def copied_mebibytes(downloads: Sequence[Manifest]) -> int:
+    return sum(integer(each, "status", "progress", "bytesDone", default=0) for each in downloads) >> 20
+
+
+def cancel_restores(cluster: Cluster, like: Manifest) -> list[str]:
+    """Cancel the downloads of the unfinished Restores with the labels of `like`, and return their names.
+
+    Velero runs one Restore at a time, and waits four hours for a download into a pod that never starts.
+    """
+    selector = ",".join(f"{key}={value}" for key, value in like["metadata"]["labels"].items())
+    unfinished = []
+    for restore in cluster.items("restores.velero.io", NAMESPACE, selector):
+        if text(restore, "status", "phase") not in _FINAL_PHASES:
+            unfinished.append(restore["metadata"]["name"])
+    for name in unfinished:
+        for download in cluster.items(POD_VOLUME_RESTORES, NAMESPACE, f"{RESTORE_LABEL}={name}"):
+            cluster.patch(
+                POD_VOLUME_RESTORES, download["metadata"]["name"], NAMESPACE, {"spec": {"cancel": True}}
+            )
+    return unfinished
+
+
 def wait_for_restore(cluster: Cluster, restore: str) -> str | None:
     """Wait until a Restore has finished. Return a description of its failure, if it failed."""
 
     def obstacle() -> str | None:
         if is_finished(cluster, restore):
             return None
-        downloads = data_downloads(cluster, restore)
-        copied = sum(integer(each, "status", "progress", "bytesDone", default=0) for each in downloads)
-        return f"Restore {restore} is running" + (f" ({copied >> 20} MiB copied)" if copied else "")
+        resources = f"datadownloads.velero.io,{POD_VOLUME_RESTORES}"
+        copied = copied_mebibytes(cluster.items(resources, NAMESPACE, f"{RESTORE_LABEL}={restore}"))
+        return f"Restore {restore} is running" + (f" ({copied} MiB copied)" if copied else "")
 
     cluster.wait(obstacle)
     status = mapping(cluster.find("restores.velero.io", restore, NAMESPACE), "status")
@@ -247,9 +282,3 @@ def wait_for_restore(cluster: Cluster, restore: str) -> str | None:
         f"Restore {restore} is {outcome}; see `velero --kubecontext {cluster.context} restore "
         f"describe {restore}`"
     )
-
-
-def run_restore(cluster: Cluster, restore: Manifest, advice: str = "Fix the cause") -> None:
-    start_restore(cluster, restore)
-    if failure := wait_for_restore(cluster, restore["metadata"]["name"]):
-        raise RestoreError(f"{failure}. {advice}, and run the command again with --start-over")

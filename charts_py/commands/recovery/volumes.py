@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from charts_py.commands.recovery import claims, velero
+from charts_py.commands.recovery import claims, file_systems, holds, velero
 from charts_py.commands.recovery.cluster import qualified_name
 from charts_py.commands.recovery.progress import Recovery
+from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup import restore
@@ -15,7 +16,16 @@ from charts_py.resources.backup import restore
 def select(recovery: Recovery, objects: Sequence[velero.StoredObject]) -> None:
     """Record which PVCs the backup can replace. A PVC whose data it lacks must never be deleted."""
     cluster, progress = recovery.cluster, recovery.progress
-    records = velero.stored_volumes(cluster, progress.backup)
+    records = {}
+    for record in velero.stored_volumes(cluster, progress.backup):
+        pod = f"{text(record, 'pvbInfo', 'podNamespace')}/{text(record, 'pvbInfo', 'podName')}"
+        if claim := velero.claim_of(record):
+            records[claim] = record
+        elif "pvbInfo" in record and not pod.startswith(f"{names.NAMESPACE}/{names.CONSENSUS_BACKUP}"):
+            progress.not_restored.append(
+                f"volume {record['pvbInfo']['volumeName']} of pod {pod}: it has no PVC"
+            )
+
     live_volumes = {each["metadata"]["name"] for each in cluster.items("persistentvolumes")}
     for stored in objects:
         if stored.resource != "persistentvolumeclaims":
@@ -34,8 +44,6 @@ def unrestorable_reason(record: Manifest | None, live_volumes: Collection[str]) 
         return "the backup has none of its data, because Velero took no snapshot of it"
     if record.get("result") == "failed":
         return "Velero failed to back up its data"
-    if record.get("backupMethod") == "PodVolumeBackup":
-        return "it has a file system backup; restore it together with its pod with `velero restore create`"
     if record.get("backupMethod") == "NativeSnapshot" and record.get("pvName") in live_volumes:
         return f"Velero skips its disk snapshot while the PersistentVolume {record['pvName']} exists"
     return None
@@ -47,6 +55,46 @@ def replace(recovery: Recovery) -> None:
         return
     manifest = restore.volumes_restore(progress.backup, progress.id)
     name = manifest["metadata"]["name"]
+    file_backups = file_systems.find_backups(recovery)
+    unfilled = [each.claim for each in file_backups]
+
+    _stop_pods(recovery, unfilled, name)
+    _recreate_claims(recovery, manifest)
+    problems = file_systems.download(recovery, file_backups, name)
+    if not problems:
+        holds.release(cluster, holds.PODS, unfilled)
+
+    if failure := velero.wait_for_restore(cluster, name):
+        progress.failures.append(failure)
+    elif not problems:
+        _wait_until_bound(recovery)
+
+    live = {qualified_name(each): each for each in claims.find(cluster, progress.volumes)}
+    downloads = velero.data_downloads(cluster, name)
+    for claim in progress.volumes:
+        if problem := problems.get(claim) or claim_problem(live.get(claim), name, downloads):
+            progress.failures.append(f"PVC {claim}: {problem}")
+        else:
+            progress.verified.append(f"PVC {claim} is bound to the volume that Velero restored")
+
+
+def _stop_pods(recovery: Recovery, unfilled: Collection[str], restore_name: str) -> None:
+    """Keep the workloads away from the PVCs that are bound before they have their data."""
+    if not unfilled:
+        return
+    holds.place(recovery.cluster, holds.PODS, unfilled)
+
+    def obstacle() -> str | None:
+        pods = claims.delete_pods(recovery.cluster, unfilled, f"{velero.RESTORE_LABEL}!={restore_name}")
+        return f"Kubernetes is deleting the pods {', '.join(pods)}" if pods else None
+
+    recovery.cluster.wait(obstacle)
+
+
+def _recreate_claims(recovery: Recovery, manifest: Manifest) -> None:
+    """Delete the PVCs, because Velero skips those that exist, and start the Restore."""
+    cluster, progress = recovery.cluster, recovery.progress
+    name = manifest["metadata"]["name"]
     claims.vacate(recovery, "volumes", progress.volumes)
     velero.start_restore(cluster, manifest)
 
@@ -56,20 +104,7 @@ def replace(recovery: Recovery) -> None:
 
     # A volume may be provisioned only once a pod uses it. The pod stays Pending until the data is complete.
     cluster.wait(obstacle)
-    claims.release(cluster, progress.volumes)
-    failure = velero.wait_for_restore(cluster, name)
-    if failure is not None:
-        progress.failures.append(failure)
-    else:
-        _wait_until_bound(recovery)
-
-    live = {qualified_name(each): each for each in claims.find(cluster, progress.volumes)}
-    downloads = velero.data_downloads(cluster, name)
-    for claim in progress.volumes:
-        if problem := claim_problem(live.get(claim), name, downloads):
-            progress.failures.append(f"PVC {claim}: {problem}")
-        else:
-            progress.verified.append(f"PVC {claim} is bound to the volume that Velero restored")
+    holds.release(cluster, holds.CLAIMS, progress.volumes)
 
 
 def _wait_until_bound(recovery: Recovery) -> None:
@@ -87,9 +122,9 @@ def claim_problem(claim: Manifest | None, restore_name: str, downloads: Sequence
     if claim is None or text(claim, "metadata", "labels", velero.RESTORE_LABEL) != restore_name:
         return "Velero did not create it"
     for download in downloads:
-        target, phase = download["spec"]["targetVolume"], text(download, "status", "phase")
-        if f"{target['namespace']}/{target['pvc']}" == qualified_name(claim) and phase != "Completed":
-            return f"the download of its data is {phase or 'New'}: {text(download, 'status', 'message')}"
+        target, problem = download["spec"]["targetVolume"], velero.download_problem(download)
+        if problem and f"{target['namespace']}/{target['pvc']}" == qualified_name(claim):
+            return problem
     if text(claim, "status", "phase") != "Bound":
         return "it has no volume"
     return None

@@ -10,7 +10,7 @@ from charts_py.commands.recovery.volumes import claim_problem, unrestorable_reas
         ({"backupMethod": "NativeSnapshot", "pvName": "lost"}, True),
         ({"backupMethod": "NativeSnapshot", "pvName": "live"}, False),
         ({"backupMethod": "CSISnapshot", "result": "failed"}, False),
-        ({"backupMethod": "PodVolumeBackup", "result": "succeeded"}, False),
+        ({"backupMethod": "PodVolumeBackup", "result": "succeeded"}, True),
         (None, False),
     ],
 )
