@@ -45,6 +45,11 @@ class _Step(NamedTuple):
         return f"the later {self.phase} phase"
 
 
+class _Consumer(NamedTuple):
+    step: _Step
+    object: ObjectId
+
+
 def _step_of(manifest: Manifest | None) -> _Step | None:
     phases = argo.sync_phases(manifest) if manifest else []
     return _Step(argo.PHASES.index(phases[0]), argo.sync_wave(manifest)) if phases else None
@@ -66,7 +71,7 @@ def needs_later_object(review: ObjectReview, cluster: ClusterChange) -> Iterator
         if provider is None or provider_step is None or provider_step <= step:
             continue
         provider_id = ObjectId.of(provider)
-        if not _is_synced_with(review, provider_id, cluster) or _has_custom_health(review, cluster):
+        if not _is_synced_with(review, provider_id, cluster) or _has_custom_health(review.object, cluster):
             continue
 
         # If the old version had the same need, the object exists although it was not in Git.
@@ -93,6 +98,34 @@ def needs_later_object(review: ObjectReview, cluster: ClusterChange) -> Iterator
 
 
 @on_apply
+def moves_after_its_consumer(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    if review.old is None or review.new is None or review.built_in:
+        return
+    old_step = _step_of(review.old)
+    step = _step_of(review.new)
+    if old_step is None or step is None or step <= old_step:
+        return
+
+    consumers = cluster.index(_established_consumers)
+    for provided in (review.object, *_produced_secrets({review.object: review.new})):
+        for consumer in consumers.get(provided, ()):
+            if not old_step <= consumer.step < step:
+                continue
+            if not _is_synced_with(review, consumer.object, cluster):
+                continue
+            if _has_custom_health(consumer.object, cluster):
+                continue
+            yield Risk(
+                RiskRule.SYNC_DEADLOCK,
+                f"{consumer.object} needs it, but it now belongs to {step.described_after(consumer.step)}, "
+                "so the first sync in a new cluster can stall",
+                f"keep it in the phase and sync wave of the {consumer.object.kind}, or in an earlier one",
+                reduced_severity=Severity.WARNING,  # Existing clusters already have the object.
+            )
+            return
+
+
+@on_apply
 def claim_waits_for_later_pod(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     if not review.is_a(CLAIM) or review.old is not None or text(review.new, "spec", "volumeName"):
         return
@@ -101,7 +134,7 @@ def claim_waits_for_later_pod(review: ObjectReview, cluster: ClusterChange) -> I
     if step is None or not consumers:
         return
     first_step, first_consumer = min(consumers)
-    if first_step <= step or _has_custom_health(review, cluster):
+    if first_step <= step or _has_custom_health(review.object, cluster):
         return
     if not all(_is_synced_with(review, consumer, cluster) for _, consumer in consumers):
         return
@@ -159,21 +192,40 @@ def _pod_requirements(pod: PodTemplate) -> set[ObjectId]:
 def _new_secret_producers(cluster: ClusterChange) -> dict[ObjectId, Manifest]:
     """Return the added objects from which a controller creates a Secret, by that Secret."""
     added = {each.object: each.new for each in cluster.all_changed() if each.new and not each.old}
+    return _produced_secrets(added)
+
+
+def _produced_secrets(objects: dict[ObjectId, Manifest]) -> dict[ObjectId, Manifest]:
     producers = {}
-    for producer in secret_producers(added.items()):
+    for producer in secret_producers(objects.items()):
         namespace, name = producer.secret
-        producers[ObjectId(group="", kind="Secret", namespace=namespace, name=name)] = added[producer.creator]
+        secret = ObjectId(group="", kind="Secret", namespace=namespace, name=name)
+        producers[secret] = objects[producer.creator]
     return producers
 
 
-def _claim_consumers(cluster: ClusterChange) -> dict[ObjectId, list[tuple[_Step, ObjectId]]]:
-    consumers: dict[ObjectId, list[tuple[_Step, ObjectId]]] = {}
+def _established_consumers(cluster: ClusterChange) -> dict[ObjectId, list[_Consumer]]:
+    """Return the consumers of each object, except for the new needs that `needs_later_object` checks."""
+    consumers: dict[ObjectId, list[_Consumer]] = {}
+    for old in cluster.previous(*POD_KINDS, *_CONTROLLER_REFERENCES):
+        identity = ObjectId.of(old)
+        new = cluster.get(identity)
+        step = _step_of(new)
+        if step is None or step != _step_of(old):
+            continue
+        for needed in _requirements(identity, old) & _requirements(identity, new):
+            consumers.setdefault(needed, []).append(_Consumer(step, identity))
+    return consumers
+
+
+def _claim_consumers(cluster: ClusterChange) -> dict[ObjectId, list[_Consumer]]:
+    consumers: dict[ObjectId, list[_Consumer]] = {}
     for workload in cluster.remaining(*POD_KINDS):
         pod, step = pod_template(ObjectId.of(workload), workload), _step_of(workload)
         if pod is None or step is None:
             continue
         for reference in references_to(CLAIM, pod):
-            consumers.setdefault(reference.target, []).append((step, pod.owner))
+            consumers.setdefault(reference.target, []).append(_Consumer(step, pod.owner))
     return consumers
 
 
@@ -186,12 +238,12 @@ def _is_synced_with(review: ObjectReview, other: ObjectId, cluster: ClusterChang
     return application is None or other in map(ObjectId.of, application.read_objects())
 
 
-def _has_custom_health(review: ObjectReview, cluster: ClusterChange) -> bool:
+def _has_custom_health(identity: ObjectId, cluster: ClusterChange) -> bool:
     """Return whether `argocd-cm` replaces the health check for the object's kind."""
-    key = "resource.customizations.health." + f"{review.object.group}_{review.object.kind}".lstrip("_")
+    key = "resource.customizations.health." + f"{identity.group}_{identity.kind}".lstrip("_")
     for config_map in cluster.remaining("ConfigMap"):
         if text(config_map, "metadata", "name") == "argocd-cm":
             settings = string_map(config_map, "data")
-            if key in settings or f"{review.object.kind}:" in settings.get("resource.customizations", ""):
+            if key in settings or f"{identity.kind}:" in settings.get("resource.customizations", ""):
                 return True
     return False

@@ -18,6 +18,14 @@ def test_later_object_is_a_danger_only_if_it_does_not_exist_yet():
     assert not ratings([WEB], [WEB, SETTINGS])
 
 
+def test_object_that_moves_after_its_unchanged_consumer_is_a_warning():
+    in_time = manifest("ConfigMap", "settings")
+    early = manifest("ConfigMap", "settings", annotations={labels.SYNC_WAVE: "-1"})
+    assert ratings([WEB, in_time], [WEB, SETTINGS]) == {"warning sync-deadlock"}
+    assert not ratings([WEB, early], [WEB, in_time])
+    assert not ratings([in_time], [SETTINGS])
+
+
 def test_waves_do_not_order_different_applications():
     assert not ratings({}, {f"{REGION}/app": [WEB], f"{REGION}/core": [SETTINGS]})
 
