@@ -12,25 +12,20 @@ from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.review.model import Report
 from charts_py.review.unused_inputs.check import find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
 
 
 def with_unused_inputs(report: Report, selection: Selection, settings: Settings) -> Report:
-    """Add the risks and notes. These risks have no object, so a waiver names their file."""
+    """Add the risks and notes."""
     _, after = selection.revisions
     unused = find_unused_inputs(list(_source_changes(selection)))
     other_readers = _files_with_other_readers(after, selection) if unused.confirmed else set()
     risks = list(report.risks)
-    for file, risk in unused.confirmed:
-        if file in other_readers:
-            continue
-        risk = replace(risk, consequence=f"{file}: {risk.consequence}")
-        if waiver := find_waiver(settings.waivers, risk.rule.id, file, today=utc_today()):
-            risk = risk.waived(waiver.expires, waiver.reason)
-        risks.append(risk)
+    for unused_input in unused.confirmed:
+        if unused_input.file not in other_readers:
+            risks.append(unused_input.file_risk(settings.waivers))
     return replace(report, risks=risks, notes=[*report.notes, *unused.notes])
 
 

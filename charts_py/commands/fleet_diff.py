@@ -5,8 +5,9 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Sequence
+from itertools import chain
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
@@ -15,6 +16,9 @@ from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import GitComparison, WorkingTree
 from charts_py.inputs.git import file_at, read_file, resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk
+
+if TYPE_CHECKING:
+    from charts_py.causes.verdicts import Sources
 
 _CHECK_FAILED: Final = Risk(
     RiskRule.MANIFESTS_OUTDATED,
@@ -89,7 +93,9 @@ def build_report(
         not_evaluated += charts.not_evaluated
         notes += charts.notes
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
-    risks = list(others.risks)
+    unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
+    notes += unused_inputs.notes
+    risks = [*others.risks, *unused_inputs.risks]
     if synth_check == "failure":
         risks.append(_CHECK_FAILED)
     elif synth_check is None and comparison.paths and os.path.lexists(root / APP):
@@ -107,6 +113,22 @@ def build_report(
         notes=notes,
         suggested_settings=others.suggested_settings,
     )
+
+
+def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:
+    """Return the edits without effect in kustomizations. A fleet that has none does not load a renderer."""
+    if not (root / "fleet/manifests").is_dir():
+        return Report()
+    from charts_py.fleet.custom_manifests import find_kustomizations
+
+    kustomizations = find_kustomizations(root / "fleet")
+    if not kustomizations:
+        return Report()
+    from charts_py.fleet.raw_file import read_waiver
+    from charts_py.review.fleet.kustomizations import review_kustomizations
+
+    waivers = [read_waiver(fields) for fields in chain.from_iterable(sources.waivers().values())]
+    return review_kustomizations(kustomizations, root, base, fetch_option.cache(fetch=fetch), waivers)
 
 
 def _outdated_risks(root: Path, paths: Sequence[str], *, regenerated: bool) -> list[Risk]:

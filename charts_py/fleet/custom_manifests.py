@@ -14,6 +14,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.crd_files import read_crds
 from charts_py.fleet.manifest_directory import (
     DirectoryReader,
+    Kustomization,
     ManifestDocument,
     is_documentation,
     list_directory,
@@ -60,6 +61,11 @@ def origin_lookup(fleet: Path) -> Callable[[str, str], dict[ObjectId, tuple[str,
     """Return a function that maps an environment and a region to each custom manifest's file and line."""
     library = _ManifestIndex(fleet)
     return lambda environment, region: _origins(library.region_documents(environment, region))
+
+
+def find_kustomizations(fleet: Path) -> list[Kustomization]:
+    """Return the kustomizations of all environments, without building them."""
+    return _ManifestIndex(fleet).kustomizations()
 
 
 def _origins(documents: Mapping[ObjectId, ManifestDocument]) -> dict[ObjectId, tuple[str, int]]:
@@ -110,11 +116,19 @@ class _ManifestIndex:
                 )
         return objects
 
+    def kustomizations(self) -> list[Kustomization]:
+        found: list[Kustomization] = []
+        for name in (ALL_ENVIRONMENTS, *self._regions):
+            found += self._reader(name).kustomizations(self._fleet / MANIFESTS_DIR / name)
+        return found
+
     def _read_directory(self, name: str) -> list[ManifestDocument]:
+        return self._reader(name).read(self._fleet / MANIFESTS_DIR / name)
+
+    def _reader(self, name: str) -> DirectoryReader:
         environments = list(self._regions) if name == ALL_ENVIRONMENTS else [name]
         regions = dict.fromkeys(region for each in environments for region in self._regions.get(each, ()))
-        reader = DirectoryReader(regions=regions, other_regions=self._known_regions, problems=self.problems)
-        return reader.read(self._fleet / MANIFESTS_DIR / name)
+        return DirectoryReader(regions=regions, other_regions=self._known_regions, problems=self.problems)
 
     @cached_property
     def _known_regions(self) -> Collection[str]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.patterns import DNS_LABEL
@@ -55,6 +55,18 @@ class _Scope:
     """The resolved paths of the parent directories. A symlink to one of them is a loop."""
 
 
+class _Source(NamedTuple):
+    """A manifest file or a kustomization file."""
+
+    file: Path
+    scope: _Scope
+
+
+class Kustomization(NamedTuple):
+    file: Path
+    build_options: str
+
+
 def is_documentation(entry: Path) -> bool:
     return _DOCUMENTATION.fullmatch(entry.name) is not None and not entry.is_dir()
 
@@ -88,12 +100,27 @@ class DirectoryReader:
 
     def read(self, directory: Path) -> list[ManifestDocument]:
         """Return all objects below `directory`, following symlinks."""
-        return list(self._read_directory(directory, _Scope())) if directory.is_dir() else []
+        documents: list[ManifestDocument] = []
+        for file, scope in self._find_sources(directory, _Scope()):
+            if file.name in FILE_NAMES:
+                documents += self._build_kustomization(file, scope)
+            else:
+                documents += self._read_file(file, scope)
+        return documents
 
-    def _read_directory(self, directory: Path, scope: _Scope) -> Iterator[ManifestDocument]:
+    def kustomizations(self, directory: Path) -> Iterator[Kustomization]:
+        """Yield the kustomizations that `read` builds."""
+        for file, scope in self._find_sources(directory, _Scope()):
+            if file.name in FILE_NAMES:
+                yield Kustomization(file, scope.build_options)
+
+    def _find_sources(self, directory: Path, scope: _Scope) -> Iterator[_Source]:
+        if not directory.is_dir():
+            return
         if (resolved := directory.resolve()) in scope.parents:
             self._report(directory, "symlink loop: the link points to a directory that contains it")
             return
+
         entries = list_directory(directory, self.problems)
         settings = self._read_settings(directory / SETTINGS_FILE) if entries else {}
         scope = replace(
@@ -102,25 +129,27 @@ class DirectoryReader:
             build_options=settings.get("kustomizeBuildOptions", scope.build_options),
             parents=scope.parents | {resolved},
         )
+
         kustomization = next((entry for entry in entries if entry.name in FILE_NAMES), None)
         if kustomization is not None:
-            yield from self._build_kustomization(kustomization, scope)
+            yield _Source(kustomization, scope)
         elif directory / "Chart.yaml" in entries:
             self._report(
                 directory,
                 "Helm charts are not rendered; replace the chart with the output of `helm template`",
             )
             return
+
         for entry in entries:
             if entry.is_dir() and not scope.region and entry.name in self.regions:
-                yield from self._read_directory(entry, replace(scope, region=entry.name))
+                yield from self._find_sources(entry, replace(scope, region=entry.name))
             elif kustomization is not None:
                 continue  # the kustomization decides which files are used
             elif entry.is_dir():
                 if scope.region or self._is_app(entry):
-                    yield from self._read_directory(entry, replace(scope, app=scope.app or entry.name))
+                    yield from self._find_sources(entry, replace(scope, app=scope.app or entry.name))
             elif not is_documentation(entry):
-                yield from self._read_file(entry, scope)
+                yield _Source(entry, scope)
 
     def _is_app(self, directory: Path) -> bool:
         """Return whether the directory is for every region, and not for a misspelled or removed one."""
