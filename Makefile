@@ -219,7 +219,7 @@ bench-synth: $(ENV) ## Benchmark the generator against helm, kustomize and cdk8s
 	$(BIN)/python -m bench.synth --write $(BENCH_OPTIONS)
 
 .PHONY: bench-review
-bench-review: $(ENV) ## Benchmark novacron diff against git diff, dyff and release 3.1.0 on large fleets
+bench-review: $(ENV) ## Benchmark novacron diff against git diff and dyff on large fleets
 	$(BIN)/python tools/build.py dyff helm kustomize
 	$(BIN)/python -m bench.review --write $(BENCH_OPTIONS)
 

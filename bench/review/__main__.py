@@ -13,7 +13,7 @@ from typing import Final
 
 import yaml
 
-from bench import release, report_file
+from bench import report_file
 from bench.cli import Benchmark, positive_int
 from bench.measure import Run, measure, progress, run_command, run_interleaved
 from bench.review.applications import measure_applications
@@ -31,7 +31,6 @@ _REPEAT_SECONDS: Final = 20.0
 PYTHON: Final = "python -c pass"
 GIT: Final = "git diff --stat"
 NOVACRON: Final = "novacron diff"
-RELEASE: Final = f"novacron diff of {release.NAME}"
 DYFF: Final = "dyff between, all objects in two files"
 
 
@@ -40,11 +39,8 @@ def _measure(options: argparse.Namespace) -> Iterator[str]:
     run_info = RunInfo()
     with tempfile.TemporaryDirectory(prefix="novacron-bench-") as temp_dir:
         directory = Path(temp_dir)
-        released_novacron = release.unpack(directory / "release")
         one_value = _one_value(directory / "one", options.regions, options.runs)
-        all_objects = _all_objects(
-            directory / "all", options.labeled_regions, options.runs, released_novacron
-        )
+        all_objects = _all_objects(directory / "all", options.labeled_regions, options.runs)
         applications = measure_applications(directory / "applications", options.applications, options.runs)
     yield report_file.render(
         "# Diffs of a large fleet",
@@ -76,32 +72,31 @@ def _one_value(directory: Path, regions: int, runs: int) -> list[str]:
     ]
 
 
-def _all_objects(directory: Path, regions: int, runs: int, released_novacron: Sequence[str]) -> list[str]:
+def _all_objects(directory: Path, regions: int, runs: int) -> list[str]:
     root = directory / "fleet"
     fleet.make_checkout(root)
     fleet.write_fleet(regions, root / "fleet/production.yaml")
     objects = _commit_and_change(root, _add_label)
-    commands = _commands(root)
-    # Without this option, the release might generate the fleet again to check the newer version's output.
-    commands[RELEASE] = [*released_novacron, *_diff_arguments(root), "--synth-check", "success"]
-    results = _time_commands(directory, commands, runs)
-    release_cpu = median(run.cpu_s for run in results[RELEASE])
+    results = _time_commands(directory, _commands(root), runs)
+    dyff_wall = _median_wall(results[DYFF])
+    dyff_cpu = median(run.cpu_s for run in results[DYFF])
+
     rows = []
     for name, measured in results.items():
         cpu = median(run.cpu_s for run in measured)
         wall_times = [run.wall_s for run in measured]
         rows.append(
             (
-                *(
-                    _label(name, measured),
-                    spread(wall_times),
-                    f"{median(wall_times) / _median_wall(results[RELEASE]):.2f}",
-                ),
-                *(f"{cpu:.2f} s", f"{cpu / release_cpu:.2f}"),
+                _label(name, measured),
+                spread(wall_times),
+                f"{median(wall_times) / dyff_wall:.2f}",
+                f"{cpu:.2f} s",
+                f"{cpu / dyff_cpu:.2f}",
                 f"{max(run.peak_bytes for run in measured) / 2**20:.0f} MiB",
             )
         )
-    relative = f"relative to {release.NAME}"
+
+    relative = "relative to dyff"
     columns = ("command", "wall time, median (min-max)", relative, "CPU time", relative, "peak memory")
     return [
         "## All objects change",
@@ -132,15 +127,11 @@ def _add_label(file: Path) -> None:
     file.write_text(yaml.safe_dump(data, sort_keys=False))
 
 
-def _diff_arguments(root: Path) -> list[str]:
-    return ["diff", "HEAD", "--root", str(root)]
-
-
 def _commands(root: Path) -> dict[str, list[str]]:
     files = [str(root.parent / name) for name in ("old.yaml", "new.yaml")]
     return {
         GIT: ["git", "-C", str(root), "diff", "--stat"],
-        NOVACRON: [sys.executable, "-m", "charts_py.cli", *_diff_arguments(root)],
+        NOVACRON: [sys.executable, "-m", "charts_py.cli", "diff", "HEAD", "--root", str(root)],
         # Regions have objects of the same name, so dyff must pair the documents by position.
         DYFF: [str(BINARIES / "dyff"), "between", "--detect-kubernetes=false", *files],
     }

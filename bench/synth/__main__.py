@@ -1,4 +1,4 @@
-"""`python -m bench.synth`: measure `novacron synth` against other tools and against the last release."""
+"""`python -m bench.synth`: measure `novacron synth` against other tools."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
-from bench import release
 from bench.cli import Benchmark
 from bench.measure import progress, run_command
 from bench.synth import comparison, fleet, growth, watch
@@ -58,9 +57,7 @@ def _measure(benchmark: Benchmark, options: argparse.Namespace) -> Iterator[str]
     }
     with tempfile.TemporaryDirectory(prefix="novacron-bench-") as scratch:
         directory = Path(scratch)
-        runner = Runner(
-            directory=directory, release_command=release.unpack(directory / "release"), runs=options.runs
-        )
+        runner = Runner(directory=directory, runs=options.runs)
         _warm_up(runner)
 
         def measure_part(part: _Part, run_info: RunInfo) -> Iterator[tuple[Section, str]]:
@@ -83,16 +80,14 @@ def _measure(benchmark: Benchmark, options: argparse.Namespace) -> Iterator[str]
 def _warm_up(runner: Runner) -> None:
     """Fill the persistent caches: Python's bytecode and jsii's unpacked packages."""
     progress("warming up")
-    current = runner.checkout(runner.directory / "warm-up", 1)
-    fleet.add_app(current.root)
-    current.synth()
-    runner.checkout(runner.directory / "warm-up-released", 1, released=True).synth()
+    checkout = runner.checkout(runner.directory / "warm-up", 1)
+    fleet.add_app(checkout.root)
+    checkout.synth()
 
 
 _NOTES: Final = f"""\
-- The fleet of {EXAMPLE_REGIONS} regions is `fleet/production.yaml`; the others repeat its regions. \
-NovaCron {release.NAME} reads
-  that file as of its own commit, {release.RELEASE}. Cases with several runs take turns.
+- The fleet of {EXAMPLE_REGIONS} regions is `fleet/production.yaml`; the others repeat its regions.
+  Cases with several runs take turns.
 - NovaCron builds the objects, checks their schemas, references, semantics and Argo CD configuration, and
   writes one file for each. "Nothing changed" starts from the output of the previous run.
 - The other tools read the objects that NovaCron generated, and only serialize them again. Helm's templates

@@ -16,12 +16,12 @@ from tests.harness.toolchain import CHECKOUT
 FILE: Final = "fleet/production.yaml"
 
 
-def write_fleet(regions: int | None, target: Path, template: str | None = None) -> None:
-    """Write `template` or the example fleet to `target`, either unchanged or scaled to `regions` regions.
+def write_fleet(regions: int | None, target: Path) -> None:
+    """Write the example fleet to `target`, either unchanged or scaled to `regions` regions.
 
     Scaling repeats the original regions. Each repetition gets unique names, hosts and buckets.
     """
-    text = template or (CHECKOUT / FILE).read_text()
+    text = (CHECKOUT / FILE).read_text()
     if regions is not None:
         fleet = yaml.safe_load(text)
         originals = fleet["regions"]
@@ -54,10 +54,10 @@ def _renamed(region: dict[str, Any], regions: list[dict[str, Any]], number: int)
     return {"secrets": {"aws": {"region": region["name"]}}, **json.loads(text)}
 
 
-def make_checkout(root: Path, source: Path = CHECKOUT) -> None:
+def make_checkout(root: Path) -> None:
     """Create a directory with everything that `novacron synth` needs except the fleet file."""
     (root / "fleet").mkdir(parents=True)
-    shutil.copytree(source / "schemas", root / "schemas")
+    shutil.copytree(CHECKOUT / "schemas", root / "schemas")
 
 
 def add_app(root: Path) -> None:

@@ -5,45 +5,40 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from bench import release
 from bench.measure import progress
 from bench.synth import fleet
 from bench.synth.headlines import Headlines
-from bench.synth.runner import CURRENT, RELEASED, Checkout, Runner, cpu_s, results_table
+from bench.synth.runner import CURRENT, Checkout, Runner, cpu_s, results_table
 from bench.verdict import Section, Verdict
 
 USER_OBJECTS: Final = "User objects in one namespace"
 PER_CLUSTER: Final = "An Argo CD in each cluster"
 
-_RELEASED_SECONDS, _TARGET_SECONDS, _GOAL_SECONDS = 35.0, 8.0, 4.0
-"""CPU seconds for 5,000 objects on one computer. The release's time scales the other two to this computer."""
+_TARGET_SECONDS, _GOAL_SECONDS = 8.0, 4.0
+"""CPU seconds for 5,000 objects. A slow computer can miss the target without a regression."""
 _GROWTH: Final = 4
 
 
 def measure_user_objects(runner: Runner, directory: Path, count: int) -> tuple[Section, Headlines]:
-    def checkout(name: str, objects: int, *, released: bool = False) -> Checkout:
-        result = runner.checkout(directory / name, 1, released=released)
+    def checkout(name: str, objects: int) -> Checkout:
+        result = runner.checkout(directory / name, 1)
         fleet.add_workloads(result.root, objects)
         return result
 
     progress(f"{USER_OBJECTS}: measuring")
     small, large = f"{CURRENT}, {count // _GROWTH:,} objects", f"{CURRENT}, {count:,} objects"
-    old = f"{RELEASED}, {count:,} objects"
     results = runner.interleave(
         {
             small: checkout("small", count // _GROWTH).synth_from_empty,
             large: checkout("large", count).synth_from_empty,
         },
-        {old: checkout("released", count, released=True).synth_from_empty},
+        once={},
     )
     time, growth = cpu_s(results[large]), cpu_s(results[large]) / cpu_s(results[small])
-    scale = cpu_s(results[old]) / _RELEASED_SECONDS
-    target, goal = _TARGET_SECONDS * scale, _GOAL_SECONDS * scale
     verdicts = [
         Verdict(
-            f"{count:,} objects take at most {target:.1f} s of CPU (goal: {goal:.1f} s), which is "
-            f"{_TARGET_SECONDS:.0f}/{_RELEASED_SECONDS:.0f} of the time of {release.NAME}",
-            time <= target,
+            f"{count:,} objects take at most {_TARGET_SECONDS:.1f} s of CPU (goal: {_GOAL_SECONDS:.1f} s)",
+            time <= _TARGET_SECONDS,
             f"{time:.2f} s",
         ),
         Verdict(
@@ -66,19 +61,19 @@ def measure_user_objects(runner: Runner, directory: Path, count: int) -> tuple[S
 
 
 def measure_per_cluster(runner: Runner, directory: Path, regions: int) -> tuple[Section, Headlines]:
-    def checkout(name: str, mode: str, *, released: bool = False) -> Checkout:
-        result = runner.checkout(directory / name, regions, released=released)
+    def checkout(name: str, mode: str) -> Checkout:
+        result = runner.checkout(directory / name, regions)
         fleet.set_argocd_mode(result.root / fleet.FILE, mode)
         return result
 
     progress(f"{PER_CLUSTER}: measuring")
-    hub, per_cluster, old = f"{CURRENT}, hub", f"{CURRENT}, per-cluster", f"{RELEASED}, per-cluster"
+    hub, per_cluster = f"{CURRENT}, hub", f"{CURRENT}, per-cluster"
     results = runner.interleave(
         {
             hub: checkout("hub", "hub").synth_from_empty,
             per_cluster: checkout("per-cluster", "per-cluster").synth_from_empty,
         },
-        {old: checkout("released", "per-cluster", released=True).synth_from_empty},
+        once={},
     )
     ratio = cpu_s(results[per_cluster]) / cpu_s(results[hub])
     verdict = Verdict(

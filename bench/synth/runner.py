@@ -9,42 +9,34 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from bench import release
-from bench.measure import MeasureError, Run, measure, run_command, run_interleaved
+from bench.measure import MeasureError, Run, measure, run_interleaved
 from bench.synth import fleet
 from bench.system_info import environment
 from bench.table import markdown, spread
-from tests.harness.toolchain import BINARIES, CHECKOUT
+from tests.harness.toolchain import BINARIES
 
 Results = Mapping[str, Sequence[Run]]
 """The runs of each case, by its name."""
 
 CURRENT: Final = "novacron synth"
-RELEASED: Final = f"novacron {release.NAME} synth"
 _MAX_SECONDS: Final = 600.0
 
 
 @dataclass(frozen=True, kw_only=True)
 class Runner:
     directory: Path
-    """Holds the unpacked release and the output of the last command."""
-    release_command: Sequence[str]
+    """Holds the output of the last command."""
     runs: int
 
     def run(self, command: Sequence[str], limit_s: float = _MAX_SECONDS) -> Run:
         variables = {**environment(), "PATH": f"{BINARIES}{os.pathsep}{os.environ['PATH']}"}
         return measure(command, output=self.directory / "output", limit_s=limit_s, environment=variables)
 
-    def checkout(self, root: Path, regions: int | None, *, released: bool = False) -> Checkout:
-        """Create a fleet. The release gets its own example fleet, because it may not know newer keys."""
-        if not released:
-            fleet.make_checkout(root)
-            fleet.write_fleet(regions, root / fleet.FILE)
-            return Checkout(self, root, fleet.command(root))
-        fleet.make_checkout(root, self.directory / "release")
-        template = run_command("git", "-C", CHECKOUT, "show", f"{release.RELEASE}:{fleet.FILE}")
-        fleet.write_fleet(regions, root / fleet.FILE, template)
-        return Checkout(self, root, [*self.release_command, "synth", "--root", str(root)])
+    def checkout(self, root: Path, regions: int | None) -> Checkout:
+        """Create a fleet repository with the example fleet, scaled to `regions` unless that is None."""
+        fleet.make_checkout(root)
+        fleet.write_fleet(regions, root / fleet.FILE)
+        return Checkout(self, root)
 
     def interleave(
         self, repeated: Mapping[str, Callable[[], Run]], once: Mapping[str, Callable[[], Run]]
@@ -55,14 +47,13 @@ class Runner:
 
 @dataclass(frozen=True)
 class Checkout:
-    """A fleet repository, and the version of NovaCron that generates its manifests."""
+    """A fleet repository whose manifests the benchmark generates."""
 
     runner: Runner
     root: Path
-    command: Sequence[str]
 
     def synth(self) -> Run:
-        run = self.runner.run(self.command)
+        run = self.runner.run(fleet.command(self.root))
         if run.timed_out:
             raise MeasureError(f"synth did not finish within {_MAX_SECONDS:.0f} s in {self.root}")
         return run
