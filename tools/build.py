@@ -156,6 +156,7 @@ TOOLS_BY_NAME = {
         _tool("rollouts-controller", "rollouts", "github.com/argoproj/argo-rollouts"),
         _tool("velero", "velero", _VELERO),
         _tool("velero-plugin-for-aws", "velero", f"{_VELERO}-plugin-for-aws", main="/velero-plugin-for-aws"),
+        _tool("velero-restore-helper", "velero", _VELERO),
         _tool("velero-uploader", "velero", _VELERO, main="."),
         _tool("versitygw", "versitygw", "github.com/versity/versitygw"),
         _tool("cert-manager", "cert-manager", "github.com/cert-manager/cert-manager", main="."),
@@ -210,7 +211,10 @@ GROUPS = {
         *(*_CONTROL_PLANE, "etcd", "etcdutl", "kwok"),
         *("versitygw", "velero", "velero-plugin-for-aws", "argocd", "redis-server"),
     ),
-    "platform": ("kube-router", "helm", "versitygw", "cloudnative-pg", "cert-manager", "barman-cloud"),
+    "platform": (
+        *("kube-router", "helm", "versitygw", "cloudnative-pg", "cert-manager", "barman-cloud"),
+        *("velero", "velero-plugin-for-aws", "velero-restore-helper"),
+    ),
     "pods": (
         # Build it first, because it is the only one that can fail for lack of a C library.
         "runc",
