@@ -20,7 +20,8 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.schema.load import load
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import merge
-from charts_py.fleet.check import FleetSource, coerce_types
+from charts_py.fleet.check import FleetSource
+from charts_py.fleet.coercion import coerce_types
 from charts_py.fleet.custom_manifests import attach_custom_manifests
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.problem import SourceFile

@@ -6,11 +6,10 @@ values. Only the rules about the mapping that contained the value are skipped.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any, Final
+from typing import Any
 
 from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.manifest import ObjectId
@@ -18,9 +17,9 @@ from charts_py.contract.region import FleetSettings
 from charts_py.contract.schema.json_schema import json_schema
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.validator import is_valid
-from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.app_values import FleetValues, ValuesOrigin
+from charts_py.fleet.coercion import coerce_types
 from charts_py.fleet.file_rules import cross_region_findings, file_findings
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.layer_rules import layer_findings
@@ -50,38 +49,42 @@ class FleetSource:
 
 def check_document(document: YamlDocument, stem: str) -> FleetSource | tuple[Problem, ...]:
     """Return the validated file, or its problems. `stem` is the file's name without `.yaml`."""
-    root, source = document.root, document.source
+    root = document.root
+    source = document.source
     if root is None:
         return document.problems
-    reported_positions = {(problem.line, problem.column) for problem in document.problems}
+
     problems = list(document.problems)
     invalid_paths = {problem.path for problem in problems}
     if not is_valid(fleet_file_schema(), root.value):
         root = coerce_types(root, fleet_file_schema())
-        schema_errors = find_schema_problems(root, source)
+        schema_problems = find_schema_problems(root, source)
         # A merge key can bring an invalid value in under another path as well.
-        invalid_paths |= {problem.path for problem in schema_errors}
-        problems += (p for p in schema_errors if (p.line, p.column) not in reported_positions)
+        invalid_paths |= {problem.path for problem in schema_problems}
+        problems += _not_yet_reported(schema_problems, document)
     if not isinstance(root.value, dict):
         return tuple(problems)
+
     for finding in (*runtime_findings(root.value), *layer_findings(root.value)):
         problems.append(source.problem(root.mark_of(finding.path), finding.path, finding.message))
         invalid_paths.add(finding.path)
+
     file = _CheckedFile(source=source, root=root, invalid_paths=frozenset(invalid_paths))
-    for finding in file_findings(file.valid_data, file.regions, file.waivers, stem):
-        if not file.may_be_follow_on_error(finding, ((),)):
-            problems.append(file.problem(finding, {}))
+    problems += file.file_problems(stem)
     settings, region_problems = file.region_settings()
-    problems += (p for p in region_problems if (p.line, p.column) not in reported_positions)
-    if not problems:
-        settings_by_region = dict(
-            zip((region["name"] for region in file.regions.values()), settings, strict=True)
-        )
-        cross_region = cross_region_findings(settings_by_region, file.valid_data.get("argocd", {}))
-        problems += [file.problem(finding, {}) for finding in cross_region]
+    problems += _not_yet_reported(region_problems, document)
+    if not problems:  # The rules between regions assume that each region is valid.
+        problems = file.cross_region_problems(settings)
+
     if problems:
         return tuple(_deduplicate(problems))
     return FleetSource(source=source, root=root, environment=build_environment(root.value, settings))
+
+
+def _not_yet_reported(problems: Iterable[Problem], document: YamlDocument) -> list[Problem]:
+    """Drop the problems at positions for which the YAML reader has already reported one."""
+    reported = {(problem.line, problem.column) for problem in document.problems}
+    return [problem for problem in problems if (problem.line, problem.column) not in reported]
 
 
 def _deduplicate(problems: Iterable[Problem]) -> Iterable[Problem]:
@@ -124,6 +127,18 @@ class _CheckedFile:
             found=self.describe_value(finding.path, merged_data),
             nearest=finding.nearest,
         )
+
+    def file_problems(self, stem: str) -> Iterator[Problem]:
+        top_level: KeyPath = ()
+        for finding in file_findings(self.valid_data, self.regions, self.waivers, stem):
+            if not self.may_be_follow_on_error(finding, [top_level]):
+                yield self.problem(finding, {})
+
+    def cross_region_problems(self, settings: Iterable[FleetSettings]) -> list[Problem]:
+        names = [region["name"] for region in self.regions.values()]
+        by_region = dict(zip(names, settings, strict=True))
+        findings = cross_region_findings(by_region, self.valid_data.get("argocd", {}))
+        return [self.problem(finding, {}) for finding in findings]
 
     def region_settings(self) -> tuple[list[FleetSettings], list[Problem]]:
         defaults_findings: set[BrokenRule] | None = None
@@ -236,54 +251,3 @@ def _without_paths(value: Any, excluded: Collection[KeyPath], path: KeyPath = ()
         if (*path, key) not in excluded
     }
     return list(remaining.values()) if isinstance(value, list) else remaining
-
-
-# Users often write a value in a different type than the schema expects. If the intent is unambiguous, the
-# value is converted: `"3"` to 3, `cpu: 1` to `"1"`, and `{name: registry}` to the name in a list of names.
-_COERCIBLE_TYPES: Final[dict[str, type]] = {"integer": int, "boolean": bool}
-_UNAMBIGUOUS_SCALAR: Final = re.compile(r"[0-9]+(\.[0-9]+)?|true|false")
-"""Scalars that every parser reads the same way, both unquoted and quoted."""
-
-
-def coerce_types(node: Node, schema: dict[str, Any]) -> Node:
-    """Return `node` with unambiguous values converted to the types in `schema`.
-
-    Invalid values are unchanged.
-    """
-    if isinstance(node.value, str):
-        expected_type = _COERCIBLE_TYPES.get(schema.get("type", ""))
-        value, rejection = resolve_scalar(node.value)
-        return (
-            Node(value, node.mark, node.value, {}) if expected_type is type(value) and not rejection else node
-        )
-    if node.raw is not None and schema.get("type") == "string" and _UNAMBIGUOUS_SCALAR.fullmatch(node.raw):
-        return Node(node.raw, node.mark, None, {}) if is_valid(schema, node.raw) else node
-    if not node.entries:
-        return node
-    entries = {
-        key: entry._replace(
-            node=coerce_types(_unwrap_name_reference(entry.node, key, schema), _child_schema(schema, key))
-        )
-        for key, entry in node.entries.items()
-    }
-    values = (entry.node.value for entry in entries.values())
-    value = list(values) if isinstance(node.value, list) else dict(zip(entries, values, strict=True))
-    return Node(value, node.mark, None, entries)
-
-
-def _unwrap_name_reference(node: Node, key: str | int, schema: dict[str, Any]) -> Node:
-    """In a list of strings, unwrap a Kubernetes-style reference such as `{name: registry}` to its name."""
-    if (
-        isinstance(key, int)
-        and node.entries.keys() == {"name"}
-        and _child_schema(schema, key).get("type") == "string"
-    ):
-        return node.entries["name"].node
-    return node
-
-
-def _child_schema(schema: dict[str, Any], key: str | int) -> dict[str, Any]:
-    """Return the schema of a value in a mapping or list, or an empty schema if the key is unknown."""
-    additional = schema.get("additionalProperties")
-    child = schema.get("items") if isinstance(key, int) else schema.get("properties", {}).get(key, additional)
-    return child if isinstance(child, dict) else {}

@@ -83,36 +83,39 @@ def cross_region_findings(
 
 def _postgresql_replica_findings(regions: Mapping[str, FleetSettings]) -> Iterator[BrokenRule]:
     """Report databases whose `replicaOf` or `promotedFrom` names a region that cannot be their primary."""
-    primaries = [
-        name
-        for name, settings in regions.items()
-        if settings.postgresql is not None
-        and settings.postgresql.replica_of is None
-        and settings.backup.enabled
-    ]
+    primaries = [name for name in regions if _can_be_primary(regions[name])]
+
     for position, (name, settings) in enumerate(regions.items()):
-        origin = settings.postgresql.origin if settings.postgresql is not None else None
-        if origin is None or (origin in primaries and origin != name):
+        database = settings.postgresql
+        if database is None or database.origin is None:
             continue
-        origin_settings = regions.get(origin)
-        if origin_settings is None:
-            reason = "unknown region"
-        elif origin_settings.postgresql is None:
-            reason = f"postgresql is not enabled in {origin}"
-        elif origin_settings.postgresql.replica_of is not None:
-            reason = f"the database in {origin} is itself a replica"
+        allowed = [primary for primary in primaries if primary != name]
+        if database.origin in allowed:
+            continue
+
+        path = ("regions", position, "postgresql")
+        reason = _why_not_primary(database.origin, regions.get(database.origin))
+        if database.promoted_from is not None:
+            message = f"{reason}; remove promotedFrom once the database in {name} accepts writes"
+            yield BrokenRule((*path, "promotedFrom"), message)
         else:
-            reason = f"{origin} has no WAL archive to replicate from, because backup is not enabled there"
-        if settings.postgresql is not None and settings.postgresql.promoted_from is not None:
-            advice = f"{reason}; remove promotedFrom once the database in {name} accepts writes"
-            yield BrokenRule(("regions", position, "postgresql", "promotedFrom"), advice)
-            continue
-        allowed = ", ".join(each for each in primaries if each != name) or "none yet"
-        yield BrokenRule(
-            ("regions", position, "postgresql", "replicaOf"),
-            f"{reason}; regions that can be the primary: {allowed}",
-            closest_match(origin, primaries),
-        )
+            message = f"{reason}; regions that can be the primary: {', '.join(allowed) or 'none yet'}"
+            yield BrokenRule((*path, "replicaOf"), message, closest_match(database.origin, primaries))
+
+
+def _can_be_primary(settings: FleetSettings) -> bool:
+    database = settings.postgresql
+    return database is not None and database.replica_of is None and settings.backup.enabled
+
+
+def _why_not_primary(name: str, settings: FleetSettings | None) -> str:
+    if settings is None:
+        return "unknown region"
+    if settings.postgresql is None:
+        return f"postgresql is not enabled in {name}"
+    if settings.postgresql.replica_of is not None:
+        return f"the database in {name} is itself a replica"
+    return f"{name} has no WAL archive to replicate from, because backup is not enabled there"
 
 
 def _vm_replication_findings(regions: Mapping[str, FleetSettings]) -> Iterator[BrokenRule]:

@@ -25,6 +25,7 @@ _HOOKS: Final = (
 the hook.
 """
 _MAX_JOB_NAME: Final = 63
+_NOT_AN_OBJECT: Final = "not a Kubernetes object: apiVersion, kind and metadata.name are required"
 
 
 def normalize_manifest(document: object) -> Manifest:
@@ -43,33 +44,45 @@ def normalize_manifest(document: object) -> Manifest:
     if not isinstance(document, dict) or not isinstance(document.get("metadata"), dict):
         raise ValueError(_NOT_AN_OBJECT)
     metadata = _without_nulls(document["metadata"])
+    _check_identity(document, metadata)
+
+    is_exported = not _SERVER_FIELDS.isdisjoint(metadata)
+    manifest = _desired_body(document, is_exported=is_exported)
+    metadata = _desired_metadata(metadata)
+    manifest["metadata"] = metadata if metadata.get("name") else _named_hook(metadata)
+    return manifest
+
+
+def _check_identity(document: Mapping[str, Any], metadata: Mapping[str, Any]) -> None:
     name = metadata.get("name") or metadata.get("generateName")
-    if not all(
-        isinstance(each, str) and each for each in (document.get("apiVersion"), document.get("kind"), name)
-    ):
-        raise ValueError(_NOT_AN_OBJECT)
+    for required in (document.get("apiVersion"), document.get("kind"), name):
+        if not isinstance(required, str) or not required:
+            raise ValueError(_NOT_AN_OBJECT)
+
     if not isinstance(metadata.get("namespace", ""), str):
         raise ValueError("metadata.namespace must be a string; quote it")
-    for field in _MAPS:
-        if not isinstance(metadata.get(field) or {}, dict):
-            raise ValueError(f"metadata.{field} must be a mapping")
-    exported = not _SERVER_FIELDS.isdisjoint(metadata)
+
+
+def _desired_body(document: Mapping[str, Any], *, is_exported: bool) -> Manifest:
     body = {key: value for key, value in document.items() if value is not None}
-    if exported:
+    if is_exported:
         body.pop("status", None)
     if kinds.is_built_in(document["apiVersion"].rpartition("/")[0]):
         body = _without_nulls(body)
-    if metadata.get("annotations"):
+    return body
+
+
+def _desired_metadata(metadata: dict[str, Any]) -> dict[str, Any]:
+    """Drop the fields that the API server and kubectl add, and empty labels and annotations."""
+    if isinstance(metadata.get("annotations"), dict):
         metadata["annotations"].pop(LAST_APPLIED, None)
-    metadata = {
-        key: value
-        for key, value in metadata.items()
-        if key not in _SERVER_FIELDS and (value or key not in _MAPS)
-    }
-    return {**body, "metadata": metadata if metadata.get("name") else _named_hook(metadata)}
 
-
-_NOT_AN_OBJECT: Final = "not a Kubernetes object: apiVersion, kind and metadata.name are required"
+    for field in _MAPS:
+        if not metadata.get(field):
+            metadata.pop(field, None)
+        elif not isinstance(metadata[field], dict):
+            raise ValueError(f"metadata.{field} must be a mapping")
+    return {key: value for key, value in metadata.items() if key not in _SERVER_FIELDS}
 
 
 def _without_nulls(value: Any) -> Any:
