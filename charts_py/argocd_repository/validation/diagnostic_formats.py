@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final
 from urllib.parse import quote
 
-from charts_py.argocd_repository.validation.validate import Diagnostic, Validation
+from charts_py.argocd_repository.validation.diagnostics import Diagnostic, Validation
 from charts_py.contract.program.terminal import escape_line
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.version import VERSION

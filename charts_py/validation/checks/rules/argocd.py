@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import entries, mapping, mappings, text, texts, value_at, walk
@@ -145,15 +145,10 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
     """Every project allows only the kinds, destinations and repositories that its Applications need."""
     for name, (owner, manifest) in view.projects.items():
         project = mapping(manifest, "spec")
-        for field, entry, needed in _project_grants(view, project, view.by_project.get(name, [])):
-            is_wildcard = any("*" in value for value in entry.values() if isinstance(value, str))
-            if is_wildcard or not needed:
-                description = ", ".join(f"{key} {value or '(core)'}" for key, value in entry.items())
-                reason = (
-                    "is a wildcard" if is_wildcard else "is not needed by any of the project's Applications"
-                )
-                message = f"{description} {reason}. Allow only what the generated manifests need."
-                yield owner, f"spec.{field}", message
+        for grant in _project_grants(view, project, view.by_project.get(name, [])):
+            if message := _excess_message(grant):
+                yield owner, f"spec.{grant.field}", message
+
         no_whitelist = value_at(project, "namespaceResourceWhitelist") is None
         denies_all = any(
             (text(entry, "group"), text(entry, "kind")) == ("*", "*")
@@ -167,33 +162,74 @@ def project_too_wide(view: ArgoView) -> Iterator[Problem]:
             yield owner, "spec.namespaceResourceWhitelist", message
 
 
+class _Grant(NamedTuple):
+    """A kind, a destination or a repository that a project allows."""
+
+    field: str
+    entry: Mapping[str, Any]
+    is_needed: bool
+
+
 def _project_grants(
     view: ArgoView, project: Mapping[str, Any], applications: list[Application]
-) -> Iterator[tuple[str, Mapping[str, Any], bool]]:
-    """Yield the field and entry of everything that a project allows, and whether an Application needs it.
-
-    The kinds in a Helm chart are unknown, so every kind counts as needed if the project has a chart.
-    """
-    synced = {_project_key(item) for each in applications for item in view.written_objects(each)}
+) -> Iterator[_Grant]:
     sources = [source for application in applications for _, source in application.sources()]
     has_charts = any("chart" in source for source in sources)
-    for whitelist, namespaced in (("clusterResourceWhitelist", False), ("namespaceResourceWhitelist", True)):
+
+    yield from _kind_grants(view, project, applications, has_charts=has_charts)
+    yield from _destination_grants(view, project, applications, has_charts=has_charts)
+    yield from _repository_grants(project, {text(source, "repoURL") for source in sources})
+
+
+def _kind_grants(
+    view: ArgoView, project: Mapping[str, Any], applications: list[Application], *, has_charts: bool
+) -> Iterator[_Grant]:
+    synced: set[ObjectId] = set()
+    for application in applications:
+        synced.update(map(_project_key, view.written_objects(application)))
+    namespaced = {item for item in synced if item.namespace}
+    by_whitelist = {"clusterResourceWhitelist": synced - namespaced, "namespaceResourceWhitelist": namespaced}
+
+    for whitelist, objects in by_whitelist.items():
         for field, entry in entries(project, f"{whitelist}[]"):
-            needed = any(bool(item.namespace) is namespaced and entry_matches(entry, item) for item in synced)
-            yield field, entry, needed or has_charts
-    destinations = {
-        (*application.destination, namespace)
-        for application in applications
-        for namespace in view.namespaces(application)
-    }
+            # The kinds in a Helm chart are unknown, so a chart may need any of them.
+            is_needed = has_charts or any(entry_matches(entry, item) for item in objects)
+            yield _Grant(field, entry, is_needed)
+
+
+def _destination_grants(
+    view: ArgoView, project: Mapping[str, Any], applications: list[Application], *, has_charts: bool
+) -> Iterator[_Grant]:
+    used = set()
+    for application in applications:
+        for namespace in view.namespaces(application):
+            used.add((*application.destination, namespace))
+
     for field, entry in entries(project, "destinations[]"):
         # Some charts create a RoleBinding in kube-system, with which they read the API server's settings.
         needed_by_chart = has_charts and text(entry, "namespace") == names.KUBE_NAMESPACE
-        yield field, entry, needed_by_chart or not destinations.isdisjoint(_exact_destinations(entry))
-    repos = {text(source, "repoURL") for source in sources}
-    for field, repo in walk(project, "sourceRepos[]"):
-        if isinstance(repo, str):
-            yield field, {"repoURL": repo}, any(fnmatchcase(used_repo, repo) for used_repo in repos)
+        is_needed = needed_by_chart or not used.isdisjoint(_exact_destinations(entry))
+        yield _Grant(field, entry, is_needed)
+
+
+def _repository_grants(project: Mapping[str, Any], used_urls: set[str]) -> Iterator[_Grant]:
+    for field, pattern in walk(project, "sourceRepos[]"):
+        if isinstance(pattern, str):
+            is_needed = any(fnmatchcase(url, pattern) for url in used_urls)
+            yield _Grant(field, {"repoURL": pattern}, is_needed)
+
+
+def _excess_message(grant: _Grant) -> str:
+    """Return why the grant allows too much, or "" if it does not."""
+    if any("*" in value for value in grant.entry.values() if isinstance(value, str)):
+        reason = "is a wildcard"
+    elif not grant.is_needed:
+        reason = "is not needed by any of the project's Applications"
+    else:
+        return ""
+
+    description = ", ".join(f"{key} {value or '(core)'}" for key, value in grant.entry.items())
+    return f"{description} {reason}. Allow only what the generated manifests need."
 
 
 def _project_key(item: ObjectId) -> ObjectId:

@@ -2,7 +2,8 @@ from typing import Any
 
 import pytest
 
-from charts_py.validation.checks.rules.pod_security import VERSION, enforced_minor, violations
+from charts_py.validation.checks.pod_security_standards import violations
+from charts_py.validation.checks.rules.pod_security import VERSION, enforced_minor
 
 HARDENED: dict[str, Any] = {
     "name": "main",
