@@ -7,7 +7,9 @@ import os
 import re
 import shlex
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from charts_py.commands import exit_codes
 from charts_py.commands.kubectl import Kubectl
@@ -86,62 +88,108 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--json", action="store_true", help="print the created and kept files as JSON")
 
 
+class _RunningCluster(NamedTuple):
+    """A NovaCronCluster, and the DWCPFederations in its namespace."""
+
+    resource: Manifest
+    federations: list[Manifest]
+
+
+@dataclass
+class _Outcome:
+    """The files that the command created, and the existing ones that it kept."""
+
+    created: list[Path] = field(default_factory=list)
+    kept: list[Path] = field(default_factory=list)
+
+    def create_or_keep(self, path: Path, text: str) -> None:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        try:
+            with path.open("x", encoding="utf-8", newline="\n") as file:
+                file.write(text)
+        except FileExistsError:
+            self.kept.append(path)
+        else:
+            self.created.append(path)
+
+
 def run(arguments: argparse.Namespace) -> int:
     """Create the missing files, and leave existing ones unchanged."""
-    cluster: Manifest | None = None
-    federations: list[Manifest] = []
-    if arguments.from_cluster is not None:
-        cluster, federations = _read_cluster_resource(
-            arguments.folder, arguments.context, arguments.from_cluster
-        )
-        arguments.environment = arguments.from_cluster
-    for option in ("environment", "region"):
-        if not matches(REGION_NAME, name := getattr(arguments, option)):
-            raise UserError(
-                f"--{option} {name}: invalid name. Use at most 31 lowercase letters, digits and hyphens, "
-                "and start with a letter."
-            )
     root: Path = arguments.folder
+    environment: str = arguments.environment
+    cluster = None
+    if arguments.from_cluster is not None:
+        environment = arguments.from_cluster
+        cluster = _read_cluster_resource(root, arguments.context, environment)
+    _check_name("--environment", environment)
+    _check_name("--region", arguments.region)
+
     root.mkdir(parents=True, exist_ok=True)
     git_root = Path(os.path.relpath(find_git_root(root) or root))
     version, requirement = installed_requirement()
     files = starter_files(
-        environment=arguments.environment,
+        environment=environment,
         region=arguments.region,
         version=version,
         folder=path_in_git_repository(root),
         requirement=requirement.text,
         runtime=not arguments.no_runtime,
-        ci=arguments.ci or ("gitlab" if (git_root / GITLAB_JOBS).exists() else "github"),
+        ci=arguments.ci or _detect_ci(git_root),
     )
     if cluster is not None:
-        files[f"fleet/{arguments.environment}.yaml"] = render_fleet_file(cluster, federations)
-    created: list[Path] = []
-    existing = sorted((root / "fleet").glob("*.yaml"))
-    for name, text in files.items():
-        if existing and name.startswith("fleet/"):
-            continue  # do not add an environment to an existing fleet
-        path = (git_root if name in CI_FILES else root) / name
-        (created if _create_file(path, text) else existing).append(path)
-    if arguments.app and (root / APP).exists():
-        existing.append(root / APP)  # The example's test would fail against another app.
-    elif arguments.app:
-        for name, text in app_files(runtime=_has_runtime_everywhere(root)).items():
-            (created if _create_file(root / name, text) else existing).append(root / name)
+        files[f"fleet/{environment}.yaml"] = render_fleet_file(cluster.resource, cluster.federations)
+
+    outcome = _create_starter_files(root, git_root, files)
+    if arguments.app:
+        _create_example_app(root, outcome)
     write_cache_file(root / EDITOR_SCHEMA, fleet_schema_text().encode())
-    # A requirements file that already names NovaCron needs neither a line nor advice.
-    needs_requirement = root / REQUIREMENTS in created or not _requires_novacron(root / REQUIREMENTS)
-    notes = ["\n".join(requirement.advice)] if requirement.advice and needs_requirement else []
-    if git_root / GITLAB_JOBS in created:
+
+    notes = []
+    if root / REQUIREMENTS not in outcome.created and _requires_novacron(root / REQUIREMENTS):
+        files[REQUIREMENTS] = ""  # The user's file needs neither another line nor advice.
+    elif requirement.advice:
+        notes.append("\n".join(requirement.advice))
+    if git_root / GITLAB_JOBS in outcome.created:
         notes.append(f"Set the CI/CD variable NOVACRON_GITLAB_TOKEN as the top of {GITLAB_JOBS} describes.")
-    if not needs_requirement:
-        files[REQUIREMENTS] = ""
+
     if arguments.json:
-        paths = {"created": [*map(str, created)], "kept": [*map(str, existing)]}
-        print_json({**paths, "notes": notes})
+        print_json(
+            {"created": [*map(str, outcome.created)], "kept": [*map(str, outcome.kept)], "notes": notes}
+        )
     else:
-        print_output(_format_text(root, created, existing, files, notes))
+        print_output(_format_text(root, outcome, files, notes))
     return exit_codes.OK
+
+
+def _check_name(option: str, name: str) -> None:
+    if not matches(REGION_NAME, name):
+        raise UserError(
+            f"{option} {name}: invalid name. Use at most 31 lowercase letters, digits and hyphens, "
+            "and start with a letter."
+        )
+
+
+def _detect_ci(git_root: Path) -> str:
+    return "gitlab" if (git_root / GITLAB_JOBS).exists() else "github"
+
+
+def _create_starter_files(root: Path, git_root: Path, files: Mapping[str, str]) -> _Outcome:
+    fleet_files = list((root / "fleet").glob("*.yaml"))
+    outcome = _Outcome(kept=sorted(fleet_files))
+    for name, text in files.items():
+        if fleet_files and name.startswith("fleet/"):
+            continue  # Do not add an environment to an existing fleet.
+        directory = git_root if name in CI_FILES else root
+        outcome.create_or_keep(directory / name, text)
+    return outcome
+
+
+def _create_example_app(root: Path, outcome: _Outcome) -> None:
+    if (root / APP).exists():
+        outcome.kept.append(root / APP)  # The example's test would fail against another app.
+        return
+    for name, text in app_files(runtime=_has_runtime_everywhere(root)).items():
+        outcome.create_or_keep(root / name, text)
 
 
 def _has_runtime_everywhere(root: Path) -> bool:
@@ -150,17 +198,14 @@ def _has_runtime_everywhere(root: Path) -> bool:
     return all(file is None or file.root.value.get("runtime") is not False for file in fleet_files)
 
 
-def _read_cluster_resource(
-    directory: Path, context: str | None, name: str
-) -> tuple[Manifest, list[Manifest]]:
-    """Return the NovaCronCluster called `name` and the DWCPFederations in its namespace."""
+def _read_cluster_resource(directory: Path, context: str | None, name: str) -> _RunningCluster:
     kubectl = Kubectl(directory, context)
     namespace_path = f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}"
     path = f"{namespace_path}/novacronclusters"
     cluster = kubectl.get(f"{path}/{name}")
     if isinstance(cluster, Mapping):
         federations = kubectl.get(f"{namespace_path}/dwcpfederations")
-        return dict(cluster), sequence(federations, "items")
+        return _RunningCluster(dict(cluster), sequence(federations, "items"))
     available = [each["metadata"]["name"] for each in sequence(kubectl.get(path), "items")]
     raise UserError(
         f"--from-cluster {name}: context {kubectl.context} has no NovaCronCluster with that name in "
@@ -168,22 +213,9 @@ def _read_cluster_resource(
     )
 
 
-def _create_file(path: Path, text: str) -> bool:
-    """Write a new file. Return False if the file already exists."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    try:
-        with path.open("x", encoding="utf-8", newline="\n") as file:
-            file.write(text)
-    except FileExistsError:
-        return False
-    return True
-
-
-def _format_text(
-    root: Path, created: list[Path], existing: list[Path], files: dict[str, str], notes: list[str]
-) -> str:
-    lines = [f"created  {path}" for path in created]
-    lines += [f"kept     {path}{_hint(path, files)}" for path in existing]
+def _format_text(root: Path, outcome: _Outcome, files: dict[str, str], notes: list[str]) -> str:
+    lines = [f"created  {path}" for path in outcome.created]
+    lines += [f"kept     {path}{_hint(path, files)}" for path in outcome.kept]
     lines += [f"\n{note}" for note in notes]
     steps = [] if root == Path() else [f"cd {shlex.quote(str(root))}"]
     steps += ["novacron synth", "git add . && git commit"]

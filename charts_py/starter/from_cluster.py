@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import EDITOR_SCHEMA
 from charts_py.contract.schema.load import load
 from charts_py.contract.schema.setting import to_plain_data
+from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.crds import NovaCronClusterSpec
 from charts_py.output.canonical import to_yaml
 
@@ -25,52 +26,74 @@ def render_fleet_file(cluster: Manifest, federations: Iterable[Manifest] = ()) -
         federations: The DWCPFederations in the same namespace.
     """
     name: str = cluster["metadata"]["name"]
-    federation_specs = [
-        each["spec"]
-        for each in federations
-        if (each["spec"].get("cluster") or each["metadata"]["name"]) == name
-    ]
-    peers = {peer["region"]: peer for spec in federation_specs for peer in spec["peers"]}
+    federation_specs = _federation_specs(name, federations)
     spec = load(NovaCronClusterSpec, cluster["spec"])
-    statuses = {each["name"]: each for each in (cluster.get("status") or {}).get("regions") or ()}
-    regions = []
-    for region in spec.regions:
-        api = {
-            "minReplicas": region.min_replicas or region.replicas,
-            "maxReplicas": region.max_replicas,
-            "resources": to_plain_data(region.resources),
-        }
-        regions.append(
-            {
-                "name": region.name,
-                "api": _without_unset(api),
-                "dwcp": {"acp": to_plain_data(region.acp)} if region.acp else None,
-                "network": _network(peers.get(region.name)),
-                **_add_ons(spec, statuses.get(region.name, {}).get("without") or ()),
-            }
-        )
-    shared = [key for key in _ADD_ON_KEYS if len({str(each.get(key)) for each in regions}) == 1]
-    security = to_plain_data(spec.security) if spec.security else None
+
+    regions = _regions(spec, cluster.get("status") or {}, federation_specs)
     defaults = {
         "dwcp": to_plain_data(spec.dwcp),
-        "security": security,
-        **{key: regions[0].get(key) for key in shared},
+        "security": to_plain_data(spec.security) if spec.security else None,
     }
+    _move_shared_add_ons(regions, defaults)
     fleet = {
         "environment": name,
         "version": spec.version,
         "applications": "separate",
         "defaults": _without_unset(defaults),
-        "regions": [
-            _without_unset({key: value for key, value in each.items() if key not in shared})
-            for each in regions
-        ],
+        "regions": [_without_unset(region) for region in regions],
     }
+
     text = to_yaml(fleet, f"yaml-language-server: $schema=../{EDITOR_SCHEMA}").decode()
-    first, rest = text.split("\n", 1)
-    widens_topology = any(spec.get("topology", "Mesh") != "Mesh" for spec in federation_specs)
+    schema_line, body = text.split("\n", 1)
+    widens_topology = any(federation.get("topology", "Mesh") != "Mesh" for federation in federation_specs)
     comment = f"{_HEADER_COMMENT} {_MESH_COMMENT}" if widens_topology else _HEADER_COMMENT
-    return f"{first}\n# {comment}\n{rest}"
+    return f"{schema_line}\n# {comment}\n{body}"
+
+
+def _federation_specs(cluster_name: str, federations: Iterable[Manifest]) -> list[Mapping[str, Any]]:
+    """Return the specs of the cluster's federations. `spec.cluster` defaults to a federation's name."""
+    specs = []
+    for federation in federations:
+        owner = federation["spec"].get("cluster") or federation["metadata"]["name"]
+        if owner == cluster_name:
+            specs.append(federation["spec"])
+    return specs
+
+
+def _regions(
+    spec: NovaCronClusterSpec, status: Mapping[str, Any], federation_specs: Iterable[Mapping[str, Any]]
+) -> list[dict[str, Any]]:
+    """Return the settings of each region, with None for those that are unset."""
+    peers = {peer["region"]: peer for federation in federation_specs for peer in federation["peers"]}
+    missing_add_ons = {region["name"]: region.get("without") for region in status.get("regions") or ()}
+
+    regions = []
+    for region in spec.regions:
+        settings = {
+            "name": region.name,
+            "api": _api(region),
+            "dwcp": {"acp": to_plain_data(region.acp)} if region.acp else None,
+            "network": _network(peers.get(region.name)),
+        }
+        regions.append(settings | _add_ons(spec, missing_add_ons.get(region.name) or ()))
+    return regions
+
+
+def _move_shared_add_ons(regions: Sequence[dict[str, Any]], defaults: dict[str, Any]) -> None:
+    """Move each add-on setting that is equal in all regions to `defaults`."""
+    for key in _ADD_ON_KEYS:
+        if all(region[key] == regions[0][key] for region in regions):
+            for region in regions:
+                defaults[key] = region.pop(key)
+
+
+def _api(region: ClusterRegion) -> dict[str, Any]:
+    settings = {
+        "minReplicas": region.min_replicas or region.replicas,
+        "maxReplicas": region.max_replicas,
+        "resources": to_plain_data(region.resources),
+    }
+    return _without_unset(settings)
 
 
 def _network(peer: Mapping[str, Any] | None) -> dict[str, Any] | None:
