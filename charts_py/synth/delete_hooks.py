@@ -6,7 +6,7 @@ are deleted only in that way: a rename replaces them, and a removed region keeps
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from charts_py.contract import labels
@@ -39,29 +39,7 @@ def without_helm_delete_types(manifest: Manifest) -> Manifest:
 
 def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> None:
     """Raise UserError if an Application with a delete hook is replaced in a cluster that stays in use."""
-    instances = {layer.directory: layer.instance for layer in layers}
-    clusters = {(layer.instance, layer.destination) for layer in layers}
-    # A region's own Argo CD is known by the region's name, which a rename moves to `cluster`.
-    renamed = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
-
-    def stays_in_use(application: DeployedApplication) -> bool:
-        return application.cluster in clusters or application.instance in renamed
-
-    replaced = set()
-    for directory, application in committed.deployed.applications.items():
-        is_needed = directory in instances or stays_in_use(application)
-        if is_needed and instances.get(directory) != application.instance:
-            replaced.add(directory)
-    hooks = []
-    if replaced:
-        paths = [path for path in committed.paths if committed.deployed.directory_of(path) in replaced]
-        hooks = [name for name, manifest in committed.objects(sorted(paths)) if argo.is_delete_hook(manifest)]
-    regions = {(layer.instance, layer.region.environment, layer.region.name) for layer in layers}
-    for application in filter(stays_in_use, committed.deployed.add_ons.values()):
-        manifest = application.definition.manifest if application.definition else None
-        own = mapping(manifest, "metadata", "labels")
-        if (application.instance, own.get(labels.ENVIRONMENT), own.get(labels.REGION)) not in regions:
-            hooks += [f"{ObjectId.of(hook)} in {application.name}" for hook in add_ons.delete_hooks(manifest)]
+    hooks = [*_hooks_of_replaced_layers(layers, committed), *_hooks_of_replaced_add_ons(layers, committed)]
     if hooks:
         raise UserError(
             "this change replaces Applications that have delete hooks, so Argo CD would run the hooks beside "
@@ -69,3 +47,50 @@ def refuse_delete_hooks(layers: Sequence[RegionLayer], committed: Version) -> No
             "Undo the change, remove the hooks, run novacron synth, and merge. Repeat the change after every "
             "region has synced. You can restore the hooks in that commit."
         )
+
+
+class _ClustersInUse:
+    """The clusters to which the fleet still deploys after the change."""
+
+    def __init__(self, layers: Sequence[RegionLayer]) -> None:
+        self._clusters = {(layer.instance, layer.destination) for layer in layers}
+        # A region's own Argo CD is known by the region's name, which a rename moves to `cluster`.
+        self._renamed_instances = {f"{layer.region.environment}/{layer.region.cluster}" for layer in layers}
+
+    def has_cluster_of(self, application: DeployedApplication) -> bool:
+        return application.cluster in self._clusters or application.instance in self._renamed_instances
+
+
+def _hooks_of_replaced_layers(layers: Sequence[RegionLayer], committed: Version) -> list[str]:
+    replaced = _replaced_directories(layers, committed)
+    if not replaced:
+        return []
+
+    paths = sorted(path for path in committed.paths if committed.deployed.directory_of(path) in replaced)
+    return [name for name, manifest in committed.objects(paths) if argo.is_delete_hook(manifest)]
+
+
+def _replaced_directories(layers: Sequence[RegionLayer], committed: Version) -> set[str]:
+    """Return the directories that move to another Argo CD, or vanish from a cluster that stays in use."""
+    in_use = _ClustersInUse(layers)
+    instances = {layer.directory: layer.instance for layer in layers}
+
+    replaced = set()
+    for directory, application in committed.deployed.applications.items():
+        is_needed = directory in instances or in_use.has_cluster_of(application)
+        if is_needed and instances.get(directory) != application.instance:
+            replaced.add(directory)
+    return replaced
+
+
+def _hooks_of_replaced_add_ons(layers: Sequence[RegionLayer], committed: Version) -> Iterator[str]:
+    in_use = _ClustersInUse(layers)
+    regions = {(layer.instance, layer.region.environment, layer.region.name) for layer in layers}
+
+    for application in filter(in_use.has_cluster_of, committed.deployed.add_ons.values()):
+        manifest = application.definition.manifest if application.definition else None
+        old_labels = mapping(manifest, "metadata", "labels")
+        old_region = (application.instance, old_labels.get(labels.ENVIRONMENT), old_labels.get(labels.REGION))
+        if old_region not in regions:
+            for hook in add_ons.delete_hooks(manifest):
+                yield f"{ObjectId.of(hook)} in {application.name}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from charts_py.causes.attribution import PlacedObject
@@ -52,36 +52,75 @@ class InvalidObjectError(ValueError):
 def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: SchemaCheck) -> Placement:
     """Return the objects of a region as they are written. Raises InvalidObjectError."""
     region = app.region
-    components = (component for chart in app.layers for component in chart.components.values())
-    omitted = {ObjectId.of(manifest) for component in components for manifest in omitted_objects(component)}
+    omitted = _omitted_built_ins(app)
     app_directories = _app_directories(region)
-    placed, added = [], []
+
+    placed = []
+    user_objects = []
     for item in synthesized:
-        if not is_built_in(item):
-            added.append(item)
-            continue
-        manifest = item.manifest
-        if not item.is_unmodified:
-            (manifest,) = schemas.drop_unset_nulls(region.kubernetes, [_normalized(item.path, manifest)])
-        directory = item.path.rpartition("/")[0]
-        if directory == _USER_DIRECTORY:
-            directory = app_directories.get(ObjectId.of(item.original or manifest), directory)
-        placed.append(PlacedObject(directory, manifest, item.path, item.original))
-    if added:
-        core_paths = {item.path for item in added if _is_platform_side(region, item)}
-        others = [item.manifest for item in placed]
-        paths, manifests = user_manifests(added, others, region.kubernetes, schemas)
-        for path, manifest in zip(paths, with_additions(region, manifests, user=True), strict=True):
-            if is_omitted(region, USER_COMPONENT, manifest):
-                omitted.add(ObjectId.of(manifest))
-            else:
-                directory = _directory(path, in_core=path in core_paths)
-                placed.append(PlacedObject(directory, manifest, path, None))
-    if region.synced_by_argocd:
-        omitted.update(ObjectId.of(each.manifest) for each in placed if is_helm_delete_hook(each.manifest))
-        synced = [each for each in placed if not is_helm_delete_hook(each.manifest)]
-        placed = [_with_tracked_crd(region, each.converted(without_helm_delete_types)) for each in synced]
+        if is_built_in(item):
+            placed.append(_place_built_in(region, item, app_directories, schemas))
+        else:
+            user_objects.append(item)
+
+    if user_objects:
+        added = _place_user_objects(region, user_objects, placed, schemas)
+        placed += added.objects
+        omitted |= added.omitted
+
+    placement = Placement(placed, omitted)
+    return _adapted_to_argocd(region, placement) if region.synced_by_argocd else placement
+
+
+def _omitted_built_ins(app: RegionApp) -> frozenset[ObjectId]:
+    omitted: set[ObjectId] = set()
+    for chart in app.layers:
+        for component in chart.components.values():
+            omitted.update(map(ObjectId.of, omitted_objects(component)))
+    return frozenset(omitted)
+
+
+def _place_built_in(
+    region: Region, item: Synthesized, app_directories: Mapping[ObjectId, str], schemas: SchemaCheck
+) -> PlacedObject:
+    manifest = item.manifest
+    if not item.is_unmodified:
+        (manifest,) = schemas.drop_unset_nulls(region.kubernetes, [_normalized(item.path, manifest)])
+
+    directory = item.path.rpartition("/")[0]
+    if directory == _USER_DIRECTORY:
+        directory = app_directories.get(ObjectId.of(item.original or manifest), directory)
+    return PlacedObject(directory, manifest, item.path, item.original)
+
+
+def _place_user_objects(
+    region: Region, items: Sequence[Synthesized], built_ins: Sequence[PlacedObject], schemas: SchemaCheck
+) -> Placement:
+    core_paths = {item.path for item in items if _is_platform_side(region, item)}
+    others = [built_in.manifest for built_in in built_ins]
+    paths, manifests = user_manifests(items, others, region.kubernetes, schemas)
+
+    placed = []
+    omitted = set()
+    for path, manifest in zip(paths, with_additions(region, manifests, user=True), strict=True):
+        if is_omitted(region, USER_COMPONENT, manifest):
+            omitted.add(ObjectId.of(manifest))
+        else:
+            directory = _directory(path, in_core=path in core_paths)
+            placed.append(PlacedObject(directory, manifest, path, None))
     return Placement(placed, frozenset(omitted))
+
+
+def _adapted_to_argocd(region: Region, placement: Placement) -> Placement:
+    """Omit Helm's delete hooks, which Argo CD would run beside live workloads, and track the user's CRDs."""
+    synced = []
+    delete_hooks = set()
+    for item in placement.objects:
+        if is_helm_delete_hook(item.manifest):
+            delete_hooks.add(ObjectId.of(item.manifest))
+        else:
+            synced.append(_with_tracked_crd(region, item.converted(without_helm_delete_types)))
+    return Placement(synced, placement.omitted | delete_hooks)
 
 
 def without_repeated_crds(objects: Sequence[PlacedObject], releases: Sequence[str]) -> list[PlacedObject]:

@@ -28,7 +28,7 @@ from charts_py.fleet.warnings import (
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
 from charts_py.output.index import is_index
-from charts_py.output.write_plan import WritePlan
+from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.synth.app_error import AppError
 from charts_py.synth.cache import record_up_to_date, record_written_files, write_cache_file, written_files
@@ -139,44 +139,63 @@ def _write_tree(
 
     Return whether the files on disk now match the whole fleet.
     """
-    obsolete = select_units(sorted(_existing_units(request.root) - tree.units.keys()), request.environment)
-    emptied: dict[str, Mapping[str, bytes]] = {unit: {} for unit in obsolete}
-    progress.phase("write", len(tree.units) + len(emptied), f"{GENERATED}/ and {ARGOCD}/")
-    all_plans = {}
-    units = {**tree.units, **emptied}
-    # A check overwrites nothing, so it reports even a file without the header as changed.
-    replaceable = units if request.check_only else written_files(request.root)
-    processes = region_processes(len(units))
-    with closing(plan_all_writes(request.root, units, replaceable, processes=processes)) as planned:
-        for plan in planned:
-            all_plans[plan.output_dir] = plan
-            progress.advance(plan.output_dir)
-
-    plans = select_plans(
-        all_plans, request.environment, all_valid=not outcome.findings and not outcome.unusable
-    )
-    for unit, unit_plan in plans.items():
-        outcome.objects += len(unit_plan.desired)
-        outcome.created += [f"{unit}/{path}" for path in unit_plan.create]
-        outcome.updated += [f"{unit}/{path}" for path in unit_plan.update]
-        outcome.deleted += [f"{unit}/{path}" for path in unit_plan.delete if not is_index(path)]
-        outcome.foreign += [f"{unit}/{path}" for path in unit_plan.foreign]
+    all_plans = _plan_writes(request, progress, tree)
+    all_valid = not outcome.findings and not outcome.unusable
+    plans = select_plans(all_plans, request.environment, all_valid=all_valid)
+    for plan in plans.values():
+        _record_changes(plan, outcome)
 
     if request.check_only:
-        outcome.differences = [
-            difference for unit_plan in plans.values() for difference in unit_plan.differences
-        ]
-        outcome.differences += generator_version.differences(request.root)
+        outcome.differences = _differences(request.root, plans.values())
     else:
         if reviewer is not None:
             warnings.changes = reviewer(request.root, list(plans.values()))
-        apply_plans(request.root, list(plans.values()))
-        generator_version.record(request.root)
-        record_written_files(request.root, {unit: plan.desired for unit, plan in plans.items()})
+        _apply(request.root, plans)
 
-    if ARGOCD in all_plans and ARGOCD not in plans and all_plans[ARGOCD].differences:
+    skipped_units = all_plans.keys() - plans.keys()
+    if ARGOCD in skipped_units and all_plans[ARGOCD].differences:
         warnings.skipped_steps.append(ARGOCD_NOT_UPDATED)
-    return plans.keys() == all_plans.keys() and not outcome.unusable and not outcome.differences
+    return not (skipped_units or outcome.unusable or outcome.differences)
+
+
+def _plan_writes(request: Request, progress: Progress, tree: Tree) -> dict[str, WritePlan]:
+    """Return a plan for each output directory, including those that the fleet no longer has."""
+    units: dict[str, Mapping[str, bytes]] = dict(tree.units)
+    obsolete = sorted(_existing_units(request.root) - tree.units.keys())
+    for unit in select_units(obsolete, request.environment):
+        units[unit] = {}
+    progress.phase("write", len(units), f"{GENERATED}/ and {ARGOCD}/")
+
+    # A check overwrites nothing, so it reports even a file without the header as changed.
+    replaceable = units if request.check_only else written_files(request.root)
+    processes = region_processes(len(units))
+
+    plans = {}
+    with closing(plan_all_writes(request.root, units, replaceable, processes=processes)) as planned:
+        for plan in planned:
+            plans[plan.output_dir] = plan
+            progress.advance(plan.output_dir)
+    return plans
+
+
+def _record_changes(plan: WritePlan, outcome: SynthResult) -> None:
+    directory = plan.output_dir
+    outcome.objects += len(plan.desired)
+    outcome.created += [f"{directory}/{path}" for path in plan.create]
+    outcome.updated += [f"{directory}/{path}" for path in plan.update]
+    outcome.deleted += [f"{directory}/{path}" for path in plan.delete if not is_index(path)]
+    outcome.foreign += [f"{directory}/{path}" for path in plan.foreign]
+
+
+def _differences(root: Path, plans: Iterable[WritePlan]) -> list[Difference]:
+    in_manifests = [difference for plan in plans for difference in plan.differences]
+    return [*in_manifests, *generator_version.differences(root)]
+
+
+def _apply(root: Path, plans: Mapping[str, WritePlan]) -> None:
+    apply_plans(root, list(plans.values()))
+    generator_version.record(root)
+    record_written_files(root, {unit: plan.desired for unit, plan in plans.items()})
 
 
 def _existing_units(root: Path) -> set[str]:

@@ -143,23 +143,12 @@ def _earlier_rollout_projects(argocd: ArgoCd, layers: Sequence[RegionLayer], dep
 
 
 def _install_files(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> Files:
-    # Regions, add-ons and dependent charts wait for each other only if Applications have a health check.
-    in_order = False
-    for environment in environments:
-        # A hub needs the check before it gets a second region, which would otherwise not wait.
-        in_order |= environment.argocd.mode == "hub" and environment.argocd.region_by_region
-        in_order |= rolls_out(environment.argocd, environment.regions)
-        in_order |= any(region.add_ons for region in environment.regions)
+    """Return the files that configure Argo CD itself: its health checks and its admission policies."""
     synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
-    separate_charts = any(environment.regions[0].separate_applications for environment in environments)
+    health_checks = _health_checks(environments, layers)
     has_app = any(layer.name not in names.PARTS for layer in layers)
-    health_checks = {}
-    if in_order or separate_charts:
-        health_checks[application_health.KEY] = application_health.SCRIPT
-    if any(region.runtime for environment in environments for region in environment.regions):
-        health_checks |= install.RUNTIME_HEALTH_CHECKS
-    if any(layer.region.redis is not None for layer in layers):
-        health_checks[redis.HEALTH_KEY] = redis.HEALTH_SCRIPT
+    parts = names.ALL_PARTS if has_app else names.PARTS
+
     result: Files = {
         install.SETTINGS_FILE: [],
         install.GUARD_FILE: [],
@@ -168,14 +157,35 @@ def _install_files(environments: Sequence[Environment], layers: Sequence[RegionL
     }
     for namespace in sorted({argocd.namespace for argocd in synced}):
         result[install.SETTINGS_FILE].append(install.health_config_map(namespace, health_checks))
+        result[install.GUARD_FILE] += install.single_fleet_policy(namespace, parts)
         result[install.CONFIRMATIONS_FILE] += install.confirmation_policy(namespace)
         result[install.SYNCS_FILE] += sync_policies.reject_cached_comparisons(namespace)
         if all(argocd.has_mutating_policies for argocd in synced):
             result[install.SYNCS_FILE] += sync_policies.mutating_policies(namespace)
-        result[install.GUARD_FILE] += install.single_fleet_policy(
-            namespace, names.ALL_PARTS if has_app else names.PARTS
-        )
     return result
+
+
+def _health_checks(environments: Sequence[Environment], layers: Sequence[RegionLayer]) -> dict[str, str]:
+    """Return the health scripts that the fleet needs, by their key in `argocd-cm`."""
+    health_checks = {}
+    if any(map(_needs_application_health, environments)):
+        health_checks[application_health.KEY] = application_health.SCRIPT
+    if any(region.runtime for environment in environments for region in environment.regions):
+        health_checks |= install.RUNTIME_HEALTH_CHECKS
+    if any(layer.region.redis is not None for layer in layers):
+        health_checks[redis.HEALTH_KEY] = redis.HEALTH_SCRIPT
+    return health_checks
+
+
+def _needs_application_health(environment: Environment) -> bool:
+    """Regions, add-ons and dependent charts wait for each other only if Applications have a health check."""
+    if environment.argocd.mode == "hub" and environment.argocd.region_by_region:
+        return True  # A hub needs the check before it gets a second region, which would otherwise not wait.
+    return (
+        rolls_out(environment.argocd, environment.regions)
+        or any(region.add_ons for region in environment.regions)
+        or environment.regions[0].separate_applications
+    )
 
 
 def jsonnet_programs(argocd_files: Mapping[str, Sequence[Manifest]]) -> dict[str, str]:
