@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from charts_py.contract.program.terminal import escape_line
-from charts_py.generated_files.destination_files import hand_written_files
+from charts_py.generated_files.hand_written_files import hand_written_files
 from charts_py.output.write_plan import WritePlan
 from charts_py.review.fleet.planned_writes import change_warnings, planned_objects
 

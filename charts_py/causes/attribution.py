@@ -128,52 +128,84 @@ def app_sources(
         objects: The objects of the region.
         removed: NovaCron's objects that the app removed, by construct path.
     """
-
-    def source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
-        return AppSource(
-            object=identity,
-            action=action,
-            field=field,
-            file=line.file,
-            line=line.number,
-            callers=line.callers,
-        )
-
     by_path = group_by(calls, lambda call: call.path)
 
-    def calls_above(path: str) -> list[Call]:
-        """Return the calls on the app, and on each construct from there down to `path`."""
-        segments = path.split("/")
-        ancestors = ("/".join(segments[:depth]) for depth in range(len(segments) + 1))
-        return [call for ancestor in ancestors for call in by_path.get(ancestor, ())]
+    sources = []
+    for path, identity in removed.items():
+        removed_at = line_of_construct(_calls_above(by_path, path), path, "removed")
+        sources.append(_source(identity, "removed", "", removed_at))
 
-    sources = [
-        source(entry, "removed", "", line_of_construct(calls_above(path), path, "removed"))
-        for path, entry in removed.items()
-    ]
-    for entry in objects:
-        if entry.original is entry.manifest:
+    for placed in objects:
+        if placed.original is placed.manifest:
             continue
-        identity = ObjectId.of(entry.manifest)
-        created_at = line_of_construct(calls_above(entry.path), entry.path)
-        patch_calls = (call for call in by_path.get(entry.path, ()) if call.action == "patched")
-        patches = [(pointer_to_path(call.pointer, entry.manifest), call.line) for call in patch_calls]
-        if entry.original is None:
-            sources.append(source(identity, "created", "", created_at))
-            sources += (
-                source(identity, "patched", field, line) for field, line in dict(patches).items() if field
-            )
-            continue
-        for field in changed_fields(entry.original, entry.manifest):
-            lines = [line for patched, line in patches if not patched or overlaps(patched, field)]
-            # Chart labels and resolvers change objects without a patch.
-            line = patches[-1][1] if patches else created_at
-            line = lines[-1] if lines else line
-            sources.append(source(identity, "patched", field, line))
-        before = ObjectId.of(entry.original)
-        if before != identity and patches:
-            sources.append(source(before, "removed", "", patches[-1][1]))
+        created_at = line_of_construct(_calls_above(by_path, placed.path), placed.path)
+        patches = _patches(by_path.get(placed.path, ()), placed.manifest)
+        if placed.original is None:
+            sources += _sources_of_created(placed.manifest, created_at, patches)
+        else:
+            sources += _sources_of_modified(placed.original, placed.manifest, created_at, patches)
     return sources
+
+
+class _Patch(NamedTuple):
+    field: str
+    """Empty if the patch can change any field."""
+    line: Line
+
+
+def _patches(calls: Iterable[Call], manifest: Manifest) -> list[_Patch]:
+    patches = []
+    for call in calls:
+        if call.action == "patched":
+            patches.append(_Patch(pointer_to_path(call.pointer, manifest), call.line))
+    return patches
+
+
+def _calls_above(by_path: Mapping[str, Sequence[Call]], path: str) -> list[Call]:
+    """Return the calls on the app, and on each construct from there down to `path`."""
+    segments = path.split("/")
+    calls: list[Call] = []
+    for depth in range(len(segments) + 1):
+        calls += by_path.get("/".join(segments[:depth]), ())
+    return calls
+
+
+def _sources_of_created(
+    manifest: Manifest, created_at: Line, patches: Sequence[_Patch]
+) -> Iterator[AppSource]:
+    identity = ObjectId.of(manifest)
+    yield _source(identity, "created", "", created_at)
+
+    last_lines = {patch.field: patch.line for patch in patches if patch.field}
+    for field, line in last_lines.items():
+        yield _source(identity, "patched", field, line)
+
+
+def _sources_of_modified(
+    original: Manifest, manifest: Manifest, created_at: Line, patches: Sequence[_Patch]
+) -> Iterator[AppSource]:
+    identity = ObjectId.of(manifest)
+    for field in changed_fields(original, manifest):
+        yield _source(identity, "patched", field, _line_of_change(field, created_at, patches))
+
+    # A patch that renames the object removes the object with the old name.
+    old_identity = ObjectId.of(original)
+    if old_identity != identity and patches:
+        yield _source(old_identity, "removed", "", patches[-1].line)
+
+
+def _line_of_change(field: str, created_at: Line, patches: Sequence[_Patch]) -> Line:
+    for patch in reversed(patches):
+        if not patch.field or overlaps(patch.field, field):
+            return patch.line
+    # Chart labels and resolvers change objects without a patch.
+    return patches[-1].line if patches else created_at
+
+
+def _source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
+    return AppSource(
+        object=identity, action=action, field=field, file=line.file, line=line.number, callers=line.callers
+    )
 
 
 def with_app_causes(

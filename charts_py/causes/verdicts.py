@@ -17,17 +17,15 @@ from typing import TYPE_CHECKING, Any, Final
 from charts_py.causes.app_edits import AppEdits, changed_words
 from charts_py.causes.app_sources import AppSource, is_from_app, overlaps, read_sources, source_of
 from charts_py.causes.changed_configurations import changed_configurations
+from charts_py.causes.fleet_versions import FleetVersions
 from charts_py.causes.manifest_causes import ManifestCauses
-from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_settings
-from charts_py.contract.accessors import mappings, value_at
+from charts_py.causes.setting_changes import ABSENT, SettingChange
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import ObjectId
-from charts_py.contract.repository import APP, APP_VALUES, ARGOCD, GENERATED, containing_layer_directory
-from charts_py.fleet.problem import format_path
+from charts_py.contract.repository import APP, ARGOCD, GENERATED, containing_layer_directory
 from charts_py.fleet.raw_file import RawFleetFile, read_raw_fleet_file
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.git import file_at, read_at_commit, read_file
-from charts_py.inputs.positions import Mark, Node
 from charts_py.review.change import Change, changes
 from charts_py.review.fleet.locations import is_user_manifest
 from charts_py.review.model import Verdict
@@ -51,57 +49,6 @@ _MAX_REPLAYED_EDITS: Final = 100
 """A file with more edits is not replayed. Every shared edit and every edit of the region is listed
 instead.
 """
-
-
-@dataclass(frozen=True, kw_only=True)
-class _FleetVersions:
-    """Both versions of one fleet file."""
-
-    environment: str
-    name: str
-    old: Node | None
-    new: RawFleetFile | None
-
-    @cached_property
-    def edits(self) -> list[SettingChange]:
-        """The edits that can affect the generated manifests. Waivers generate nothing."""
-        all_edits = diff_settings(self.old.value, self.new.root) if self.old and self.new else ()
-        return [edit for edit in all_edits if edit.path and edit.path[0] != "waivers"]
-
-    @cached_property
-    def region_edits(self) -> dict[object, list[SettingChange]]:
-        """The edits that add or remove a region, by its name."""
-        edits = (edit for edit in self.edits if edit.stable_path == ("regions", edit.region))
-        return group_by(edits, lambda edit: edit.region)
-
-    @cached_property
-    def _edits_by_mark(self) -> dict[Mark, list[SettingChange]]:
-        return group_by((edit for edit in self.edits if edit.new is not ABSENT), lambda edit: edit.mark)
-
-    @cached_property
-    def causes(self) -> list[str]:
-        return [str(self.cause(edit)) for edit in self.edits]
-
-    def edits_in(self, region: str) -> list[SettingChange]:
-        """Return the edits of a region, and the shared ones, except for values that the region overrides."""
-        edits = [edit for edit in self.edits if edit.region in (None, region)]
-        return [edit for edit in edits if not self._is_overridden_value(edit, region)]
-
-    def _is_overridden_value(self, edit: SettingChange, region: str) -> bool:
-        if self.new is None or edit.path[:2] != ("defaults", APP_VALUES):
-            return False
-        for entry in mappings(self.new.root.value, "regions"):
-            if entry.get("name") == region:
-                override = value_at(entry, *map(str, edit.path[1:]))
-                return override is not None and not isinstance(override, Mapping)
-        return False
-
-    def cause(self, edit: SettingChange) -> Cause:
-        if edit.new is not ABSENT:
-            # Regions that share a value through a YAML anchor have different paths to the same line.
-            edit = self._edits_by_mark[edit.mark][0]
-        path = format_path(edit.path) + (" (removed)" if edit.new is ABSENT else "")
-        return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
 
 
 @dataclass(frozen=True, eq=False)
@@ -317,7 +264,7 @@ class Sources:
                 lines.append(replace(source.cause, file=self._name(source.file)))
         return lines
 
-    def _possible_app_inputs(self, fleet: _FleetVersions, region: str) -> list[Cause | str]:
+    def _possible_app_inputs(self, fleet: FleetVersions, region: str) -> list[Cause | str]:
         """Return the changes that the app may have read, for an object that no edit accounts for directly."""
         causes = self._app_edits.all_lines(in_app_directory=True)
         causes += map(fleet.cause, fleet.edits_in(region))
@@ -375,25 +322,36 @@ class Sources:
         return causes or [self._fallback]
 
     def _fleet_causes(
-        self, verdict: Verdict, fleet: _FleetVersions, region: str, file: str, *, is_simple: bool
+        self, verdict: Verdict, fleet: FleetVersions, region: str, file: str, *, is_simple: bool
     ) -> list[Cause | str]:
-        if fleet.old is None or fleet.new is None:
-            if fleet.old is None and fleet.new is None:
-                return []
-            return [f"{fleet.name} ({'removed or unreadable' if fleet.new is None else 'added'})"]
-        edits = fleet.edits
-        region_edits = fleet.region_edits.get(region)
-        if region_edits and not verdict.changes:
-            edits = region_edits  # the object is added or removed with its region
-        elif edits and not (is_simple and len(edits) == 1):
-            replay = self._replay(fleet)
-            contributors = replay.contributors(region, file, verdict.object) if replay else None
-            if contributors is None:
-                contributors = [edit for edit in edits if edit.region in (None, region)] or list(edits)
-            if not verdict.built_in:  # the user's app can copy a fleet value into its objects
-                contributors += [edit for edit in fleet.edits_in(region) if _is_copied(edit, verdict)]
-            edits = contributors
+        if fleet.new is None:
+            return [] if fleet.old is None else [f"{fleet.name} (removed or unreadable)"]
+        if fleet.old is None:
+            return [f"{fleet.name} (added)"]
+
+        if region in fleet.region_edits and not verdict.changes:
+            edits = fleet.region_edits[region]  # The object is added or removed with its region.
+        elif is_simple and len(fleet.edits) == 1:
+            edits = fleet.edits
+        else:
+            edits = self._contributing_edits(verdict, fleet, region, file)
         return [fleet.cause(edit) for edit in edits]
+
+    def _contributing_edits(
+        self, verdict: Verdict, fleet: FleetVersions, region: str, file: str
+    ) -> list[SettingChange]:
+        """Return the edits that change the object in a replay or, without a replay, all that could."""
+        if not fleet.edits:
+            return []
+
+        replay = self._replay(fleet)
+        edits = replay.contributors(region, file, verdict.object) if replay else None
+        if edits is None:
+            edits = [edit for edit in fleet.edits if edit.region in (None, region)] or list(fleet.edits)
+
+        if not verdict.built_in:  # The user's app can copy a fleet value into its objects.
+            edits += [edit for edit in fleet.edits_in(region) if _is_copied(edit, verdict)]
+        return edits
 
     def _generator_changed(self, occurrence: _Occurrence) -> bool:
         """Return whether a NovaCron upgrade contributed to the change.
@@ -412,16 +370,16 @@ class Sources:
         drift = changes(verdict.old, redacted(generated, None)[0])
         return any(overlaps(drifted.path, change.path) for drifted in drift for change in verdict.changes)
 
-    def _read_fleet(self, environment: str) -> _FleetVersions:
+    def _read_fleet(self, environment: str) -> FleetVersions:
         path = f"fleet/{environment}.yaml"
         new = read_raw_fleet_file(self._root / path)
         old = new.root if new else None
         if path in self._paths:
             before = self._read_at_base(path)
             old = None if before is None else read_yaml(before, path).root
-        return _FleetVersions(environment=environment, name=(self._root / path).as_posix(), old=old, new=new)
+        return FleetVersions(environment=environment, name=(self._root / path).as_posix(), old=old, new=new)
 
-    def _replay(self, fleet: _FleetVersions) -> Replay | None:
+    def _replay(self, fleet: FleetVersions) -> Replay | None:
         if fleet.old is None or fleet.new is None or not 0 < len(fleet.edits) <= _MAX_REPLAYED_EDITS:
             return None
         if fleet.environment not in self._replays:

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-import datetime
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
-from charts_py.generated_files.git_tree import GitComparison, WorkingTree
+from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
 from charts_py.inputs.git import file_at, read_file, resolve_base
-from charts_py.review.model import NotEvaluated, Report, Risk
+from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
 
 if TYPE_CHECKING:
     from charts_py.causes.verdicts import Sources
+    from charts_py.generated_files.destinations import Destinations
+    from charts_py.review.fleet.takeovers import LiveKey, Takeover
 
 _CHECK_FAILED: Final = Risk(
     RiskRule.MANIFESTS_OUTDATED,
@@ -41,14 +42,11 @@ def build_report(
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
     from charts_py.commands.diff_waivers import apply_waivers
-    from charts_py.generated_files.destination_files import (
-        hand_written_files,
-        read_destinations,
-        with_moved_files,
-    )
+    from charts_py.contract.waivers import utc_today
+    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+    from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.files import other_files, review_files
-    from charts_py.review.fleet.takeovers import live_keys
     from charts_py.review.fleet.unchanged_images import unchanged_image_notes
     from charts_py.review.fleet.unread_files import unread_files
     from charts_py.review.fleet.validation_contexts import FleetContexts
@@ -63,56 +61,93 @@ def build_report(
         lambda name: file_at(root, base, f"fleet/{name}"),
         lambda name: read_file(root / "fleet" / name),
     )
-    takeovers, others = {}, Report()
-    if hand_written:
-        from charts_py.argocd_repository.hand_written import HandWritten
-
-        applications = HandWritten(root, hand_written, fetch_option.cache(fetch=fetch))
-        added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
-        takeovers = applications.takeovers(base, added)
-        others = applications.report(base, takeovers, full=full)
-    tree = WorkingTree(root)
-    verdicts = review_files(
-        with_moved_files(root, files, destinations),
-        tree,
-        destinations,
-        takeovers,
-        FleetContexts(root).of_regions,
+    user_applications, takeovers = _review_hand_written(
+        root, base, hand_written, files, destinations, fetch=fetch, full=full
     )
+
+    tree = WorkingTree(root)
+    manifests = with_moved_files(root, files, destinations)
+    verdicts = review_files(manifests, tree, destinations, takeovers, FleetContexts(root).of_regions)
     sources = Sources(root, base, comparison.paths)
     verdicts = sources.with_causes(verdicts)
-    not_evaluated = [*unread_files(files, destinations), *others.not_evaluated]
-    notes = [*unchanged_image_notes(verdicts, tree), *others.notes]
-    if any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
-        from charts_py.review.fleet.add_on_charts import review_charts
+    image_notes = list(unchanged_image_notes(verdicts, tree))
 
-        charts = review_charts(
-            files, verdicts, root, fetch_option.cache(fetch=fetch), sources.fleet_file, fetch=fetch
-        )
-        verdicts = list(charts.verdicts)
-        not_evaluated += charts.not_evaluated
-        notes += charts.notes
-    waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
+    generated = _with_chart_objects(root, files, verdicts, sources, fetch=fetch)
+    waivers = sources.waivers() if any(verdict.risks for verdict in generated.verdicts) else {}
+    today = utc_today()
+    verdicts = [apply_waivers(verdict, waivers, today) for verdict in generated.verdicts]
+
     unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
-    notes += unused_inputs.notes
-    risks = [*others.risks, *unused_inputs.risks]
-    if synth_check == "failure":
-        risks.append(_CHECK_FAILED)
-    elif synth_check is None and comparison.paths and os.path.lexists(root / APP):
-        not_evaluated.append(_APP_NOT_RUN)
-    elif synth_check is None:
-        risks += _outdated_risks(root, comparison.paths, regenerated=bool(files))
-    today = datetime.datetime.now(tz=datetime.UTC).date()
-    verdicts = [apply_waivers(verdict, waivers, today) for verdict in verdicts]
+    freshness = _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files))
     return Report(
-        verdicts=sort_verdicts([*verdicts, *others.verdicts]),
-        other_files=list(dict.fromkeys([*other_files(files, verdicts), *others.other_files])),
-        not_evaluated=not_evaluated,
-        risks=risks,
+        verdicts=sort_verdicts([*verdicts, *user_applications.verdicts]),
+        other_files=list(dict.fromkeys([*other_files(files, verdicts), *user_applications.other_files])),
+        not_evaluated=[
+            *unread_files(files, destinations),
+            *user_applications.not_evaluated,
+            *generated.not_evaluated,
+            *freshness.not_evaluated,
+        ],
+        risks=[*user_applications.risks, *unused_inputs.risks, *freshness.risks],
         base=base,
-        notes=notes,
-        suggested_settings=others.suggested_settings,
+        notes=[*image_notes, *user_applications.notes, *generated.notes, *unused_inputs.notes],
+        suggested_settings=user_applications.suggested_settings,
     )
+
+
+class _HandWrittenReview(NamedTuple):
+    report: Report
+    takeovers: Mapping[LiveKey, Takeover]
+    """The objects that move from a hand-written Application into the fleet."""
+
+
+def _review_hand_written(
+    root: Path,
+    base: str,
+    paths: set[str],
+    files: Sequence[ChangedFile],
+    destinations: Destinations,
+    *,
+    fetch: bool,
+    full: bool,
+) -> _HandWrittenReview:
+    """Review the user's own Applications, which are in `paths`. `files` are the changed generated files."""
+    if not paths:
+        return _HandWrittenReview(Report(), {})
+
+    from charts_py.argocd_repository.hand_written import HandWritten
+    from charts_py.review.fleet.takeovers import live_keys
+
+    applications = HandWritten(root, paths, fetch_option.cache(fetch=fetch))
+    added = live_keys((file.path for file in files if file.old is None), destinations.after.deployed)
+    takeovers = applications.takeovers(base, added)
+    return _HandWrittenReview(applications.report(base, takeovers, full=full), takeovers)
+
+
+def _with_chart_objects(
+    root: Path, files: Sequence[ChangedFile], verdicts: Sequence[Verdict], sources: Sources, *, fetch: bool
+) -> Report:
+    """Add the objects inside changed Helm charts. The renderers are loaded only if an Application changes."""
+    if not any(text(verdict.new or verdict.old, "kind") == "Application" for verdict in verdicts):
+        return Report(verdicts=verdicts)
+
+    from charts_py.review.fleet.add_on_charts import review_charts
+
+    cache = fetch_option.cache(fetch=fetch)
+    return review_charts(files, verdicts, root, cache, sources.fleet_file, fetch=fetch)
+
+
+def _check_freshness(
+    root: Path, paths: Sequence[str], synth_check: str | None, *, regenerated: bool
+) -> Report:
+    """Report generated manifests that are, or may be, out of date."""
+    if synth_check == "failure":
+        return Report(risks=[_CHECK_FAILED])
+    if synth_check is not None:
+        return Report()
+    if paths and os.path.lexists(root / APP):
+        return Report(not_evaluated=[_APP_NOT_RUN])
+    return Report(risks=_outdated_risks(root, paths, regenerated=regenerated))
 
 
 def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bool) -> Report:

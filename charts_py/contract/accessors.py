@@ -194,20 +194,36 @@ _COLLECTIONS: Final = (dict, list)
 
 def entry_names(*sides: Sequence[Any]) -> list[list[str]] | None:
     """Return a unique name for every entry of each list, all from one field, or None if none qualifies."""
-    if not any(sides) or not all(isinstance(entry, dict) for side in sides for entry in side):
+    if not any(sides):
         return None
     first = next(filter(None, sides))[0]
+    if not isinstance(first, dict):
+        return None
+
     for path in _NAME_PATHS:
-        if value_at(first, *path) is None:
-            continue
-        values = [[value_at(entry, *path) for entry in side] for side in sides]
-        if all(type(name) in (str, int) for side in values for name in side):
-            names = [[str(name) for name in side] for side in values]
-            # Reports print the names, so a URL with credentials must not be one.
-            has_credentials = any("@" in name and "://" in name for side in names for name in side)
-            if not has_credentials and all(len(set(side)) == len(side) for side in names):
-                return names
+        if path[0] in first and (names := _names_at(path, sides)):
+            return names
     return None
+
+
+def _names_at(path: Sequence[str], sides: Iterable[Sequence[Any]]) -> list[list[str]] | None:
+    """Return the value at `path` in every entry of each list, or None unless all are usable as names."""
+    names_by_side = []
+    for side in sides:
+        names = []
+        for entry in side:
+            value = value_at(entry, *path)
+            if type(value) not in (str, int):
+                return None
+            name = str(value)
+            if "@" in name and "://" in name:
+                return None  # Reports print the names, so a URL with credentials must not be one.
+            names.append(name)
+
+        if len(set(names)) < len(names):
+            return None
+        names_by_side.append(names)
+    return names_by_side
 
 
 def named_entries(entries: Sequence[Any]) -> Iterator[tuple[str, Any]]:

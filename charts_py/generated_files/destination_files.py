@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from charts_py.contract.argocd.objects import is_hook
 from charts_py.contract.repository import ARGOCD, GENERATED, containing_layer_directory
@@ -19,10 +19,6 @@ from charts_py.generated_files.destinations import (
     root_directory,
 )
 from charts_py.generated_files.git_tree import ChangedFile, objects_below
-from charts_py.inputs.documents import is_manifest_file
-from charts_py.inputs.git import read_file
-from charts_py.output.index import is_index
-from charts_py.output.ownership import identifies_itself, is_generated
 
 _PROJECT_FILE: Final = "/AppProject."
 
@@ -34,50 +30,97 @@ def read_destinations(
     root: Path, files: Sequence[ChangedFile], before: FleetFileReader, after: FleetFileReader
 ) -> Destinations:
     """Return the cluster of each layer before and after the change that consists of `files`."""
-    new = read_argocd_files(root, is_destination_file)
-    old = {**new, **{file.path: file.old or b"" for file in files if is_destination_file(file.path)}}
-    # The projects are slow to parse, and they matter only for a removed object or a changed project.
-    has_removal = any(file.new is None for file in files)
-    has_project = any(_PROJECT_FILE in file.path for file in files)
-    revisions = [
-        Revision(deployed=parse_deployed(old if has_project else _without_projects(old))),
-        Revision(deployed=parse_deployed(new if has_removal else _without_projects(new))),
-    ]
-    hub_clusters = [revision.hub_clusters for revision in revisions]
-    changed = set(filter(None, (containing_layer_directory(file.path) for file in files)))
-    environments = {directory.split("/")[1] for directory in changed}
-    environments |= {each.name for each in (root / GENERATED).glob("*/")}
-    fleet_clusters: tuple[dict[str, str], dict[str, str]] = ({}, {})
-    for environment in environments:
-        on_hub = [any(directory.split("/")[1] == environment for directory in side) for side in hub_clusters]
-        if all(on_hub):
-            continue
-        texts = [side(f"{environment}.yaml") for side in (before, after)]
-        if texts[0] == texts[1] and not any(on_hub):
-            continue  # the file is unchanged, so no layer moves
-        fleets = (read_yaml(text or b"", environment).mapping for text in texts)
-        parsed = parse_fleet_clusters(environment, *fleets)
-        for is_on_hub, target, by_region in zip(on_hub, fleet_clusters, parsed, strict=True):
-            target |= {} if is_on_hub else by_region
-    empty = frozenset(directory for directory in changed if not any((root / directory).rglob("*.yaml")))
-    roots = filter(None, (root_directory(file.path) for file in files if file.new is None))
-    with_removals = {revisions[1].deployed.directory_of(file.path) for file in files if file.new is None}
+    old, new = _read_revisions(root, files)
+    changed_layers = set(filter(None, (containing_layer_directory(file.path) for file in files)))
+
+    old_clusters: dict[str, str] = {}
+    new_clusters: dict[str, str] = {}
+    for environment in _environments(root, changed_layers):
+        clusters = _read_fleet_clusters(
+            environment,
+            before,
+            after,
+            was_on_hub=_is_on_hub(environment, old),
+            is_on_hub=_is_on_hub(environment, new),
+        )
+        old_clusters |= clusters.old
+        new_clusters |= clusters.new
+
+    removed_paths = [file.path for file in files if file.new is None]
     return Destinations(
-        before=replace(revisions[0], fleet_clusters=fleet_clusters[0]),
+        before=replace(old, fleet_clusters=old_clusters),
         after=replace(
-            revisions[1],
-            fleet_clusters=fleet_clusters[1],
-            empty_layers=empty,
-            emptied_applications=frozenset(
-                directory
-                for directory in with_removals
-                if directory and all(map(is_hook, objects_below(root / directory)))
-            ),
-            missing_roots=frozenset(
-                directory for directory in roots if not any((root / directory).rglob("*.yaml"))
-            ),
+            new,
+            fleet_clusters=new_clusters,
+            empty_layers=_empty_directories(root, changed_layers),
+            emptied_applications=_emptied_applications(root, new, removed_paths),
+            missing_roots=_empty_directories(root, filter(None, map(root_directory, removed_paths))),
         ),
     )
+
+
+def _read_revisions(root: Path, files: Sequence[ChangedFile]) -> tuple[Revision, Revision]:
+    """Return what `argocd/` deploys before and after the change."""
+    new = read_argocd_files(root, is_destination_file)
+    old = dict(new)
+    for file in files:
+        if is_destination_file(file.path):
+            old[file.path] = file.old or b""
+
+    # The projects are slow to parse, and they matter only for a changed project or a removed object.
+    if not any(_PROJECT_FILE in file.path for file in files):
+        old = _without_projects(old)
+    if not any(file.new is None for file in files):
+        new = _without_projects(new)
+    return Revision(deployed=parse_deployed(old)), Revision(deployed=parse_deployed(new))
+
+
+def _environments(root: Path, changed_layers: Iterable[str]) -> set[str]:
+    """Return the existing environments, and those that the change removes."""
+    existing = {directory.name for directory in (root / GENERATED).glob("*/")}
+    return existing | {layer.split("/")[1] for layer in changed_layers}
+
+
+def _is_on_hub(environment: str, revision: Revision) -> bool:
+    return any(layer.split("/")[1] == environment for layer in revision.hub_clusters)
+
+
+class _FleetClusters(NamedTuple):
+    """The cluster of each region according to the fleet file, before and after the change."""
+
+    old: Mapping[str, str]
+    new: Mapping[str, str]
+
+
+def _read_fleet_clusters(
+    environment: str, before: FleetFileReader, after: FleetFileReader, *, was_on_hub: bool, is_on_hub: bool
+) -> _FleetClusters:
+    """Read the clusters for each revision without a hub. A hub's Applications already name theirs."""
+    if was_on_hub and is_on_hub:
+        return _FleetClusters({}, {})
+
+    old_text = before(f"{environment}.yaml")
+    new_text = after(f"{environment}.yaml")
+    if old_text == new_text and was_on_hub == is_on_hub:
+        return _FleetClusters({}, {})  # No layer moves.
+
+    old_fleet = read_yaml(old_text or b"", environment).mapping
+    new_fleet = read_yaml(new_text or b"", environment).mapping
+    old, new = parse_fleet_clusters(environment, old_fleet, new_fleet)
+    return _FleetClusters(old={} if was_on_hub else old, new={} if is_on_hub else new)
+
+
+def _empty_directories(root: Path, directories: Iterable[str]) -> frozenset[str]:
+    return frozenset(directory for directory in directories if not any((root / directory).rglob("*.yaml")))
+
+
+def _emptied_applications(root: Path, revision: Revision, removed_paths: Iterable[str]) -> frozenset[str]:
+    """Return the directories of the Applications in which the removals leave at most hooks."""
+    emptied = set()
+    for directory in set(map(revision.deployed.directory_of, removed_paths)):
+        if directory and all(map(is_hook, objects_below(root / directory))):
+            emptied.add(directory)
+    return frozenset(emptied)
 
 
 def _without_projects(files: Mapping[str, bytes]) -> dict[str, bytes]:
@@ -110,25 +153,3 @@ def with_moved_files(
                 content = file.read_bytes()
                 manifests.append(ChangedFile(path=path, old=content, new=content))
     return manifests
-
-
-def hand_written_files(root: Path, changed: Iterable[ChangedFile] = ()) -> set[str]:
-    """Return the files in `argocd/` that NovaCron did not generate, unless none of them has an object."""
-    files = {
-        file.relative_to(root).as_posix(): read_file(file) or b""
-        for file in (root / ARGOCD).rglob("*")
-        if file.is_file()
-    }
-    for file in changed:
-        if file.path.startswith(f"{ARGOCD}/") and file.old is not None:
-            files[file.path] = file.old + (file.new or b"")
-    # A copy of a generated file has its header too, so its path or an old index must prove its origin.
-    indexed = set(filter(is_index, files))
-    for index in list(indexed):
-        directory = index.rpartition("/")[0]
-        indexed.update(f"{directory}/{line}" for line in files[index].decode(errors="replace").splitlines())
-    others = {path for path, content in files.items() if path not in indexed or not is_generated(content)}
-    others = {path for path in others if not identifies_itself(path, files[path])}
-    # UTF-16 has a zero byte beside each letter.
-    texts = (files[path].replace(b"\0", b"") for path in others if is_manifest_file(path))
-    return others if any(b"apiVersion" in text for text in texts) else set()

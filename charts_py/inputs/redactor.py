@@ -24,6 +24,10 @@ _CREDENTIAL: Final = (
 _CREDENTIAL_NAME: Final = re.compile(rf"{_CREDENTIAL}$", re.IGNORECASE)
 _SECRET_FIELDS: Final = frozenset({"secretContents", "stringData", "secureJsonData"})
 """Fields of Helm values in which every value is a secret."""
+_SPECIAL_FIELDS: Final = _SECRET_FIELDS | {LAST_APPLIED, "data", "fake", "secretKey", "value", "values"}
+"""The keys that `_redact_special_field` handles. One lookup spares all other fields its comparisons."""
+_OWN_ANNOTATION_PREFIX: Final = f"{API_GROUP}/"
+_SCALAR_TYPES: Final = (str, int, float)
 
 _MIN_SECRET_IN_MESSAGE: Final = 6
 
@@ -112,22 +116,37 @@ class Redactor:
         return message
 
     def _redact_field(self, parent: dict[str, Any], key: str, value: Any) -> Any:
-        if key in _SECRET_FIELDS or key == LAST_APPLIED or (key == "data" and parent.get("kind") == "Secret"):
-            return self._hide(value)
-        if key == "fake" and isinstance(value, dict):  # the SecretStore provider that holds values inline
-            return self._hide(value)
-        if key == "secretKey" and "remoteRef" in parent:  # an ExternalSecret names a key here
-            return value
-        if key.startswith(f"{API_GROUP}/"):  # NovaCron's annotations name Secrets and never hold values
+        if key in _SPECIAL_FIELDS:
+            return self._redact_special_field(parent, key, value)
+        if key.startswith(_OWN_ANNOTATION_PREFIX):  # These annotations name Secrets and never hold values.
             return self.redact(value)
+        if "mage" in key and isinstance(value, str) and _IMAGE_LINE.fullmatch(f"{key}: {value}"):
+            return self._redact_line(value)
+        return self._redact_by_name(key, value)
+
+    def _redact_special_field(self, parent: dict[str, Any], key: str, value: Any) -> Any:
+        if key == "value":
+            return self._redact_entry_value(parent, value)
+        if _has_only_secrets(parent, key, value):
+            return self._hide(value)
+        if key == "secretKey" and "remoteRef" in parent:  # An ExternalSecret names a key here.
+            return value
         if key == "values" and isinstance(value, str) and _may_have_secret(value):
             return self._redact_text(value, is_yaml=True)
-        if isinstance(value, str) and "mage" in key and _IMAGE_LINE.fullmatch(f"{key}: {value}"):
-            return self._redact_line(value)
-        name = parent.get("name", parent.get("path")) if key == "value" else key
-        if key == "value" and isinstance(name, str) and _PATCHED_SECRET.search(name):
+        return self._redact_by_name(key, value)
+
+    def _redact_entry_value(self, entry: dict[str, Any], value: Any) -> Any:
+        """Redact the `value` of an environment variable, a Helm parameter or a JSON patch."""
+        name = entry.get("name", entry.get("path"))
+        if not isinstance(name, str):
+            return self.redact(value)
+        if _PATCHED_SECRET.search(name):
             return self._hide(value)
-        if type(value) in (str, int, float) and isinstance(name, str) and _is_credential_name(name):
+        return self._redact_by_name(name, value)
+
+    def _redact_by_name(self, name: str, value: Any) -> Any:
+        """Hide a literal that has the name of a credential, and search any other value."""
+        if type(value) in _SCALAR_TYPES and _is_credential_name(name):
             return value if _REFERENCE.fullmatch(str(value)) else self._hide(value)
         return self.redact(value)
 
@@ -188,6 +207,14 @@ class Redactor:
 def is_encrypted(value: Any) -> bool:
     """Return whether SOPS has encrypted a value."""
     return isinstance(value, str) and value.startswith("ENC[")
+
+
+def _has_only_secrets(parent: dict[str, Any], key: str, value: Any) -> bool:
+    if key == "data":
+        return parent.get("kind") == "Secret"
+    if key == "fake":  # This SecretStore provider holds its values inline.
+        return isinstance(value, dict)
+    return key in _SECRET_FIELDS or key == LAST_APPLIED
 
 
 def _find_secret_scalars(text: str, embedding: int) -> dict[int, tuple[str, bool]] | None:

@@ -10,7 +10,7 @@ from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
-from charts_py.contract.manifest import qualified_kind
+from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.resources.argocd.projects import Grants
 from charts_py.review.change import Change
 from charts_py.review.model import (
@@ -101,33 +101,48 @@ def _effect_of_sync(review: ObjectReview) -> tuple[Effect, str]:
         return _manual_effect(review)
     if reason := _reason_to_skip(review):
         return Effect.NOT_APPLIED, reason
+
     if review.old is None:
-        return (
-            Effect.CREATED,
-            f"the region moves from cluster {review.other_cluster}" if review.other_cluster else "",
-        )
+        detail = f"the region moves from cluster {review.other_cluster}" if review.other_cluster else ""
+        return Effect.CREATED, detail
     if review.new is None:
         return _removal_effect(review)
-    if argo.is_hook(review.new):
-        return Effect.RECREATED, "Argo CD runs this hook again during the next sync"
-    if argo.is_recreated(review.old, review.new):
-        source = "" if argo.is_recreated(None, review.new) else ", which it also reads from the live object"
-        return (
-            Effect.RECREATED,
-            f"Argo CD deletes and recreates it because of Force=true,Replace=true{source}",
-        )
+    if reason := _reason_to_recreate(review.old, review.new):
+        return Effect.RECREATED, reason
+    return _update_effect(review)
+
+
+def _reason_to_recreate(old: Manifest, new: Manifest) -> str:
+    """Return why Argo CD deletes the object and creates it again, or "" if it updates the object."""
+    if argo.is_hook(new):
+        return "Argo CD runs this hook again during the next sync"
+    if not argo.is_recreated(old, new):
+        return ""
+
+    reason = "Argo CD deletes and recreates it because of Force=true,Replace=true"
+    if not argo.is_recreated(None, new):
+        reason += ", which it also reads from the live object"
+    return reason
+
+
+def _update_effect(review: ObjectReview) -> tuple[Effect, str]:
     changes_owner = review.layers or review.new_application or review.taken_over_from or review.moves
     if not review.changes and not changes_owner:
         return Effect.UNCHANGED, ""
     if reason := refusal(review):
         return Effect.REFUSED, reason
-    if review.is_a(*WORKLOADS) and any(
-        alters_stored_object(review, each) for each in review.changed("spec.template")
-    ):
-        if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete":
-            return Effect.PATCHED, "pods keep the old template until you delete them"
-        return Effect.RESTARTED, describe_restart(review)
-    return Effect.PATCHED, ignored_update(review) or _patch_detail(review)
+
+    if not _changes_pod_template(review):
+        return Effect.PATCHED, ignored_update(review) or _patch_detail(review)
+    if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete":
+        return Effect.PATCHED, "pods keep the old template until you delete them"
+    return Effect.RESTARTED, describe_restart(review)
+
+
+def _changes_pod_template(review: ObjectReview) -> bool:
+    if not review.is_a(*WORKLOADS):
+        return False
+    return any(alters_stored_object(review, change) for change in review.changed("spec.template"))
 
 
 def _reason_to_skip(review: ObjectReview) -> str:

@@ -67,18 +67,27 @@ class ObjectComparison:
         for key in dict.fromkeys((*self._new, *self._old)):
             definitions = self._new.get(key, [])
             is_synced = any(placed.application or placed.generated for placed in definitions)
-            for old, new in _pair_definitions(self._old.get(key, []), definitions):
-                if not any(placed.in_scope for placed in (old, new) if placed is not None):
+
+            for pair in _pair_definitions(self._old.get(key, []), definitions):
+                if not self._is_comparable(pair):
                     continue
-                if (old is None or new is None) and self._selection.may_be_unread(
-                    ObjectPair(old, new).latest
-                ):
-                    continue
-                if old is not None and old.application is not None and not is_synced:
+                if not is_synced and pair.old is not None and pair.old.application is not None:
                     # It is removed, or moves to a file that no Application syncs.
-                    yield ObjectPair(old, None)
-                elif old is None or new is None or self._handover(old, new) or _differs(old, new):
-                    yield ObjectPair(old, new)
+                    yield ObjectPair(pair.old, None)
+                elif self._is_changed(pair):
+                    yield pair
+
+    def _is_comparable(self, pair: ObjectPair) -> bool:
+        if pair.old is not None and pair.new is not None:
+            return pair.old.in_scope or pair.new.in_scope
+        # The object only seems to be added or removed if its other version was not read.
+        return pair.latest.in_scope and not self._selection.may_be_unread(pair.latest)
+
+    def _is_changed(self, pair: ObjectPair) -> bool:
+        old, new = pair
+        if old is None or new is None:
+            return True
+        return self._handover(old, new) is not None or _differs(old, new)
 
     def wiped_objects(self, changed: Sequence[ObjectPair]) -> list[ObjectPair]:
         """Return the unchanged objects whose data the sync of these changes deletes."""

@@ -89,6 +89,24 @@ def _subject(finding: Finding, culprit: ObjectId) -> str:
     return f"it affects {finding.object}"
 
 
+def _is_expected(finding: Finding, culprit: ObjectReview) -> bool:
+    """Return whether the origin of the object shows that the finding is not a mistake in this change."""
+    is_about_culprit = finding.object == culprit.object
+    if is_about_culprit:
+        is_copy = culprit.old is None and culprit.exists_in_other_region()
+        if culprit.built_in or is_copy:
+            return True
+
+    # Unless an Application is known to sync the object, the user can pass a namespace to kubectl.
+    return finding.rule == "namespace-not-given" and not (is_about_culprit and culprit.application)
+
+
+def _may_be_refusal(finding: Finding) -> bool:
+    if finding.rule == "custom-resource-undefined" and finding.field != "apiVersion":
+        return False  # A missing CRD can exist outside Git, so it is rated as a reference.
+    return finding.rule in REFUSAL_RULES or finding.rule == RULE_MISSING
+
+
 class _Rater:
     def __init__(self, change: ValidatedChange, culprits: CulpritFinder) -> None:
         self._change = change
@@ -99,21 +117,12 @@ class _Rater:
 
     def rate(self, fault: Fault, culprit: ObjectReview) -> Risk | None:
         finding = fault.finding
-        if finding.object == culprit.object:
-            is_copy = culprit.old is None and culprit.exists_in_other_region()
-            if culprit.built_in or is_copy:
-                return None
-        if self._has_unknown_value(fault):
+        if _is_expected(finding, culprit) or self._has_unknown_value(fault):
             return None
 
-        is_missing_crd = finding.rule == "custom-resource-undefined" and finding.field != "apiVersion"
         if finding.rule in _CONFLICTS:
             risk = finding_risk(RiskRule.FINDING_INTRODUCED, finding, culprit.object)
-        elif finding.rule in (*REFUSAL_RULES, RULE_MISSING) and not is_missing_crd:
-            if finding.rule == "namespace-not-given" and (
-                finding.object != culprit.object or not culprit.application
-            ):
-                return None  # Whoever applies the file can supply the namespace.
+        elif _may_be_refusal(finding):
             rule = RiskRule.OBJECT_REFUSED if self._is_refused(fault) else RiskRule.FINDING_INTRODUCED
             risk = finding_risk(rule, finding, culprit.object)
         elif self._resolved_before(fault, culprit) or self._contradicts_its_target(finding):

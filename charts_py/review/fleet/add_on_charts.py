@@ -6,9 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from charts_py.contract import labels
 from charts_py.contract.accessors import identify, mapping, mappings, text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
@@ -16,21 +15,20 @@ from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.contract.repository import ARGOCD
 from charts_py.contract.risks import RiskRule
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_kinds
 from charts_py.fleet.raw_file import RawFleetFile, read_waiver
-from charts_py.generated_files.argocd_files import argocd_objects, is_argocd_file
 from charts_py.generated_files.git_tree import ChangedFile
-from charts_py.inputs.git import find_git_root, read_file
+from charts_py.inputs.git import find_git_root
 from charts_py.renderers.cache import Cache
 from charts_py.renderers.errors import FETCH_REMEDY, BrokenSourceError, NotRenderedError
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.repository import NO_FILES, Repository
 from charts_py.renderers.source import Request
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
+from charts_py.review.fleet.chart_changes import ChartChange, chart_changes, chart_of, region_of
 from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Report, Verdict
 from charts_py.review.region_objects import RegionObjects, SyncedApplication
 from charts_py.review.review import VersionPairs, judge_objects
@@ -45,49 +43,10 @@ _FETCH_ADVICE: Final = "Install helm, and run novacron diff --fetch."
 _Objects = dict[ObjectId, Manifest]
 
 
-class ChartChange(NamedTuple):
-    """An Application whose chart, values or namespace change. `old` is None if the Application is new."""
-
+class _ChangedObject(NamedTuple):
+    review: ObjectReview
     file: str
-    old: Manifest | None
-    new: Manifest
-
-
-def _chart_changes(files: Sequence[ChangedFile], root: Path) -> list[ChartChange]:
-    """Return the changes that affect a chart's objects. Deleting an Application leaves them in place."""
-    old: _Objects = {}
-    new: dict[ObjectId, tuple[str, Manifest]] = {}
-    for file in files:
-        if is_argocd_file(file.path):
-            old.update(argocd_objects(file.path, file.old) or {})
-            for identity, manifest in (argocd_objects(file.path, file.new) or {}).items():
-                new[identity] = file.path, manifest
-    changes = [ChartChange(path, old.get(identity), manifest) for identity, (path, manifest) in new.items()]
-    changes = [
-        each for each in changes if all(_region_of(each.new)) and _chart_of(each.old) != _chart_of(each.new)
-    ]
-    if all(each.old for each in changes):
-        return changes
-    # A new region often gets a chart exactly as its environment already has it, which needs no second review.
-    paths = [path.relative_to(root).as_posix() for path in (root / ARGOCD).rglob("*.*")]
-    before = {path: read_file(root / path) for path in paths} | {file.path: file.old for file in files}
-    existing = []
-    for path, content in before.items():
-        objects = argocd_objects(path, content) if is_argocd_file(path) else None
-        existing += [(_region_of(each)[0], _chart_of(each)) for each in (objects or {}).values()]
-    return [
-        each for each in changes if each.old or (_region_of(each.new)[0], _chart_of(each.new)) not in existing
-    ]
-
-
-def _region_of(application: Manifest) -> tuple[str, str]:
-    application_labels = mapping(application, "metadata", "labels")
-    return text(application_labels, labels.ENVIRONMENT), text(application_labels, labels.REGION)
-
-
-def _chart_of(application: Manifest | None) -> tuple[Any, str] | None:
-    source = mapping(application, "spec", "source")
-    return (source, text(application, "spec", "destination", "namespace")) if source.get("chart") else None
+    fingerprint: str
 
 
 def review_charts(
@@ -111,61 +70,97 @@ def review_charts(
         fleet_file: Returns an environment's fleet file.
         fetch: Whether the user asked for all charts to be downloaded.
     """
-    changes = _chart_changes(files, root)
+    changes = chart_changes(files, root)
     if not changes:
         return Report(verdicts=verdicts)
-    pairs = VersionPairs()
-    rendered: Once[_Objects] = Once()
-    reviews: list[tuple[ObjectReview, str, str]] = []
-    not_evaluated = []
-    unavailable: dict[str, set[str]] = {}
-    causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
-    unused: Once[UnusedInputs] = Once()
-    unused_by_application: dict[ObjectId, UnusedInputs] = {}
+
+    git_root = find_git_root(root) or root
     # A remote chart reads no file of the repository.
-    with Repository(
-        find_git_root(root) or root, NO_FILES, cache=cache, masks_random_values=True
-    ) as repository:
-
-        def objects_of(application: Manifest | None, version: str) -> _Objects:
-            key = repr((_chart_of(application), version))
-            return rendered.get(key, partial(_render, repository, application, version))
-
+    with Repository(git_root, NO_FILES, cache=cache, masks_random_values=True) as repository:
+        reviewer = _ChartReviewer(repository, verdicts, fetch=fetch)
         for change in changes:
-            application = ObjectId.of(change.new)
-            environment, region = _region_of(change.new)
-            version = _kubernetes_version(fleet_file(environment), region)
-            try:
-                old, new = objects_of(change.old, version), objects_of(change.new, version)
-            except NotRenderedError as error:
-                chart = text(change.new if _chart_of(change.new) else change.old, "spec", "source", "chart")
-                is_required = fetch and not _is_waived(chart, fleet_file(environment))
-                if is_required or isinstance(error, BrokenSourceError):
-                    not_evaluated.append(_not_evaluated(change, chart, error))
-                else:
-                    advice = _FETCH_ADVICE if error.remedy == FETCH_REMEDY else str(error)
-                    unavailable.setdefault(advice, set()).add(chart)
-                continue
-            key = repr((_chart_of(change.old), _chart_of(change.new), version))
-            unused_by_application[application] = unused.get(
-                key, partial(_unused_values, repository, change, version)
-            )
-            own_causes = next((each.causes for each in verdicts if each.object == application), ())
-            for review, fingerprint in _object_reviews(change, old, new, pairs):
-                reviews.append((review, change.file, fingerprint))
-                causes[review.cluster, review.object] = own_causes
-    judged = [_with_unused_values(each, unused_by_application.get(each.object)) for each in verdicts]
-    for verdict in judge_objects(reviews):
-        all_causes = [cause for cluster in verdict.clusters for cause in causes[cluster, verdict.object]]
-        # The chart creates these Secrets, so they are not in the repository.
-        risks = tuple(risk for risk in verdict.risks if risk.rule is not RiskRule.SECRET_IN_GIT)
-        judged.append(replace(verdict, risks=risks, causes=tuple(dict.fromkeys(all_causes))))
-    notes = [
-        f"The report omits the objects inside these charts: {join_truncated(sorted(charts), 10)}. {advice}"
-        for advice, charts in unavailable.items()
-    ]
-    notes += sorted({note for each in unused_by_application.values() for note in each.notes})
-    return Report(verdicts=judged, not_evaluated=not_evaluated, notes=notes)
+            reviewer.add(change, fleet_file(region_of(change.new).environment))
+    return reviewer.report()
+
+
+class _ChartReviewer:
+    """Collects the changed objects of charts. Regions with the same chart and values share a rendering."""
+
+    def __init__(self, repository: Repository, verdicts: Sequence[Verdict], *, fetch: bool) -> None:
+        self._repository = repository
+        self._verdicts = verdicts
+        self._fetch = fetch
+
+        self._pairs = VersionPairs()
+        self._renderings: Once[_Objects] = Once()
+        self._value_checks: Once[UnusedInputs] = Once()
+
+        self._reviews: list[_ChangedObject] = []
+        self._causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
+        self._unused_by_application: dict[ObjectId, UnusedInputs] = {}
+        self._not_evaluated: list[NotEvaluated] = []
+        self._unavailable_by_advice: dict[str, set[str]] = {}
+
+    def add(self, change: ChartChange, fleet: RawFleetFile | None) -> None:
+        kubernetes = _kubernetes_version(fleet, region_of(change.new).region)
+        try:
+            old = self._objects_of(change.old, kubernetes)
+            new = self._objects_of(change.new, kubernetes)
+        except NotRenderedError as error:
+            self._record_failure(change, fleet, error)
+            return
+
+        application = ObjectId.of(change.new)
+        self._unused_by_application[application] = self._check_values(change, kubernetes)
+
+        causes = next((verdict.causes for verdict in self._verdicts if verdict.object == application), ())
+        for changed in _object_reviews(change, old, new, self._pairs):
+            self._reviews.append(changed)
+            self._causes[changed.review.cluster, changed.review.object] = causes
+
+    def report(self) -> Report:
+        verdicts = []
+        for verdict in self._verdicts:
+            verdicts.append(_with_unused_values(verdict, self._unused_by_application.get(verdict.object)))
+        verdicts += self._object_verdicts()
+        return Report(verdicts=verdicts, not_evaluated=self._not_evaluated, notes=list(self._notes()))
+
+    def _objects_of(self, application: Manifest | None, kubernetes: str) -> _Objects:
+        key = repr((chart_of(application), kubernetes))
+        return self._renderings.get(key, partial(_render, self._repository, application, kubernetes))
+
+    def _check_values(self, change: ChartChange, kubernetes: str) -> UnusedInputs:
+        key = repr((chart_of(change.old), chart_of(change.new), kubernetes))
+        return self._value_checks.get(key, partial(_unused_values, self._repository, change, kubernetes))
+
+    def _record_failure(
+        self, change: ChartChange, fleet: RawFleetFile | None, error: NotRenderedError
+    ) -> None:
+        application = change.new if chart_of(change.new) else change.old
+        chart = text(application, "spec", "source", "chart")
+
+        is_required = self._fetch and not _is_waived(chart, fleet)
+        if is_required or isinstance(error, BrokenSourceError):
+            self._not_evaluated.append(_not_evaluated(change, chart, error))
+        else:
+            advice = _FETCH_ADVICE if error.remedy == FETCH_REMEDY else str(error)
+            self._unavailable_by_advice.setdefault(advice, set()).add(chart)
+
+    def _object_verdicts(self) -> Iterator[Verdict]:
+        for verdict in judge_objects(self._reviews):
+            causes: list[str] = []
+            for cluster in verdict.clusters:
+                causes += self._causes[cluster, verdict.object]
+
+            # The chart creates these Secrets, so they are not in the repository.
+            risks = tuple(risk for risk in verdict.risks if risk.rule is not RiskRule.SECRET_IN_GIT)
+            yield replace(verdict, risks=risks, causes=tuple(dict.fromkeys(causes)))
+
+    def _notes(self) -> Iterator[str]:
+        for advice, charts in self._unavailable_by_advice.items():
+            names = join_truncated(sorted(charts), 10)
+            yield f"The report omits the objects inside these charts: {names}. {advice}"
+        yield from sorted({note for unused in self._unused_by_application.values() for note in unused.notes})
 
 
 def _is_waived(chart: str, fleet: RawFleetFile | None) -> bool:
@@ -210,14 +205,13 @@ def _with_unused_values(verdict: Verdict, unused: UnusedInputs | None) -> Verdic
 
 
 def _request(application: Manifest | None, kubernetes: str) -> Request | None:
-    chart = _chart_of(application)
+    chart = chart_of(application)
     if chart is None:
         return None
-    source, namespace = chart
     return Request(
-        settings=source,
+        settings=chart.source,
         application=text(application, "metadata", "name"),
-        namespace=namespace,
+        namespace=chart.namespace,
         kube_version=f"{kubernetes}.0",
         api_versions=kind_apis(kubernetes, _PROJECTS),
     )
@@ -239,7 +233,7 @@ def _render(repository: Repository, application: Manifest | None, kubernetes: st
 
 def _object_reviews(
     change: ChartChange, old: _Objects, new: _Objects, pairs: VersionPairs
-) -> Iterator[tuple[ObjectReview, str]]:
+) -> Iterator[_ChangedObject]:
     application = ArgoApplication(manifest=change.new)
     by_kind = group_by(new.values(), lambda manifest: manifest["kind"])
     chart_objects = RegionObjects(
@@ -257,7 +251,7 @@ def _object_reviews(
             outcome = pruning.after_removal(old[identity], application)
             removal = Removal(Effect.PRUNED if outcome.deleted else Effect.LEFT, outcome.reason)
         review = ObjectReview(
-            cluster="/".join(_region_of(change.new)),
+            cluster="/".join(region_of(change.new)),
             argocd_cluster=application.destination,
             object=identity,
             old=pair.old,
@@ -269,4 +263,4 @@ def _object_reviews(
             # The fleet file asks for everything in a new add-on.
             built_in=not old,
         )
-        yield review, pair.fingerprint
+        yield _ChangedObject(review, change.file, pair.fingerprint)

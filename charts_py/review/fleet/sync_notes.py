@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import mappings, text, texts
 from charts_py.contract.argocd.application import ArgoApplication
@@ -21,22 +22,47 @@ _SKIPPED: Final = SyncNote(
 
 def sync_note(review: ObjectReview, application: ArgoApplication) -> SyncNote | None:
     """Return the note for an object that the Application syncs, or None if it syncs the change at once."""
-    rules = [
+    ignored = _ignored_changes(review, application)
+    respects_rules = application.option_values.get("RespectIgnoreDifferences") == "true"
+
+    if ignored.all and respects_rules:
+        return _SKIPPED
+    if not application.is_automated:
+        return _MANUAL
+    if ignored.all:
+        return _DELAYED
+
+    may_be_skipped = ignored.unknown or (ignored.some and respects_rules)
+    return _MAY_BE_IGNORED if may_be_skipped and not review.built_in else None
+
+
+class _IgnoredChanges(NamedTuple):
+    """How many of an object's changed fields `ignoreDifferences` covers."""
+
+    all: bool = False
+    some: bool = False
+    unknown: bool = False
+    """Whether a rule has jq expressions or field managers, which only Argo CD can evaluate."""
+
+
+def _ignored_changes(review: ObjectReview, application: ArgoApplication) -> _IgnoredChanges:
+    if not review.updated or not review.changes:
+        return _IgnoredChanges()
+
+    rules = _matching_rules(review, application)
+    # The trailing slash keeps `/spec/port` from matching `/spec/ports`.
+    prefixes = tuple(f"{pointer}/" for rule in rules for pointer in texts(rule, "jsonPointers"))
+    matches = [f"{change.pointer}/".startswith(prefixes) for change in review.changes]
+    return _IgnoredChanges(
+        all=all(matches),
+        some=any(matches),
+        unknown=any("jqPathExpressions" in rule or "managedFieldsManagers" in rule for rule in rules),
+    )
+
+
+def _matching_rules(review: ObjectReview, application: ArgoApplication) -> list[Mapping[str, Any]]:
+    return [
         rule
         for rule in mappings(application.manifest, "spec", "ignoreDifferences")
         if entry_matches(rule, review.object) and text(rule, "namespace") in ("", review.object.namespace)
     ]
-    changed = [f"{change.pointer}/" for change in review.changes] if review.updated else []
-    ignored = tuple(f"{pointer}/" for rule in rules for pointer in texts(rule, "jsonPointers"))
-    is_ignored = bool(changed) and all(pointer.startswith(ignored) for pointer in changed)
-    respects_rules = application.option_values.get("RespectIgnoreDifferences") == "true"
-    if is_ignored and respects_rules:
-        return _SKIPPED
-    if not application.is_automated:
-        return _MANUAL
-    if is_ignored:
-        return _DELAYED
-    # Only Argo CD can evaluate jq expressions and field managers.
-    is_unknown = any(rule.keys() & {"jqPathExpressions", "managedFieldsManagers"} for rule in rules)
-    is_partly_skipped = respects_rules and any(pointer.startswith(ignored) for pointer in changed)
-    return _MAY_BE_IGNORED if changed and not review.built_in and (is_unknown or is_partly_skipped) else None

@@ -9,9 +9,10 @@ from charts_py.contract.accessors import sequence, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.review.entry_points import EXTERNAL_SERVICE_TYPES
 from charts_py.review.model import APPLICATIONS, POSTGRESQL, ObjectReview, Risk
 from charts_py.review.rule_registry import on_leave
-from charts_py.review.rules import access, exposure, hosts, removal
+from charts_py.review.rules import access, hosts, removal
 
 _RUNNING_KINDS: Final = (
     *removal.KINDS_WITH_PODS,
@@ -57,7 +58,7 @@ def _binding_risk(review: ObjectReview) -> Risk:
 
 def _other_grant(review: ObjectReview) -> str:
     is_external = review.is_a("Service") and (
-        value_at(review.old, "spec", "type") in exposure.EXTERNAL_SERVICE_TYPES
+        value_at(review.old, "spec", "type") in EXTERNAL_SERVICE_TYPES
         or value_at(review.old, "spec", "externalIPs")
     )
     if is_external or hosts.served_hosts(review, review.old):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from charts_py.contract.accessors import integer, named_entries, sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest
@@ -17,6 +17,7 @@ from charts_py.review.rules.hosts import GATEWAY, INGRESS, VIRTUAL_SERVICE
 _ANYWHERE: Final = frozenset({"0.0.0.0/0", "::/0"})
 AUTHORIZATION_POLICY: Final = "AuthorizationPolicy.security.istio.io"
 _CLIENT_ERROR: Final = 400
+_TLS_FIELDS: Final = {REDIS: "spec.TLS", INGRESS: "spec.tls"}
 
 
 @on_apply
@@ -39,7 +40,7 @@ def _ports(service: Manifest | None) -> set[str]:
 
 @on_apply
 def network_policy_opened_or_closed(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
-    if not review.is_a(NETWORK_POLICY) or (review.built_in and review.old is None):
+    if not review.is_a(NETWORK_POLICY) or _is_new_built_in(review):
         return
     for direction, peers in (("ingress", "from"), ("egress", "to")):
         before, after = (_open_ports(side, direction, peers) for side in (review.old, review.new))
@@ -66,6 +67,11 @@ _DENY_ALL_RISK: Final = Risk(
     "every pod of the namespace loses the traffic that no other policy allows",
     "make sure that other policies allow the traffic that those pods need",
 )
+
+
+def _is_new_built_in(review: ObjectReview) -> bool:
+    """Return whether NovaCron adds the object, in which case the fleet file asks for its settings."""
+    return review.built_in and review.old is None
 
 
 def _selector_risks(review: ObjectReview, path: str) -> Iterator[Risk]:
@@ -98,65 +104,96 @@ def directions(policy: Manifest | None) -> set[str]:
 @on_apply
 def mesh_policy_opened_or_closed(review: ObjectReview) -> Iterator[Risk]:
     if review.is_a("Sidecar.networking.istio.io"):
-        old, new = review.old_and_new("spec.outboundTrafficPolicy.mode")
-        if old == "REGISTRY_ONLY" != new:
-            yield Risk(
-                RiskRule.POLICY_OPEN_TO_ALL, "its workloads can reach every host", "keep REGISTRY_ONLY"
-            )
-    if not review.is_a(AUTHORIZATION_POLICY) or (review.built_in and review.old is None):
-        return
-    old, new = (value or "ALLOW" for value in review.old_and_new("spec.action"))
-    before, after = (sequence(side, "spec", "rules") for side in (review.old, review.new))
-    if new == "ALLOW" and any(
-        not (value_at(rule, "from") or value_at(rule, "when")) and rule not in before for rule in after
-    ):
-        consequence = "a rule allows requests from every source"
-        yield Risk(
-            RiskRule.POLICY_OPEN_TO_ALL, consequence, "list the principals or namespaces that need access"
+        yield from _outbound_traffic_risks(review)
+    elif review.is_a(AUTHORIZATION_POLICY) and not _is_new_built_in(review):
+        yield from _authorization_risks(review)
+        yield from _selector_risks(review, "spec.selector")
+
+
+def _outbound_traffic_risks(review: ObjectReview) -> Iterator[Risk]:
+    old, new = review.old_and_new("spec.outboundTrafficPolicy.mode")
+    if old == "REGISTRY_ONLY" and new != old:
+        yield Risk(RiskRule.POLICY_OPEN_TO_ALL, "its workloads can reach every host", "keep REGISTRY_ONLY")
+
+
+class _Authorization(NamedTuple):
+    """One version of an AuthorizationPolicy."""
+
+    action: str
+    rules: list[Any]
+    has_selector: bool
+
+    @classmethod
+    def of(cls, policy: Manifest | None) -> _Authorization:
+        return cls(
+            action=value_at(policy, "spec", "action") or "ALLOW",
+            rules=sequence(policy, "spec", "rules"),
+            has_selector=bool(value_at(policy, "spec", "selector")),
         )
-    if (
-        review.updated
-        and old in ("DENY", "CUSTOM")
-        and (new != old or any(rule not in after for rule in before))
-    ):
-        consequence = f"a {old} rule is removed or changed, so requests that it blocked may pass"
+
+    def rules_that_allow_everyone(self) -> list[Any]:
+        if self.action != "ALLOW":
+            return []
+        return [rule for rule in self.rules if not value_at(rule, "from") and not value_at(rule, "when")]
+
+    def includes(self, other: _Authorization) -> bool:
+        return self.action == other.action and all(rule in self.rules for rule in other.rules)
+
+    def denies_whole_namespace(self) -> bool:
+        """An ALLOW policy without rules matches no request, so Istio denies all of them."""
+        return self.action == "ALLOW" and not self.rules and not self.has_selector
+
+
+def _authorization_risks(review: ObjectReview) -> Iterator[Risk]:
+    old = _Authorization.of(review.old)
+    new = _Authorization.of(review.new)
+
+    if any(rule not in old.rules for rule in new.rules_that_allow_everyone()):
+        fix = "list the principals or namespaces that need access"
+        yield Risk(RiskRule.POLICY_OPEN_TO_ALL, "a rule allows requests from every source", fix)
+
+    if review.updated and old.action in ("DENY", "CUSTOM") and not new.includes(old):
+        consequence = f"a {old.action} rule is removed or changed, so requests that it blocked may pass"
         yield Risk(RiskRule.POLICY_REMOVED, consequence, "check which requests the new rules match")
-    if review.old is None and new == "ALLOW" and not after and not value_at(review.new, "spec", "selector"):
+
+    if review.old is None and new.denies_whole_namespace():
         yield _DENY_ALL_RISK
-    yield from _selector_risks(review, "spec.selector")
 
 
 @on_apply
 def tls_weakened(review: ObjectReview) -> Iterator[Risk]:
-    if review.is_a("PeerAuthentication.security.istio.io"):
-        before, after = (
-            {path for path, fields in side.items() if fields.get("mode") in ("PERMISSIVE", "DISABLE")}
-            for side in review.changed_configurations
-        )
-        old, new = review.old_and_new("spec.mtls.mode")
-        if (after - before and not (review.built_in and review.old is None)) or old == "STRICT" != new:
-            yield Risk(
-                RiskRule.MTLS_OPTIONAL,
-                "its workloads accept plaintext connections",
-                "use mode STRICT once all of their clients are in the mesh",
-            )
-    if review.built_in and review.old is None:
+    if _is_new_built_in(review):
         return
+
+    if review.is_a("PeerAuthentication.security.istio.io") and _makes_mtls_optional(review):
+        fix = "use mode STRICT once all of their clients are in the mesh"
+        yield Risk(RiskRule.MTLS_OPTIONAL, "its workloads accept plaintext connections", fix)
+
     before, after = map(_insecure_tls_paths, review.changed_configurations)
     for path in sorted(after - before):
         yield Risk(RiskRule.TLS_WEAKENED, f"{path} turns off TLS or its verification", "keep TLS turned on")
-    for path in ("spec.TLS",) if review.is_a(REDIS) else ("spec.tls",) if review.is_a(INGRESS) else ():
-        if review.turns_off(path):
+
+    for kind, path in _TLS_FIELDS.items():
+        if review.is_a(kind) and review.turns_off(path):
             yield Risk(RiskRule.TLS_WEAKENED, "clients connect without TLS", f"keep {path}")
-    if (
-        review.is_a(GATEWAY)
-        and review.updated
-        and _serves_plaintext(review.new)
-        and not _serves_plaintext(review.old)
-    ):
-        yield Risk(
-            RiskRule.TLS_WEAKENED, "the gateway serves requests without TLS", "use HTTPS or httpsRedirect"
-        )
+
+    if review.is_a(GATEWAY) and _starts_serving_plaintext(review):
+        fix = "use HTTPS or httpsRedirect"
+        yield Risk(RiskRule.TLS_WEAKENED, "the gateway serves requests without TLS", fix)
+
+
+def _makes_mtls_optional(review: ObjectReview) -> bool:
+    old_mode, new_mode = review.old_and_new("spec.mtls.mode")
+    if old_mode == "STRICT" and new_mode != old_mode:
+        return True
+
+    # Each port can override the mode.
+    before, after = map(_optional_mtls_paths, review.changed_configurations)
+    return bool(after - before)
+
+
+def _optional_mtls_paths(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
+    return {path for path, fields in configuration.items() if fields.get("mode") in ("PERMISSIVE", "DISABLE")}
 
 
 def _insecure_tls_paths(configuration: Mapping[str, Mapping[str, Any]]) -> set[str]:
@@ -170,6 +207,10 @@ def _insecure_tls_paths(configuration: Mapping[str, Mapping[str, Any]]) -> set[s
         if path.endswith(".tls") and fields.get("mode") == "DISABLE":
             paths.add(f"{path}.mode")
     return paths
+
+
+def _starts_serving_plaintext(review: ObjectReview) -> bool:
+    return review.updated and _serves_plaintext(review.new) and not _serves_plaintext(review.old)
 
 
 def _serves_plaintext(gateway: Manifest | None) -> bool:

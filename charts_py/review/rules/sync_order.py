@@ -58,43 +58,69 @@ def _step_of(manifest: Manifest | None) -> _Step | None:
 @on_apply
 def needs_later_object(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     required = _requirements(review.object, review.new)
-    step = _step_of(review.new) if required and not review.built_in else None
+    if not required or review.built_in:
+        return
+    step = _step_of(review.new)
     if step is None:
         return
+
     already_required = _requirements(review.object, review.old)
     if step == _step_of(review.old):
         required -= already_required
 
     for needed in sorted(required):
-        provider = cluster.get(needed) or cluster.index(_new_secret_producers).get(needed)
-        provider_step = _step_of(provider)
-        if provider is None or provider_step is None or provider_step <= step:
-            continue
-        provider_id = ObjectId.of(provider)
-        if not _is_synced_with(review, provider_id, cluster) or _has_custom_health(review.object, cluster):
-            continue
+        provider = _provider_of(needed, cluster)
+        if provider is not None and _holds_back(review, step, provider, cluster):
+            # If the old version had the same need, the object exists although it was not in Git.
+            is_missing = cluster.effect(provider.object) is Effect.CREATED and needed not in already_required
+            yield _later_object_risk(step, provider, is_hook=argo.is_hook(review.new), is_missing=is_missing)
 
-        # If the old version had the same need, the object exists although it was not in Git.
-        is_missing = cluster.effect(provider_id) is Effect.CREATED and needed not in already_required
-        outcome = "the sync cannot finish" if is_missing else "the first sync in a new cluster can stall"
-        is_hook = argo.is_hook(review.new)
-        subject = f"this {step.phase} hook" if is_hook else "it"
-        if step.phase == provider_step.phase:
-            fix = f"move the {provider_id.kind} to sync wave {step.wave}"
-        elif is_hook:
-            fix = (
-                f"run this hook in the {provider_step.phase} phase, in the wave of the {provider_id.kind}, "
-                "and move the workloads that must wait for the hook to a later wave"
-            )
-        else:
-            fix = f"remove the hook annotation from the {provider_id.kind}"
-        yield Risk(
-            RiskRule.HOOK_NEEDS_LATER_OBJECT if is_hook else RiskRule.SYNC_DEADLOCK,
-            f"{subject} needs {provider_id}, which belongs to {provider_step.described_after(step)}, "
-            f"so {outcome}",
-            fix,
-            reduced_severity=None if is_missing else Severity.WARNING,
+
+class _Provider(NamedTuple):
+    """A required object, or the object from which a controller creates it."""
+
+    object: ObjectId
+    step: _Step
+
+
+def _provider_of(needed: ObjectId, cluster: ClusterChange) -> _Provider | None:
+    manifest = cluster.get(needed) or cluster.index(_new_secret_producers).get(needed)
+    step = _step_of(manifest)
+    if manifest is None or step is None:
+        return None
+    return _Provider(ObjectId.of(manifest), step)
+
+
+def _holds_back(review: ObjectReview, step: _Step, provider: _Provider, cluster: ClusterChange) -> bool:
+    """Return whether Argo CD applies the provider only after the reviewed object is healthy."""
+    return (
+        provider.step > step
+        and _is_synced_with(review, provider.object, cluster)
+        and not _has_custom_health(review.object, cluster)
+    )
+
+
+def _later_object_risk(step: _Step, provider: _Provider, *, is_hook: bool, is_missing: bool) -> Risk:
+    kind = provider.object.kind
+    if step.phase == provider.step.phase:
+        fix = f"move the {kind} to sync wave {step.wave}"
+    elif is_hook:
+        fix = (
+            f"run this hook in the {provider.step.phase} phase, in the wave of the {kind}, "
+            "and move the workloads that must wait for the hook to a later wave"
         )
+    else:
+        fix = f"remove the hook annotation from the {kind}"
+
+    subject = f"this {step.phase} hook" if is_hook else "it"
+    later_step = provider.step.described_after(step)
+    outcome = "the sync cannot finish" if is_missing else "the first sync in a new cluster can stall"
+    return Risk(
+        RiskRule.HOOK_NEEDS_LATER_OBJECT if is_hook else RiskRule.SYNC_DEADLOCK,
+        f"{subject} needs {provider.object}, which belongs to {later_step}, so {outcome}",
+        fix,
+        reduced_severity=None if is_missing else Severity.WARNING,
+    )
 
 
 @on_apply
