@@ -3,6 +3,10 @@
 A rule is a function in a module of `review/rules/` with one of the decorators below. It takes an
 `ObjectReview`, and also a `ClusterChange` if it looks at other objects. Every module of that package is
 loaded, so there is no list to keep up to date.
+
+The IDs that rules report are in `contract/risks.py`, because several rules can report one ID, and because
+`novacron synth` validates waivers without loading the review. `tests/review/risk_examples_test.py` fails for
+an ID or a rule that no example triggers.
 """
 
 from __future__ import annotations

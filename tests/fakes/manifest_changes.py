@@ -10,6 +10,7 @@ from charts_py.generated_files.destinations import Destinations, Revision
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 from charts_py.resources.argocd.deployed import HUB, Deployed, DeployedApplication
 from charts_py.resources.argocd.projects import Destination
+from charts_py.review.fleet.files import review_files
 
 ROOT = Path(__file__).parents[2]
 API, CONSENSUS, OPERATOR = (f"novacron-{name}" for name in ("api", "consensus", "operator"))
@@ -176,3 +177,14 @@ def unchanged_file(kind, name, region):
     file = manifest_path(kind, name, region)
     content = file.read_bytes()
     return ChangedFile(path=file.relative_to(ROOT).as_posix(), old=content, new=content)
+
+
+def reported_risks(kind, name, path, value, before=None):
+    if value in (MOVED, SWAPPED):
+        us, eu = (unchanged_file(kind, name, region) for region in ("us-east-1", "eu-west-1"))
+        clusters = {layer_of(us): ("a", "b")} | ({layer_of(eu): ("b", "a")} if value is SWAPPED else {})
+        files, destinations = [us, eu][: len(clusters)], moved_layers(clusters)
+    else:
+        files = [changed_file(kind, name, path, value, before)]
+        destinations = emptied_layers(layer_of(files[0])) if value is LAYER_REMOVED else Destinations()
+    return {risk.rule.id for verdict in review_files(files, lookup, destinations) for risk in verdict.risks}
