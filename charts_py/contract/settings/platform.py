@@ -158,7 +158,8 @@ class Backup:
     )
     recovering: bool | None = optional(
         "Whether the region is being restored. While this is true, Velero neither creates nor expires "
-        "backups, and external-dns does not publish the region's API host or DWCP endpoint.",
+        "backups, and external-dns does not publish the region's API host or DWCP endpoint. If the region "
+        "is also in `argocd.lostRegions`, the external-dns add-on publishes no names at all.",
         "`false`",
     )
 

@@ -130,6 +130,7 @@ def layer_files(
         root = names.argocd_application(names.ADD_ONS)
         result |= _add_on_files(hub_settings, "applicationsets/add-ons", root, targets, deployed, namespaces)
         lost_regions.stop_waiting(hub, result.values())
+    lost_regions.withdraw_dns_records(environments, result.values())
     return result | _install_files(environments, layers) if result else {}
 
 

@@ -854,7 +854,7 @@ spec:
                     description: Your teams' namespaces to back up with their volumes, in addition to NovaCron's namespaces.
                   recovering:
                     type: boolean
-                    description: Whether the region is being restored. While this is true, Velero neither creates nor expires backups, and external-dns does not publish the region's API host or DWCP endpoint.
+                    description: Whether the region is being restored. While this is true, Velero neither creates nor expires backups, and external-dns does not publish the region's API host or DWCP endpoint. If the region is also in `argocd.lostRegions`, the external-dns add-on publishes no names at all.
                 x-kubernetes-validations:
                 - rule: '!self.enabled || has(self.bucket)'
                   message: an enabled backup needs bucket.name and bucket.region
