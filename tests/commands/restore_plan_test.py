@@ -59,6 +59,16 @@ def test_removed_region_is_found_in_the_git_history(repository):
     assert output["commit"][:12] in output["source"]
 
 
+def test_json_has_the_fields_and_objects_of_3_3_0(repository):
+    output = plan(repository, REMOVED_REGION)
+    assert list(output) == ["environment", "region", "into", "source", "commit", "manifests", "steps"]
+    assert {tuple(step) for step in output["steps"]} == {("why", "command")}
+    assert [(each["kind"], each["metadata"]["name"]) for each in output["manifests"][:2]] == [
+        ("BackupStorageLocation", "novacron-of-sa-east-1"),
+        ("Restore", "novacron-of-sa-east-1"),
+    ]
+
+
 @pytest.mark.slow
 def test_fleet_option_replaces_a_missing_git_history(repository, tmp_path):
     saved = tmp_path / "kept-in-a-safe.txt"
@@ -75,7 +85,11 @@ def test_output_file_matches_the_printed_commands_and_the_velero_schemas(reposit
     assert result.returncode == 0, result.stderr
     written = file.read_text()
     documents = list(yaml.safe_load_all(written))
-    assert [each["kind"] for each in documents] == ["BackupStorageLocation"] * 2 + ["Restore"]
+    assert [each["kind"] for each in documents] == [
+        "BackupStorageLocation",
+        "Restore",
+        "BackupStorageLocation",
+    ]
     assert repository.novacron("restore", "plan", REMOVED_REGION).stdout.count("\n") == written.count("\n")
     assert SchemaCheck(ROOT / "schemas").run("lab", "1.37", documents) == []
 

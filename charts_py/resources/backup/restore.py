@@ -26,7 +26,11 @@ _VOLUMES_TIMEOUT: Final = "24h"
 def manifests(source: Region, loss: Loss | None, backup: str) -> list[Manifest]:
     """Return the objects of a restore in place or, without a `loss`, into another region."""
     if loss is None:
-        return [*foreign_locations(source), snapshot_restore(backup)]
+        # Readers of the plan's JSON rely on the positions and names of the first two objects.
+        location, *other_locations = foreign_locations(source)
+        snapshot = snapshot_restore(backup)
+        snapshot["metadata"]["name"] = location["metadata"]["name"]
+        return [location, snapshot, *other_locations]
     restores = [snapshot_restore(backup), volumes_restore(backup)]
     if restores_secrets(loss):
         restores.append(secrets_restore(backup))
