@@ -61,7 +61,9 @@ def replace(recovery: Recovery) -> None:
     _stop_pods(recovery, unfilled, name)
     _recreate_claims(recovery, manifest)
     problems = file_systems.download(recovery, file_backups, name)
-    if not problems:
+    if problems:
+        holds.place(cluster, holds.PODS, problems)
+    else:
         holds.release(cluster, holds.PODS, unfilled)
 
     if failure := velero.wait_for_restore(cluster, name):
