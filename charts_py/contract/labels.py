@@ -108,6 +108,9 @@ REFRESH: Final = "argocd.argoproj.io/refresh"
 IGNORE_HEALTH: Final = "argocd.argoproj.io/ignore-healthcheck"
 """Keeps an object from affecting the health of its Application. A later sync wave still waits for it."""
 
+RECOVERING: Final = "novacron.io/recovering"
+"""Marks an object that `backup.recovering` adds or suspends, which `novacron diff` does not rate a danger."""
+
 AWAITED: Final = "novacron.io/awaited"
 """Marks the Application of a chart that other charts depend on."""
 

@@ -107,9 +107,11 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "useOwnerReferencesInBackup": False,
         "template": template,
     }
+    annotations = {}
     if region.backup.recovering:
         spec["paused"] = True
-    return velero_object("Schedule", plan.name, spec=spec)
+        annotations[labels.RECOVERING] = "true"
+    return velero_object("Schedule", plan.name, annotations=annotations, spec=spec)
 
 
 def _backup_selector() -> dict[str, Any]:

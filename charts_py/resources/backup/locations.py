@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.clouds import AZURE_BLOBS, CLOUDS, S3
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -27,18 +27,21 @@ def manifests(region: Region) -> list[Manifest]:
     """
     locations: list[Manifest] = []
     provider, own, remote = region.provider, region.backup.bucket, region.backup.cross_region
-    # Velero deletes no expired backup from a read-only location.
-    access = "ReadOnly" if region.backup.recovering else "ReadWrite"
     if own is not None:
-        locations.append(
-            _storage_location(names.BACKUP_LOCATION, provider, own, region.path, access, default=True)
-        )
+        locations.append(_own_location(region, names.BACKUP_LOCATION, own, default=True))
         locations += _snapshot_locations(provider, own)
     if remote is not None:
-        locations.append(
-            _storage_location(names.CROSS_REGION_LOCATION, provider, remote, region.path, access)
-        )
+        locations.append(_own_location(region, names.CROSS_REGION_LOCATION, remote))
     return locations
+
+
+def _own_location(region: Region, name: str, bucket: Bucket, *, default: bool = False) -> Manifest:
+    location = _storage_location(name, region.provider, bucket, region.path, "ReadWrite", default=default)
+    if region.backup.recovering:
+        # Velero deletes no expired backup from a read-only location.
+        location["spec"]["accessMode"] = "ReadOnly"
+        location["metadata"]["annotations"][labels.RECOVERING] = "true"
+    return location
 
 
 def storage_locations(region: Region) -> list[Manifest]:

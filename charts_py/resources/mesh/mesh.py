@@ -42,6 +42,7 @@ def _injection_policy(region: Region) -> list[Manifest]:
     return validating_policy(
         f"{names.PRODUCT}-sidecars",
         component="mesh",
+        annotations={labels.RECOVERING: "true"},
         namespaces=[*included_namespaces(region), names.ISTIO_NAMESPACE],
         requests=match_writes("v1", "pods", operations=["CREATE"]),
         conditions={"requests-a-sidecar": f"object.metadata.?labels[?'{INJECT}'].orValue('') == 'true'"},

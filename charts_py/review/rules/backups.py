@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract import labels
 from charts_py.contract.accessors import sequence, string_set, value_at
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
@@ -35,6 +36,18 @@ _STOPPING_VALUES: Final = {
 }
 """The values that stop backups."""
 
+_PAUSED_FOR_RECOVERY: Final = Risk(
+    RiskRule.BACKUPS_END,
+    "backups pause while the region is being restored",
+    "remove backup.recovering as soon as the restore has finished",
+    reduced_severity=Severity.WARNING,
+)
+
+
+def is_for_recovery(review: ObjectReview, version: Manifest | None) -> bool:
+    """Return whether `backup.recovering` caused this version of the object."""
+    return review.built_in and value_at(version, "metadata", "annotations", labels.RECOVERING) == "true"
+
 
 @on_apply
 def backup_location_or_retention_changed(review: ObjectReview) -> Iterator[Risk]:
@@ -62,7 +75,11 @@ def backups_stopped_or_narrowed(review: ObjectReview) -> Iterator[Risk]:
     fix = "make sure that another backup covers the same data"
     for path, value in _STOPPING_VALUES.get(qualified_kind(review.object), ()):
         old, new = review.old_and_new(path)
-        if new == value != old:
+        if new != value or old == value:
+            continue
+        if is_for_recovery(review, review.new) and not path.startswith("spec.template."):
+            yield _PAUSED_FOR_RECOVERY
+        else:
             yield Risk(RiskRule.BACKUPS_END, f"setting {path} to {json.dumps(value)} stops backups", fix)
     if review.is_a(POSTGRESQL) and _archives_wal(review.old) and not _archives_wal(review.new):
         yield Risk(RiskRule.BACKUPS_END, "WAL archiving stops, and with it point-in-time recovery", fix)

@@ -22,6 +22,7 @@ from charts_py.review.model import (
 )
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.review.rules.availability import AUTOSCALERS
+from charts_py.review.rules.backups import is_for_recovery
 
 _KEEP_DATA_ADVICE: Final = (
     "back up the data first, or set the sync option Prune=false on it and on its Namespace, and let every "
@@ -132,7 +133,9 @@ _RISK_BY_KIND: Final[Mapping[str, Risk]] = {
 
 @on_prune
 def needed_object_deleted(review: ObjectReview) -> Iterator[Risk]:
-    if risk := _RISK_BY_KIND.get(qualified_kind(review.object)):
+    risk = _RISK_BY_KIND.get(qualified_kind(review.object))
+    is_temporary_policy = risk is _ADMISSION and is_for_recovery(review, review.old)
+    if risk and not is_temporary_policy:
         yield risk
     if review.is_a(*AUTOSCALERS) and not _target_sets_replicas(review):
         yield _AUTOSCALER
