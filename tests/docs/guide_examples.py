@@ -27,7 +27,7 @@ RUN_BY: Final = {
 
 NEEDS_A_CLOUD: Final = {
     "velero install": "a bucket, and pods for its server",
-    "kubectl delete pvc data-novacron-dwcp-store-0": "a driver of disks that takes snapshots",
+    "delete pvc data-novacron-dwcp-store-0": "a driver of disks that takes snapshots",
     "--name NAME": "the name of a kubeconfig context",
     "helm install": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
     "kubectl delete applicationset": (
@@ -37,7 +37,6 @@ NEEDS_A_CLOUD: Final = {
     "argocd cluster rm": "a hub that outlives a region's cluster",
     "--after data": "a scenario in tests/recovery; its steps are among those after a lost namespace",
     "--into": "a second region with Velero",
-    "cronjob/novacron-drill": "backups in a bucket",
 }
 """What each untested example requires, by a substring of the example."""
 
