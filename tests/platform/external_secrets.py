@@ -13,6 +13,7 @@ import secrets
 from typing import Final
 
 from tests.e2e.kubectl import Kubectl, Object, is_ready
+from tests.fakes.schemaless_crd import schemaless_crd
 
 SIMULATED: Final = {
     "External Secrets Operator": "the suite creates the Secrets that the generated ExternalSecrets describe"
@@ -30,27 +31,7 @@ _Secrets = dict[tuple[str, str], dict[str, str]]
 
 
 def crds() -> list[Object]:
-    """Return CRDs that accept any content."""
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    objects = []
-    for kind, (group, version) in _KINDS.items():
-        plural = f"{kind.lower()}s"
-        served = {"name": version, "served": True, "storage": True, "schema": schema}
-        spec = {
-            "group": group,
-            "names": {"kind": kind, "plural": plural},
-            "scope": "Namespaced",
-            "versions": [{**served, "subresources": {"status": {}}}],
-        }
-        objects.append(
-            {
-                "apiVersion": "apiextensions.k8s.io/v1",
-                "kind": "CustomResourceDefinition",
-                "metadata": {"name": f"{plural}.{group}"},
-                "spec": spec,
-            }
-        )
-    return objects
+    return [schemaless_crd(kind, group, version) for kind, (group, version) in _KINDS.items()]
 
 
 def decode(secret: Object) -> dict[str, str]:

@@ -103,6 +103,12 @@ spec:
     name: novacron-drill
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-postgresql-archive
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
+    name: novacron-postgresql-rebuilds
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-vms
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
@@ -113,6 +119,12 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-drill
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-postgresql-archive
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-postgresql-rebuilds
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-vms

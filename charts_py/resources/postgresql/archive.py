@@ -102,7 +102,7 @@ def bootstrap_source(region: Region) -> dict[str, Any] | None:
     if local is not None and local.rebuilds and not follows:
         # Only the region's own archive contains the data that was written after a promotion.
         previous = local.rebuilds - 1
-        return {"name": _server_name(previous), "plugin": _plugin(names.POSTGRESQL_ARCHIVE, previous)}
+        return {"name": server_name(previous), "plugin": _plugin(names.POSTGRESQL_ARCHIVE, previous)}
     return followed
 
 
@@ -115,10 +115,10 @@ def replica_source(region: Region) -> dict[str, Any] | None:
 
 
 def _plugin(store: str, rebuilds: int) -> dict[str, Any]:
-    return {"name": PLUGIN, "parameters": {"barmanObjectName": store, "serverName": _server_name(rebuilds)}}
+    return {"name": PLUGIN, "parameters": {"barmanObjectName": store, "serverName": server_name(rebuilds)}}
 
 
-def _server_name(rebuilds: int) -> str:
+def server_name(rebuilds: int) -> str:
     """Return the archive directory. The plugin rejects a non-empty one, so each rebuild has its own."""
     return f"{names.POSTGRESQL}-{rebuilds}"
 
@@ -150,6 +150,8 @@ def _object_store(region: Region, name: str, archive: Archive) -> Manifest:
         "retentionPolicy": f"{RETENTION_DAYS}d",
         "instanceSidecarConfiguration": sidecar,
     }
+    if region.backup.recovering:
+        del spec["retentionPolicy"]
     return database_object("barmancloud.cnpg.io/v1", "ObjectStore", name, spec=spec)
 
 
@@ -160,8 +162,18 @@ def _scheduled_backup(region: Region) -> Manifest:
         # CloudNativePG's cron format begins with a seconds field.
         "schedule": f"0 {minute} {_BACKUP_HOUR} * * *",
         "immediate": True,
+        **_backup_spec(),
+    }
+    return database_object("postgresql.cnpg.io/v1", "ScheduledBackup", names.POSTGRESQL, spec=spec)
+
+
+def base_backup(name: str) -> Manifest:
+    return database_object("postgresql.cnpg.io/v1", "Backup", name, spec=_backup_spec())
+
+
+def _backup_spec() -> dict[str, Any]:
+    return {
         "cluster": {"name": names.POSTGRESQL},
         "method": "plugin",
         "pluginConfiguration": {"name": PLUGIN},
     }
-    return database_object("postgresql.cnpg.io/v1", "ScheduledBackup", names.POSTGRESQL, spec=spec)

@@ -23,6 +23,7 @@ from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import disruption_budget
 from charts_py.resources.postgresql import archive as postgresql_archive
+from charts_py.resources.postgresql import archive_policies
 
 DATABASE: Final = "app"
 """The name of the application database, and of the user that owns it."""
@@ -56,6 +57,7 @@ def manifests(region: Region) -> list[Manifest]:
             POSTGRESQL_WORKLOADS, ports.POSTGRESQL, labels.USES_POSTGRESQL
         ),
         *postgresql_archive.manifests(region),
+        *archive_policies.manifests(region),
         _cluster(region, settings),
         _pooler(region, settings),
         # This budget is for the poolers. CloudNativePG creates the budgets for the servers.

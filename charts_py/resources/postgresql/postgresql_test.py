@@ -33,6 +33,12 @@ def rebuilt(times: int) -> Region:
     return replace(ARCHIVED, postgresql=Postgresql(rebuilds=times))
 
 
+def test_archive_does_not_expire_during_a_recovery():
+    recovering = replace(ARCHIVED, backup=replace(ARCHIVED.backup, recovering=True))
+    store = "ObjectStore novacron-postgresql-archive"
+    assert specs(ARCHIVED)[store].keys() - specs(recovering)[store].keys() == {"retentionPolicy"}
+
+
 @pytest.mark.parametrize(
     ("servers", "zones", "number", "durability"),
     [

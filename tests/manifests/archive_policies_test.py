@@ -1,0 +1,74 @@
+"""A real API server enforces the policies that protect PostgreSQL's archive."""
+
+import json
+
+import pytest
+
+from charts_py.resources.postgresql.archive import base_backup
+from tests.e2e.apply import apply_crds
+from tests.e2e.control_plane import start_control_plane, start_etcd
+from tests.e2e.kubectl import as_list
+from tests.fakes.schemaless_crd import schemaless_crd
+from tests.harness.processes import Supervisor
+from tests.harness.toolchain import CHECKOUT
+from tests.harness.wait import wait_until
+
+pytestmark = pytest.mark.long(seconds=40)
+
+GENERATED = CHECKOUT / "generated/production/us-east-1/core/postgresql"
+DENIAL = "does not archive its WAL"
+
+
+@pytest.fixture(scope="module")
+def kubectl():
+    """The policies precede CloudNativePG's CRDs, as they can in a new cluster."""
+    with Supervisor() as supervisor:
+        kubectl = start_control_plane(supervisor, start_etcd(supervisor), "lab", controllers=False).kubectl
+        kubectl("create", "namespace", "novacron")
+        kubectl.apply_files(sorted(GENERATED.glob("ValidatingAdmissionPolicy*")))
+        apply_crds(
+            kubectl, [schemaless_crd(kind, "postgresql.cnpg.io", "v1") for kind in ("Cluster", "Backup")]
+        )
+        kubectl.apply_files(sorted(GENERATED.glob("Cluster.*")))
+        wait_until("the policies are active", lambda: DENIAL in try_backup(kubectl), seconds=120, interval=2)
+        yield kubectl
+
+
+def try_backup(kubectl, **spec):
+    backup = base_backup("probe")
+    backup["spec"].update(spec)
+    return kubectl.error_output("create", "--dry-run=server", "-f", "-", stdin=as_list([backup]))
+
+
+def set_status(kubectl, name, **status):
+    patch = ("--subresource=status", "--type=merge", "-p", json.dumps({"status": status}))
+    return kubectl.error_output("patch", name, "-n", "novacron", *patch)
+
+
+def report_archiving(kubectl, *, works):
+    condition = {"type": "ContinuousArchiving", "status": str(works)}
+    set_status(kubectl, "cluster/novacron-postgresql", conditions=[condition])
+    wait_until("the policy follows the condition", lambda: (not try_backup(kubectl)) == works, seconds=30)
+
+
+def test_pending_backup_starts_only_while_the_database_archives_its_wal(kubectl):
+    report_archiving(kubectl, works=True)
+    kubectl.apply([base_backup("first"), base_backup("second")])
+    assert set_status(kubectl, "backup/first", phase="started") == ""
+
+    report_archiving(kubectl, works=False)
+    assert DENIAL in set_status(kubectl, "backup/second", phase="started")
+    assert set_status(kubectl, "backup/first", phase="completed") == ""
+    assert try_backup(kubectl, cluster={"name": "another-database"}) == ""
+
+
+def test_existing_cluster_keeps_its_directory_but_can_toggle_its_archive(kubectl):
+    def apply(text, *options):
+        return kubectl.error_output("apply", "--server-side", *options, "-f", "-", stdin=text)
+
+    original = next(GENERATED.glob("Cluster.*")).read_text()
+    moved = original.replace("novacron-postgresql-0", "novacron-postgresql-1")
+    assert "applies only to a new Cluster" in apply(moved)
+    assert apply(moved, "--dry-run=server") == ""
+    assert apply(original.partition("  plugins:")[0]) == ""
+    assert apply(original) == ""
