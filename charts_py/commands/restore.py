@@ -180,7 +180,7 @@ def _target_region(arguments: argparse.Namespace, source: Region) -> Region | No
 
 
 def _restore(arguments: argparse.Namespace, source: LocatedRegion, target: Region) -> int:
-    step_names = [step.name for step in steps.steps_for(arguments.after)]
+    step_names = [step.name for step in steps.steps_for(arguments.after, target)]
     if arguments.until not in (None, *step_names):
         raise UserError(f"--until {arguments.until}: there is no such step; allowed: {', '.join(step_names)}")
     if arguments.timeout < 1:
@@ -256,7 +256,7 @@ def _print_plan(arguments: argparse.Namespace, source: LocatedRegion, target: Re
     command = _run_command(arguments, source.region, target)
     planned = [
         {"why": step.description, "command": f"{command} --until {step.name}"}
-        for step in steps.steps_for(arguments.after)
+        for step in steps.steps_for(arguments.after, target)
     ]
     manifests = restore.manifests(source.region, arguments.after, arguments.backup or _SELECTED_BACKUP)
 
@@ -315,11 +315,8 @@ def _introduction(loss: Loss | None, source: LocatedRegion, target: Region | Non
             f"Restores {region.path} after the loss of its {loss}.",
             f"First merge backup.recovering: true for the region; see {GUIDE}.",
         ]
-        if region.postgresql is not None and loss == "cluster":
-            lines.append(
-                "Increase postgresql.rebuilds in the same commit, so that PostgreSQL returns "
-                "from its archive."
-            )
+        if region.postgresql is not None:
+            lines.append("If PostgreSQL is lost or corrupt, increase postgresql.rebuilds in the same commit.")
     else:
         lines = [
             f"Replaces ALL etcd keys of {target.path if target else 'another region'} with "

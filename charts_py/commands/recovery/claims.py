@@ -20,6 +20,16 @@ def retain_all(recovery: Recovery) -> None:
             _retain(recovery.cluster, volume)
 
 
+def retain_replaced(recovery: Recovery, claim_uids: Collection[str]) -> None:
+    """Keep and record the volumes of PVCs before their deletion. They may be newer than `retain_all`."""
+    for volume in recovery.cluster.items("persistentvolumes"):
+        if text(volume, "spec", "claimRef", "uid") in claim_uids:
+            _retain(recovery.cluster, volume)
+            name, owner = volume["metadata"]["name"], volume["spec"]["claimRef"]
+            recovery.progress.retained_volumes[name] = f"{owner['namespace']}/{owner['name']}"
+    recovery.save()
+
+
 def _retain(cluster: Cluster, volume: Manifest) -> None:
     patch = {"persistentVolumeReclaimPolicy": "Retain"}
     if not patch.items() <= volume["spec"].items():
@@ -50,16 +60,7 @@ def vacate(recovery: Recovery, purpose: str, claims: Collection[str]) -> None:
         remaining = [each for each in find(cluster, claims) if each["metadata"]["uid"] in uids]
         if not remaining:
             return None
-        # A PVC can have been bound since `retain_all`.
-        for volume in cluster.items("persistentvolumes"):
-            if text(volume, "spec", "claimRef", "uid") in uids:
-                _retain(cluster, volume)
-                owner = volume["spec"]["claimRef"]
-                progress.retained_volumes[volume["metadata"]["name"]] = (
-                    f"{owner['namespace']}/{owner['name']}"
-                )
-        recovery.save()
-
+        retain_replaced(recovery, uids)
         for claim in remaining:
             cluster.remove_exactly("persistentvolumeclaims", claim)
         remaining_names = [qualified_name(each) for each in remaining]

@@ -89,11 +89,13 @@ class Cluster(Kubectl):
         )
 
     def remove_exactly(self, plural: str, observed: Manifest) -> None:
-        """Start to delete an object of the core API, but never a newer object with the same name."""
+        """Start to delete a namespaced object, but never a newer object with the same name."""
         metadata = observed["metadata"]
         if "deletionTimestamp" in metadata:
             return
-        path = f"/api/v1/namespaces/{metadata['namespace']}/{plural}/{metadata['name']}"
+        version = observed["apiVersion"]
+        api = "apis" if "/" in version else "api"
+        path = f"/{api}/{version}/namespaces/{metadata['namespace']}/{plural}/{metadata['name']}"
         options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": metadata["uid"]}}
         self.kubectl("delete", "--raw", path, "-f", "-", body=options)
 

@@ -1,49 +1,227 @@
-"""Verify that PostgreSQL has its data. CloudNativePG restores it, and this command never deletes it."""
+"""Return PostgreSQL from its archive, and verify it.
+
+CloudNativePG restores a database only when its Cluster is created. This module deletes the Cluster that is in
+the way, and Argo CD creates the new one from Git.
+"""
 
 from __future__ import annotations
 
 from typing import Final
 
-from charts_py.commands.recovery.cluster import RestoreError
+from charts_py.commands.recovery import claims
+from charts_py.commands.recovery.cluster import Cluster, Container
+from charts_py.commands.recovery.database_plan import (
+    GUIDE,
+    Situation,
+    decide,
+    desired_directory,
+    directory,
+    has_condition,
+    has_started,
+)
 from charts_py.commands.recovery.progress import Recovery
 from charts_py.contract import names
-from charts_py.contract.accessors import mappings, text, value_at
+from charts_py.contract.accessors import integer, mappings, text, value_at
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.region import Region
+from charts_py.resources.postgresql import archive
 
-_GUIDE: Final = "docs/guides/postgresql.md#restore-from-the-archive"
+_CLUSTERS: Final = "clusters.postgresql.cnpg.io"
+_OBJECT_STORES: Final = "objectstores.barmancloud.cnpg.io"
+_OF_DATABASE: Final = f"cnpg.io/cluster={names.POSTGRESQL}"
+_CLIENT_SECRETS: Final = (f"{names.POSTGRESQL}-app", f"{names.POSTGRESQL}-ca")
+_MAX_FAILED_ATTEMPTS: Final = 3
+"""The recovery Job itself gives up only after more than ten minutes."""
+
+_LIST_DATABASES: Final = (
+    "SELECT string_agg(datname || ' (' || pg_size_pretty(pg_database_size(oid)) || ')', ', ') "
+    "FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'"
+)
+
+
+def select(recovery: Recovery, *, is_bucket_available: bool) -> None:
+    """Record whether the restore includes PostgreSQL, and which Cluster it may delete."""
+    cluster, progress, region = recovery.cluster, recovery.progress, recovery.request.target
+    if region.postgresql is None:
+        return
+    cluster.wait(lambda: _sync_obstacle(cluster, region))
+    live = _find(cluster)
+    situation = Situation(
+        region=region,
+        live=live,
+        object_store=cluster.find(_OBJECT_STORES, names.POSTGRESQL_ARCHIVE, names.NAMESPACE),
+        is_bucket_available=is_bucket_available,
+        recovery_point=progress.recovery_point,
+    )
+    plan = decide(situation)
+    if plan.action == "keep":
+        progress.not_restored.append(f"PostgreSQL: {plan.reason}")
+    elif plan.action == "fail":
+        progress.failures.append(f"PostgreSQL: {plan.reason}")
+    elif plan.action == "replace" and progress.keep_volumes:
+        progress.not_restored.append("PostgreSQL: you passed --keep-volumes")
+    else:
+        progress.restores_database = True
+        if plan.action == "replace":
+            progress.replaced_database = text(live, "metadata", "uid")
+
+
+def _sync_obstacle(cluster: Cluster, region: Region) -> str | None:
+    """Argo CD creates the new Cluster from the merged fleet file, which may differ from the local one."""
+    assert region.postgresql is not None
+    synced = cluster.find(f"novacronregions.{names.API_GROUP}", region.name, names.NAMESPACE)
+    rebuilds = integer(synced, "spec", "postgresql", "rebuilds", default=0)
+    restore_to = text(synced, "spec", "postgresql", "restoreTo") or None
+    if (rebuilds, restore_to) != (region.postgresql.rebuilds, region.postgresql.restore_to):
+        return "postgresql.rebuilds and restoreTo of the local fleet file are not synced"
+    if cluster.find(_OBJECT_STORES, names.POSTGRESQL_ARCHIVE, names.NAMESPACE) is None:
+        return "PostgreSQL's ObjectStore is not synced"
+    _find(cluster)  # This fails until CloudNativePG's CRDs are installed.
+    return None
+
+
+def consequences(recovery: Recovery) -> list[str]:
+    progress, settings = recovery.progress, recovery.request.target.postgresql
+    if settings is None or not progress.restores_database:
+        return []
+    lines = [f"PostgreSQL returns to {settings.restore_to or 'the end of its archive'}."]
+    if progress.replaced_database:
+        lines.append(
+            "The current PostgreSQL Cluster is deleted, and the changes that it has not archived are lost."
+        )
+    return lines
+
+
+def replace(recovery: Recovery) -> None:
+    """Delete the previous Cluster, or one whose recovery failed before the bucket's Secret was restored.
+
+    The recovery then runs alongside the remaining steps.
+    """
+    cluster, progress = recovery.cluster, recovery.progress
+    live = _find(cluster) if progress.restores_database else None
+    if live is None:
+        return
+    if live["metadata"]["uid"] == progress.replaced_database:
+        _stop(cluster)
+    elif not _failed_attempts(cluster, live):
+        return
+
+    volume_claims = cluster.items("persistentvolumeclaims", names.NAMESPACE, _OF_DATABASE)
+    claims.retain_replaced(recovery, [each["metadata"]["uid"] for each in volume_claims])
+    # Clients may already have this password and CA, which would be deleted with their owner.
+    for name in _CLIENT_SECRETS:
+        if cluster.find("secret", name, names.NAMESPACE) is not None:
+            cluster.patch("secret", name, names.NAMESPACE, {"metadata": {"ownerReferences": None}})
+    cluster.remove_exactly("clusters", live)
+
+
+def _stop(cluster: Cluster) -> None:
+    """Shut PostgreSQL down, so that the primary archives its last changes."""
+    fence = {"metadata": {"annotations": {"cnpg.io/fencedInstances": '["*"]'}}}
+    cluster.patch(_CLUSTERS, names.POSTGRESQL, names.NAMESPACE, fence)
+
+    def obstacle() -> str | None:
+        for pod in cluster.items("pods", names.NAMESPACE, f"{_OF_DATABASE},cnpg.io/instanceRole=primary"):
+            name = pod["metadata"]["name"]
+            if _is_running(pod) and "PID" in cluster.execute(_server(name), "sh", "-c", "pg_ctl status || :"):
+                return f"PostgreSQL is shutting down in pod {name}"
+        return None
+
+    cluster.wait(obstacle)
+
+
+def _is_running(pod: Manifest) -> bool:
+    is_started = any("running" in each["state"] for each in mappings(pod, "status", "containerStatuses"))
+    return is_started and "deletionTimestamp" not in pod["metadata"]
 
 
 def verify(recovery: Recovery) -> None:
     cluster, progress = recovery.cluster, recovery.progress
-
-    def read() -> Manifest | None:
-        return cluster.find("clusters.postgresql.cnpg.io", names.POSTGRESQL, names.NAMESPACE)
-
-    def obstacle() -> str | None:
-        database = read()
-        if database is None:
-            return "its Cluster does not exist"
-        conditions = {each["type"]: each["status"] for each in mappings(database, "status", "conditions")}
-        if conditions.get("Ready") != "True":
-            return f"PostgreSQL is not ready ({text(database, 'status', 'phase') or 'no status'})"
-        return None
-
-    database = read()
-    if database is not None and database["metadata"]["creationTimestamp"] <= progress.recovery_point:
-        progress.not_restored.append(
-            f"PostgreSQL: it was not lost. To return it to an earlier time, see {_GUIDE}"
+    if not progress.restores_database:
+        return
+    _wait_for_recovery(recovery)
+    live = _find(cluster)
+    if live is None or not has_started(live):
+        progress.failures.append(
+            f"PostgreSQL: its recovery fails. Read `kubectl --context {cluster.context} logs -n "
+            f"{names.NAMESPACE} -l cnpg.io/jobRole=full-recovery --all-containers`, and see {GUIDE}"
         )
         return
-    try:
-        if database is None or not _started_empty(database):
-            cluster.wait(obstacle)
-    except RestoreError as error:
-        raise RestoreError(f"{error}. If postgresql.rebuilds was not increased, see {_GUIDE}") from None
-    if _started_empty(read()):
-        progress.failures.append(f"PostgreSQL: it was created empty after the backup; follow {_GUIDE}")
-    else:
-        progress.verified.append("PostgreSQL was created from its archive, and is ready")
+
+    databases = cluster.execute(_server(live["status"]["currentPrimary"]), "psql", "-Atc", _LIST_DATABASES)
+    source = live["spec"]["bootstrap"]["recovery"]
+    target = text(source, "recoveryTarget", "targetTime") or "the end"
+    progress.verified.append(
+        f"PostgreSQL was restored at {live['metadata']['creationTimestamp']} from the archive "
+        f"{source['source']}, up to {target}: {databases.strip()}"
+    )
+    _take_base_backup(recovery)
+
+    authority = cluster.find("secret", f"{names.POSTGRESQL}-ca", names.NAMESPACE)
+    if text(authority, "metadata", "creationTimestamp") > progress.recovery_point:
+        progress.not_restored.append(
+            "PostgreSQL's passwords and CA: they are new. Update your copies, and restart the clients"
+        )
 
 
-def _started_empty(database: Manifest | None) -> bool:
-    return value_at(database, "spec", "bootstrap", "recovery") is None
+def _wait_for_recovery(recovery: Recovery) -> None:
+    """Wait until the restored database is ready, or its recovery keeps failing."""
+    cluster = recovery.cluster
+
+    def obstacle() -> str | None:
+        live = _find(cluster)
+        if live is None or directory(live) != desired_directory(recovery.request.target):
+            return "the new PostgreSQL Cluster is not synced. Without automatic syncs, apply the manifests"
+        if _failed_attempts(cluster, live) >= _MAX_FAILED_ATTEMPTS:
+            return None
+        ready, instances = integer(live, "status", "readyInstances", default=0), live["spec"]["instances"]
+        if ready < instances or not has_condition(live, "Ready"):
+            phase = text(live, "status", "phase") or "new"
+            return f"{ready} of {instances} PostgreSQL instances are ready ({phase})"
+        is_standby = value_at(live, "spec", "replica", "enabled")
+        if not is_standby and not has_condition(live, "ContinuousArchiving"):
+            return "PostgreSQL has not archived a WAL file"
+        return None
+
+    cluster.wait(obstacle)
+
+
+def _take_base_backup(recovery: Recovery) -> None:
+    """The restored database has a new directory, from which it cannot be restored without a base backup."""
+    cluster, progress = recovery.cluster, recovery.progress
+    name = f"{names.POSTGRESQL}-restored-{progress.id}"
+    cluster.apply(archive.base_backup(name))
+
+    def obstacle() -> str | None:
+        backup = cluster.find("backups.postgresql.cnpg.io", name, names.NAMESPACE)
+        phase = text(backup, "status", "phase")
+        if phase == "completed":
+            progress.verified.append("PostgreSQL has a new base backup")
+        elif phase == "failed":
+            error = text(backup, "status", "error")
+            progress.failures.append(f"PostgreSQL's new base backup: {error}; take one as in {GUIDE}")
+        else:
+            return f"PostgreSQL's base backup is {phase or 'pending'}"
+        return None
+
+    cluster.wait(obstacle)
+
+
+def _find(cluster: Cluster) -> Manifest | None:
+    return cluster.find(_CLUSTERS, names.POSTGRESQL, names.NAMESPACE)
+
+
+def _failed_attempts(cluster: Cluster, live: Manifest) -> int:
+    """Return how often the Cluster's recovery has failed, or 0 if an attempt is running or has succeeded."""
+    if has_started(live):
+        return 0
+    for job in cluster.items("jobs", names.NAMESPACE, f"{_OF_DATABASE},cnpg.io/jobRole=full-recovery"):
+        owners = [each["uid"] for each in mappings(job, "metadata", "ownerReferences")]
+        can_succeed = value_at(job, "status", "active") or value_at(job, "status", "succeeded")
+        if live["metadata"]["uid"] in owners and not can_succeed:
+            return integer(job, "status", "failed", default=0)
+    return 0
+
+
+def _server(pod: str) -> Container:
+    return Container(namespace=names.NAMESPACE, pod=pod, name="postgres")

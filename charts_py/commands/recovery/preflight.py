@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
-from charts_py.commands.recovery import etcd, selection, velero, volumes
+from charts_py.commands.recovery import database, etcd, selection, velero, volumes
 from charts_py.commands.recovery.cluster import Cluster, RestoreError
 from charts_py.commands.recovery.progress import Recovery, Request
 from charts_py.commands.recovery.selection import Backup
@@ -93,6 +93,7 @@ def prepare(recovery: Recovery) -> None:
     _record_choice(recovery, backup, lease)
     if request.loss is not None:
         volumes.select(recovery, objects)
+        database.select(recovery, is_bucket_available=available[names.BACKUP_LOCATION])
 
     print_diagnostic(f"  testing the Kopia password and the etcd snapshot of backup {backup.name}")
     velero.check_repository(cluster, backup.location)
@@ -191,13 +192,10 @@ def _show_consequences(recovery: Recovery, backup: Backup) -> None:
         f"The following data is replaced by that of {backup.started_at}, and every later change is lost:",
         "  all etcd keys, including locks and leases",
         *(f"  PVC {name}" for name in progress.volumes),
+        *database.consequences(recovery),
         "The pods that use this data are deleted. The current PersistentVolumes are retained.",
         *(f"Not restored: {each}" for each in (*progress.not_restored, *progress.failures)),
     ]
-    if recovery.request.target.postgresql is not None:
-        lines.append(
-            "PostgreSQL is not changed. A lost database returns only if postgresql.rebuilds was increased."
-        )
     print_diagnostic("\n".join(lines))
 
 

@@ -62,6 +62,9 @@ class Progress:
     snapshot: str = ""
     keys: int | None = None
     """The number of permanent keys in the snapshot. Images before 3.4 do not count them."""
+    restores_database: bool = False
+    replaced_database: str = ""
+    """The UID of the PostgreSQL Cluster that the user agreed to delete."""
     verified: list[str] = field(default_factory=list)
     not_restored: list[str] = field(default_factory=list)
     failures: list[str] = field(default_factory=list)

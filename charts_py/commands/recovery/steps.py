@@ -21,6 +21,7 @@ from charts_py.commands.recovery.cluster import Cluster, RestoreError
 from charts_py.commands.recovery.progress import Progress, Recovery, Request, read_progress
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.region import Region
 from charts_py.resources.backup import restore
 from charts_py.resources.backup.restore import Loss
 from charts_py.synth.streams import print_diagnostic
@@ -34,13 +35,15 @@ class Step:
     action: Callable[[Recovery], None]
 
 
-def steps_for(loss: Loss | None) -> list[Step]:
+def steps_for(loss: Loss | None, region: Region | None = None) -> list[Step]:
     steps = [
         Step("check", "check the cluster, choose and test one backup, and confirm the loss", _check),
         Step("retain", "set the reclaim policy of every volume to Retain", claims.retain_all),
     ]
     if restore.restores_secrets(loss):
         steps.append(Step("secrets", "restore the missing Secrets", objects.restore_secrets))
+    if loss is not None and region is not None and region.postgresql is not None:
+        steps.append(Step("postgresql", "start PostgreSQL's recovery from its archive", database.replace))
     steps += [
         Step("empty-etcd", "replace the etcd members' volumes with empty ones", etcd.empty_members),
         Step("etcd", "start etcd from the snapshot and count its keys", etcd.load_snapshot),
@@ -73,7 +76,7 @@ def execute(request: Request, cluster: Cluster, *, until: str | None, start_over
         )
     recovery = Recovery(request=request, cluster=cluster, progress=progress)
 
-    steps = steps_for(request.loss)
+    steps = steps_for(request.loss, request.target)
     for number, step in enumerate(steps, 1):
         if step.name not in progress.finished_steps:
             print_diagnostic(f"[{number}/{len(steps)}] {step.description}")
@@ -144,8 +147,7 @@ def _verify(recovery: Recovery) -> None:
     if recovery.request.loss is None:
         return
     objects.verify(recovery)
-    if region.postgresql is not None:
-        database.verify(recovery)
+    database.verify(recovery)
     if region.redis is not None:
         recovery.progress.not_restored.append("Redis: it has no backup")
     if region.dwcp.enabled:
