@@ -139,17 +139,25 @@ class DirectoryReader:
                 "Helm charts are not rendered; replace the chart with the output of `helm template`",
             )
             return
+        yield from self._sources_in_entries(entries, scope, has_kustomization=kustomization is not None)
 
+    def _sources_in_entries(
+        self, entries: Collection[Path], scope: _Scope, *, has_kustomization: bool
+    ) -> Iterator[_Source]:
         for entry in entries:
             if entry.is_dir() and not scope.region and entry.name in self.regions:
                 yield from self._find_sources(entry, replace(scope, region=entry.name))
-            elif kustomization is not None:
-                continue  # the kustomization decides which files are used
+            elif has_kustomization:
+                continue  # The kustomization decides which files are used.
             elif entry.is_dir():
-                if scope.region or self._is_app(entry):
-                    yield from self._find_sources(entry, replace(scope, app=scope.app or entry.name))
+                yield from self._sources_of_app(entry, scope)
             elif not is_documentation(entry):
                 yield _Source(entry, scope)
+
+    def _sources_of_app(self, directory: Path, scope: _Scope) -> Iterator[_Source]:
+        # Inside a region's directory, a name cannot be a misspelled region.
+        if scope.region or self._is_app(directory):
+            yield from self._find_sources(directory, replace(scope, app=scope.app or directory.name))
 
     def _is_app(self, directory: Path) -> bool:
         """Return whether the directory is for every region, and not for a misspelled or removed one."""
