@@ -6,6 +6,7 @@ import ssl
 import pytest
 import trustme
 
+from tests.fakes.reviewed_change import manifest
 from tests.fakes.source_repositories import chart
 from tests.fakes.source_server import serve_sources
 from tests.harness.toolchain import BINARIES
@@ -40,12 +41,37 @@ spec: {group: example.com, names: {kind: Order, plural: orders}, scope: Namespac
 """
 
 
+CONTROLLER = """\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: controller}
+spec:
+  replicas: {{ .Values.replicas | default 1 }}
+  selector: {matchLabels: {app: controller}}
+  template:
+    metadata: {labels: {app: controller}}
+    spec:
+      serviceAccountName: controller
+      containers:
+        - name: main
+          image: controller:1
+          envFrom: [{secretRef: {name: {{ .Values.secret | default "a" }} }}]
+{{- if not .Values.withoutAccount }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: controller}
+{{- end }}
+"""
+
+
 def add_on_chart(version, service_type, crd=""):
     return {
         **chart("cert-manager", version),
         "cert-manager/values.yaml": f"type: {service_type}",
         "cert-manager/templates/values.yaml": SERVICE,
         "cert-manager/templates/crd.yaml": crd,
+        "cert-manager/templates/controller.yaml": CONTROLLER,
     }
 
 
@@ -126,3 +152,25 @@ def test_a_new_value_that_the_chart_does_not_read_is_a_warning(fleet):
     for verdict in verdicts:
         (risk,) = verdict["risks"]
         assert (risk["rule"], risk["fix"]) == ("value-unused", "the nearest key is type")
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        ("replicas: two", {"danger object-refused Deployment"}),
+        ("withoutAccount: true", {"danger reference-broken ServiceAccount"}),
+        ("secret: outside-the-chart", set()),
+    ],
+)
+def test_a_value_that_breaks_an_object_of_the_chart_is_reported(fleet, value, expected):
+    fleet.change(FLEET, "version: 1.21.1", f"version: 1.21.1, values: {{cert-manager: {{{value}}}}}")
+    fleet.set_objects()
+    assert set(risks(fleet.report("--fetch", "--fail-on", "never", code=0))) == expected
+
+
+def test_a_custom_manifest_can_replace_an_object_of_the_chart(fleet):
+    fleet.change(FLEET, "version: 1.21.1", "version: 1.21.1, values: {cert-manager: {withoutAccount: true}}")
+    account = manifest("ServiceAccount", "controller", {}, "cert-manager")
+    fleet.change(FLEET, "existing:\n", "existing:\n    Namespace cert-manager: Argo CD\n")
+    fleet.set_objects(east=[account], west=[account])
+    assert not risks(fleet.report("--fetch", code=0))

@@ -12,7 +12,6 @@ from charts_py.contract.accessors import identify, mapping, mappings, text
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.argocd import pruning
 from charts_py.contract.argocd.application import ArgoApplication
-from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule
@@ -29,8 +28,9 @@ from charts_py.renderers.repository import NO_FILES, Repository
 from charts_py.renderers.source import Request
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from charts_py.review.fleet.chart_changes import ChartChange, chart_changes, chart_of, region_of
+from charts_py.review.fleet.region_charts import RegionCharts
 from charts_py.review.model import Effect, NotEvaluated, ObjectReview, Removal, Report, Verdict
-from charts_py.review.region_objects import RegionObjects, SyncedApplication
+from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
 from charts_py.review.unused_inputs.check import UnusedInputs, find_unused_inputs
 from charts_py.review.unused_inputs.model import SourceChange, SourceVersion
@@ -95,6 +95,7 @@ class _ChartReviewer:
         self._renderings: Once[_Objects] = Once()
         self._value_checks: Once[UnusedInputs] = Once()
 
+        self._regions: dict[str, RegionCharts] = {}
         self._reviews: list[_ChangedObject] = []
         self._causes: dict[tuple[str, ObjectId], tuple[str, ...]] = {}
         self._unused_by_application: dict[ObjectId, UnusedInputs] = {}
@@ -113,8 +114,11 @@ class _ChartReviewer:
         application = ObjectId.of(change.new)
         self._unused_by_application[application] = self._check_values(change, kubernetes)
 
+        region = self._region_charts("/".join(region_of(change.new)), kubernetes)
+        region.add(ArgoApplication(manifest=change.new), new.values())
+
         causes = next((verdict.causes for verdict in self._verdicts if verdict.object == application), ())
-        for changed in _object_reviews(change, old, new, self._pairs):
+        for changed in _object_reviews(change, old, new, self._pairs, region.objects):
             self._reviews.append(changed)
             self._causes[changed.review.cluster, changed.review.object] = causes
 
@@ -124,6 +128,13 @@ class _ChartReviewer:
             verdicts.append(_with_unused_values(verdict, self._unused_by_application.get(verdict.object)))
         verdicts += self._object_verdicts()
         return Report(verdicts=verdicts, not_evaluated=self._not_evaluated, notes=list(self._notes()))
+
+    def _region_charts(self, cluster: str, kubernetes: str) -> RegionCharts:
+        if cluster not in self._regions:
+            in_region = [verdict for verdict in self._verdicts if cluster in verdict.clusters]
+            added = [verdict.new for verdict in in_region if verdict.new and not verdict.old]
+            self._regions[cluster] = RegionCharts(kubernetes, added)
+        return self._regions[cluster]
 
     def _objects_of(self, application: Manifest | None, kubernetes: str) -> _Objects:
         key = repr((chart_of(application), kubernetes))
@@ -232,16 +243,9 @@ def _render(repository: Repository, application: Manifest | None, kubernetes: st
 
 
 def _object_reviews(
-    change: ChartChange, old: _Objects, new: _Objects, pairs: VersionPairs
+    change: ChartChange, old: _Objects, new: _Objects, pairs: VersionPairs, region_objects: RegionObjects
 ) -> Iterator[_ChangedObject]:
     application = ArgoApplication(manifest=change.new)
-    by_kind = group_by(new.values(), lambda manifest: manifest["kind"])
-    chart_objects = RegionObjects(
-        lambda kind: by_kind.get(kind, ()),
-        by_kind.keys,
-        lambda _: SyncedApplication(application, new.values),
-        is_complete=False,
-    )
     for identity in new | old:
         if old.get(identity) == new.get(identity):
             continue
@@ -258,7 +262,7 @@ def _object_reviews(
             new=pair.new,
             changes=pair.changes,
             application=application.name,
-            region_objects=chart_objects,
+            region_objects=region_objects,
             removal=removal,
             # The fleet file asks for everything in a new add-on.
             built_in=not old,
