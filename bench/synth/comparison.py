@@ -111,12 +111,8 @@ def _headlines(regions: int, results: Results) -> Headlines:
         return f"{wall_s(results[case]):.2f} s"
 
     def helm_row(label: str, case: str) -> Row:
-        per_object, per_cluster = _ratios(case, results)
-        comparison = (
-            f"{seconds(HELM_PER_OBJECT)} (Helm, a file per object; ratio {per_object:.2f}), "
-            f"{seconds(HELM_PER_CLUSTER)} (Helm, a file per cluster; ratio {per_cluster:.2f})"
-        )
-        return label, seconds(case), comparison
+        lowest, highest = sorted(_ratios(case, results))
+        return label, seconds(case), f"{lowest:.2f} to {highest:.2f} times as long as Helm"
 
     def readme_row(label: str, case: str) -> Row:
         fastest, slowest = sorted((HELM_PER_OBJECT, HELM_PER_CLUSTER), key=lambda name: wall_s(results[name]))
@@ -136,7 +132,11 @@ def _headlines(regions: int, results: Results) -> Headlines:
         )
 
     size = title(regions)
+    helm_times = (
+        f"{seconds(HELM_PER_OBJECT)} (a file per object), {seconds(HELM_PER_CLUSTER)} (a file per cluster)"
+    )
     page = [
+        (f"`helm template`, {size}", "", helm_times),
         helm_row(f"`novacron synth`, {size}, nothing changed", _UNCHANGED),
         helm_row(f"`novacron synth`, {size} with a user's app, nothing changed", _APP_UNCHANGED),
     ]

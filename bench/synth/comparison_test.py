@@ -22,8 +22,6 @@ def test_large_fleet_is_judged_against_helm_with_a_file_per_object():
         True,
     ]
     headlines = comparison._headlines(100, results)
-    assert headlines.page[0][1:] == (
-        "8.00 s",
-        "10.00 s (Helm, a file per object; ratio 0.80), 5.00 s (Helm, a file per cluster; ratio 1.60)",
-    )
+    assert headlines.page[0][2] == "10.00 s (a file per object), 5.00 s (a file per cluster)"
+    assert headlines.page[1][1:] == ("8.00 s", "0.80 to 1.60 times as long as Helm")
     assert headlines.readme[0][2].startswith("5.00 s to 10.00 s")
