@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import shutil
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack
@@ -24,6 +25,9 @@ from tests.platform.bare.vpa_scenario import run_vpa
 from tests.platform.certificate_scenario import run_certificates
 from tests.platform.client_scenario import run_clients
 from tests.platform.deployment import run_add_ons, run_deploy
+from tests.platform.disaster import lab
+from tests.platform.disaster.data import QEMU
+from tests.platform.disaster.scenarios import cluster_loss, namespace_loss, run_disaster
 from tests.platform.failover_scenario import run_switchover, run_zone_loss
 from tests.platform.monitoring_scenario import run_monitoring
 from tests.platform.platform import Platform
@@ -53,7 +57,8 @@ SCENARIOS: Final[Mapping[str, Scenario]] = {
 issued. `standby` is last, because it stops the database of the region.
 """
 
-TOOL_GROUPS: Final = ("pods", "platform", "monitoring")
+DISASTERS: Final = {"cluster-loss": cluster_loss, "namespace-loss": namespace_loss}
+"""The scenarios that destroy a region. Each deploys its own, before the shared region is deployed."""
 
 BARE_SCENARIOS: Final[Mapping[str, Callable[[Supervisor, Report], None]]] = {
     "sso": run_sso,
@@ -62,8 +67,6 @@ BARE_SCENARIOS: Final[Mapping[str, Callable[[Supervisor, Report], None]]] = {
     "karmada": run_federation,
 }
 """The scenarios that need no pods. They start their own API servers, before the region is deployed."""
-
-BARE_TOOL_GROUPS: Final = ("e2e", "platform-bare")
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -75,14 +78,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if options.attach and held_cluster.STATE_VARIABLE not in os.environ:
             return held_cluster.enter([sys.executable, "-m", "tests.platform", *(arguments or sys.argv[1:])])
         prerequisites.check()
-        tool_groups = list(BARE_TOOL_GROUPS) if _selected(options, BARE_SCENARIOS) else []
-        if _needs_region(options):
-            tool_groups += TOOL_GROUPS
-            find_archives()
-            if not images.is_downloaded():
-                raise MissingToolError("PostgreSQL is not downloaded; run `python -m tests.platform.images`")
-        toolchain = find_toolchain(*tool_groups)
-        crds = load_third_party_crds({"argoproj.io", *add_ons.CRD_GROUPS}, mirror=None, go=toolchain.go)
+        _check_downloads(options)
+        toolchain = find_toolchain(*_tool_groups(options))
+        crd_groups = {"argoproj.io", *add_ons.CRD_GROUPS, *lab.CRD_GROUPS}
+        crds = load_third_party_crds(crd_groups, mirror=None, go=toolchain.go)
         if _selected(options, BARE_SCENARIOS):
             upstream.download()
         if options.attach:
@@ -109,7 +108,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--only",
         action="append",
-        choices=[*BARE_SCENARIOS, *SETUP, *SCENARIOS],
+        choices=[*BARE_SCENARIOS, *DISASTERS, *SETUP, *SCENARIOS],
         help="run only this scenario; repeatable",
     )
     parser.add_argument("--keep", action="store_true", help="keep the logs and volumes")
@@ -132,12 +131,38 @@ def _needs_region(options: argparse.Namespace) -> bool:
     return bool(options.hold or _selected(options, [*SETUP, *SCENARIOS]))
 
 
+def _needs_pods(options: argparse.Namespace) -> bool:
+    return _needs_region(options) or bool(_selected(options, DISASTERS))
+
+
+def _tool_groups(options: argparse.Namespace) -> list[str]:
+    groups = []
+    if _selected(options, BARE_SCENARIOS):
+        groups += ["e2e", "platform-bare"]
+    if _needs_pods(options):
+        groups += ["pods", "platform"]
+    if _selected(options, ["monitoring"]):
+        groups.append("monitoring")
+    return groups
+
+
+def _check_downloads(options: argparse.Namespace) -> None:
+    if _needs_pods(options):
+        find_archives()
+        if not images.is_downloaded():
+            raise MissingToolError("PostgreSQL is not downloaded; run `python -m tests.platform.images`")
+    if _selected(options, DISASTERS) and not shutil.which(QEMU):
+        raise MissingToolError(f"{QEMU} is not on PATH; on Debian, run `apt-get install qemu-system-x86`")
+
+
 def _run(
     options: argparse.Namespace, crds: CrdSet, name: str, supervisor: Supervisor, report: Report
 ) -> None:
     for scenario in _selected(options, BARE_SCENARIOS):
         with supervisor.scope():
             BARE_SCENARIOS[scenario](supervisor, report)
+    for scenario in _selected(options, DISASTERS):
+        run_disaster(DISASTERS[scenario], name, crds, report)
     if _needs_region(options):
         _run_on_new_cluster(options, crds, name, supervisor, report)
 
@@ -146,6 +171,7 @@ def _run_on_new_cluster(
     options: argparse.Namespace, crds: CrdSet, name: str, supervisor: Supervisor, report: Report
 ) -> None:
     report.simulated.update({**local_cluster.SIMULATED, **add_ons.SIMULATED})
+    report.simulated["Velero in the shared region"] = "only its CRDs"
     with ExitStack() as stack:
         platform = report.step_with_result(
             "a cluster with three zones, an S3 server and Argo CD are up",

@@ -28,7 +28,6 @@ SIMULATED: Final = {
     "Helm charts of the add-ons": "the manifests in their Go modules, with NovaCron's values",
     "cert-manager's programs": "its real controllers and webhook, without leader election and CA injector",
     "Installation of the add-ons": "by kubectl; cert-manager has one replica and no liveness probe",
-    "Velero": "only its CRDs",
     **external_secrets.SIMULATED,
 }
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import labels
-from tests.e2e.argo import start_argo
+from tests.e2e.argo import Argo, start_argo
 from tests.e2e.crds import CrdSet
 from tests.e2e.kubectl import Kubectl, Object
 from tests.harness.processes import Supervisor
@@ -32,10 +32,8 @@ def start(supervisor: Supervisor, run_name: str, stack: ExitStack, crds: CrdSet)
     # The lab's hostPath volumes ignore fsGroup, and would follow a pod out of a lost zone.
     cluster.kubectl("delete", "persistentvolumes", "--all")
     add_zones_and_volumes(cluster.kubectl, cluster.nodes, supervisor.directory / "local-volumes")
-    _start_s3(supervisor)
-    # More frequent polls would take too much CPU from the real pods.
-    polling = {"ARGOCD_RECONCILIATION_TIMEOUT": "20s"}
-    argo = start_argo(supervisor, cluster.kubectl, crds.in_groups({"argoproj.io"}), variables=polling)
+    start_s3(supervisor)
+    argo = start_polling_argo(supervisor, cluster.kubectl, crds)
     return Platform(
         kubectl=cluster.kubectl,
         nodes=cluster.nodes,
@@ -45,6 +43,12 @@ def start(supervisor: Supervisor, run_name: str, stack: ExitStack, crds: CrdSet)
         supervisor=supervisor,
         crds=crds,
     )
+
+
+def start_polling_argo(supervisor: Supervisor, hub: Kubectl, crds: CrdSet) -> Argo:
+    # More frequent polls would take too much CPU from the real pods.
+    polling = {"ARGOCD_RECONCILIATION_TIMEOUT": "20s"}
+    return start_argo(supervisor, hub, crds.in_groups({"argoproj.io"}), variables=polling)
 
 
 def add_zones_and_volumes(kubectl: Kubectl, nodes: Sequence[Node], directory: Path) -> None:
@@ -83,7 +87,8 @@ def _local_volume(path: Path, node: Node) -> Object:
     }
 
 
-def _start_s3(supervisor: Supervisor) -> None:
+def start_s3(supervisor: Supervisor) -> Path:
+    """Start the S3 server, and return the directory of its buckets."""
     directory = supervisor.directory / "s3"
     for bucket in BUCKETS:
         (directory / bucket).mkdir(parents=True)
@@ -93,3 +98,4 @@ def _start_s3(supervisor: Supervisor) -> None:
         environment={"ROOT_ACCESS_KEY": S3_ACCESS_KEY, "ROOT_SECRET_KEY": S3_SECRET_KEY},
     )
     supervisor.wait_ready(server, lambda: is_listening(S3_PORT, network.BRIDGE_ADDRESS))
+    return directory

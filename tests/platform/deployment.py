@@ -75,13 +75,17 @@ def control_plane(name: str, kubectl: Kubectl) -> ControlPlane:
 def create_secrets(kubectl: Kubectl, *archives: str) -> None:
     """Create the Secrets that the user provides. `archives` names those with the bucket's credentials."""
     wait_for("Argo CD has created the namespace", lambda: kubectl.find("namespace", names.NAMESPACE))
+    for name in archives:
+        create_archive_secret(kubectl, name)
+    if not kubectl.find("secret", names.API_TOKENS, "-n", names.NAMESPACE):
+        kubectl("create", "secret", "generic", names.API_TOKENS, "-n", names.NAMESPACE)
+
+
+def create_archive_secret(kubectl: Kubectl, name: str) -> None:
     create = guides.command("postgresql", f"create secret generic {names.POSTGRESQL_ARCHIVE}")
     create = create.replace("...", S3_ACCESS_KEY, 1).replace("...", S3_SECRET_KEY, 1)
-    commands = {name: create.replace(names.POSTGRESQL_ARCHIVE, name) for name in archives}
-    commands[names.API_TOKENS] = f"kubectl create secret generic {names.API_TOKENS} -n {names.NAMESPACE}"
-    for name, command in commands.items():
-        if not kubectl.find("secret", name, "-n", names.NAMESPACE):
-            kubectl.shell(command)
+    if not kubectl.find("secret", name, "-n", names.NAMESPACE):
+        kubectl.shell(create.replace(names.POSTGRESQL_ARCHIVE, name))
 
 
 def _deploy(platform: Platform) -> None:

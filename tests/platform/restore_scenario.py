@@ -77,7 +77,9 @@ def _follow_guide(platform: Platform, target: str) -> str:
             settings[key] = values[key]
     revision = platform.merge(f"Restore PostgreSQL to {target}")
     wait = guides.command("postgresql", "git rev-parse")
-    kubectl.shell(f"cd {shlex.quote(str(platform.fleet.root))}\n{wait}", seconds=TIMEOUT_SECONDS)
+    platform.argo.kubectl.shell(
+        f"cd {shlex.quote(str(platform.fleet.root))}\n{wait}", seconds=TIMEOUT_SECONDS
+    )
     database.run_guide(kubectl, "ownerReferences")
     database.run_guide(kubectl, "kubectl delete cluster")
     database.run_guide(kubectl, "--for=create")

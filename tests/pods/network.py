@@ -93,7 +93,7 @@ def disconnected(number: int) -> Iterator[None]:
 
 def route_services(number: int) -> None:
     run(["sysctl", "-qw", "net.ipv4.ip_forward=1"])
-    ip_batch(f"route add {SERVICE_CIDR} via {node_address(number)}")
+    ip_batch(f"route replace {SERVICE_CIDR} via {node_address(number)}")
 
 
 def ip_batch(*lines: str, enter: Sequence[str] = ()) -> None:
@@ -128,9 +128,9 @@ def start_dns(supervisor: Supervisor, cluster: ControlPlane, address: str) -> No
     supervisor.wait_ready(process, lambda: is_listening(53, address))
 
 
-def use_cluster_dns(file: Path) -> None:
+def use_cluster_dns(file: Path, address: str = BRIDGE_ADDRESS) -> None:
     """Make the test clients resolve Services and pods by the same DNS names that pods use."""
     search = " ".join((f"{names.NAMESPACE}.svc.{CLUSTER_DOMAIN}", f"svc.{CLUSTER_DOMAIN}", CLUSTER_DOMAIN))
-    file.write_text(f"nameserver {BRIDGE_ADDRESS}\nsearch {search}\noptions ndots:5\n")
+    file.write_text(f"nameserver {address}\nsearch {search}\noptions ndots:5\n")
     # The run has its own mount namespace, so other processes still see the original file.
     run(["mount", "--bind", file, Path("/etc/resolv.conf").resolve()])

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
+import signal
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -29,11 +32,13 @@ for place in lib log; do
   mkdir -p /run/$place /run/$place-work
   mount -t overlay overlay -o lowerdir=/var/$place,upperdir=/run/$place,workdir=/run/$place-work /var/$place
 done
-touch "$1"
+mkdir -p "$1/kubelet" /var/lib/kubelet
+mount --bind --make-shared "$1/kubelet" /var/lib/kubelet
+touch "$1/ready"
 exec sleep infinity
 """
 """The kubelet and the CNI plugins have hard-coded paths. This script gives each node private copies of
-them.
+them. Velero's node agent reads the pods' volumes through the shared mount of the kubelet's directory.
 """
 
 
@@ -66,7 +71,7 @@ def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
     directory.mkdir()
     ready = directory / "ready"
     holder = supervisor.start(
-        name, ["unshare", "--net", "--mount", "sh", "-ec", _PRIVATE_MOUNTS_SCRIPT, "sh", ready]
+        name, ["unshare", "--net", "--mount", "sh", "-ec", _PRIVATE_MOUNTS_SCRIPT, "sh", directory]
     )
     supervisor.wait_ready(holder, ready.exists)
     enter = ("nsenter", "--target", str(holder.handle.pid), "--net", "--mount", "--")
@@ -104,7 +109,6 @@ def join(supervisor: Supervisor, node: Node, cluster: ControlPlane, run_name: st
             f"--kubeconfig={cluster.kubeconfig}",
             f"--hostname-override={node.name}",
             f"--node-ip={network.node_address(node.number)}",
-            f"--root-dir={directory / 'kubelet'}",
         ],
         environment=environment,
     )
@@ -127,6 +131,18 @@ def wait_until_joined(supervisor: Supervisor, node: Node, kubelet: Process, clus
     disk = {"ephemeral-storage": DISK}
     status = json.dumps({"status": {"capacity": disk, "allocatable": disk}})
     cluster.kubectl("patch", "node", node.name, "--subresource=status", "--type=merge", "-p", status)
+
+
+def power_off(supervisor: Supervisor, node: Node, run_name: str) -> None:
+    """Disconnect a node, and kill its daemons and containers."""
+    network.ip_batch(f"link delete {node.name}")
+    namespace = Path(f"/proc/{supervisor.process_named(node.name).handle.pid}/ns/net").readlink()
+    # containerd's shims leave their process group, and the containers have their own namespaces.
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            is_container = f"/{run_name}/{node.name}/" in (process / "cgroup").read_text()
+            if is_container or (process / "ns/net").readlink() == namespace:
+                os.kill(int(process.name), signal.SIGKILL)
 
 
 def _containerd_responds(node: Node) -> bool:

@@ -1,0 +1,1 @@
+"""Scenarios that destroy a region, and therefore start their own hub and clusters."""

@@ -1,0 +1,189 @@
+"""Lose a region's cluster or its namespace, restore it as the backup guide says, and compare its data."""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+from collections.abc import Callable
+from contextlib import ExitStack
+from functools import partial
+from typing import Final
+
+from charts_py.contract import names
+from tests.docs.guide_examples import example
+from tests.e2e.crds import CrdSet
+from tests.e2e.kubectl import condition
+from tests.harness.processes import Supervisor
+from tests.harness.report import Report, check_contains, check_equal
+from tests.platform import add_ons, database, deployment, guides
+from tests.platform.database import Client
+from tests.platform.disaster import data, velero
+from tests.platform.disaster.lab import Lab
+from tests.platform.fleet import ENVIRONMENT, REGION, TEAM_NAMESPACE
+from tests.platform.platform import wait_for, wait_for_pods
+from tests.pods import local_cluster
+
+_SIMULATED: Final = {
+    **local_cluster.SIMULATED,
+    **add_ons.SIMULATED,
+    "CSI snapshots": "none; Velero's node agent copies the files of every volume",
+    "Velero's images": "built locally, so `velero install` also gets --image",
+    "Service of type LoadBalancer": "gets an address, as from a cloud controller",
+}
+
+Steps = dict[str, Callable[[], object]]
+Disaster = Callable[[Lab], Steps]
+"""Returns the steps from the loss to the end of the restore."""
+
+
+def cluster_loss(lab: Lab) -> Steps:
+    return {
+        "the cluster and its disks are destroyed": lab.destroy_cluster,
+        "the first commit begins the recovery": partial(_begin_recovery, lab, is_cluster_lost=True),
+        "a new cluster is up, with its add-ons": lab.create_cluster,
+        "the new cluster is registered under the old name": partial(lab.shell, example("argocd cluster rm")),
+        "one command restores the new cluster": partial(_restore, lab, "--after cluster"),
+    }
+
+
+def namespace_loss(lab: Lab) -> Steps:
+    return {
+        "self-heal recreates the deleted namespace": partial(_delete_namespace, lab),
+        "the empty PostgreSQL changes nothing in the bucket, even after the first commit": partial(
+            _check_archive_protected, lab
+        ),
+        "one command restores the namespace": partial(_restore, lab, "--after namespace"),
+    }
+
+
+def run_disaster(disaster: Disaster, run_name: str, crds: CrdSet, report: Report) -> None:
+    report.simulated.update(_SIMULATED)
+    # The sandbox deletes the directory, unless the user passes --keep.
+    with Supervisor(keep=True) as supervisor, ExitStack() as stack:
+        report.log(f"logs: {supervisor.directory / 'logs'}")
+        start = partial(Lab, supervisor, run_name, crds, stack)
+        lab = report.step_with_result("a hub with Argo CD and an S3 server are up", start)
+        if lab is not None:
+            _lose_and_restore(lab, disaster, report)
+
+
+def _lose_and_restore(lab: Lab, disaster: Disaster, report: Report) -> None:
+    setup: Steps = {
+        "a cluster is up, with its add-ons": lab.create_cluster,
+        "every Application is Synced and Healthy": partial(_deploy, lab),
+    }
+    if not _run_until_failure(report, setup):
+        return
+    written = report.step_with_result(
+        "Velero backs up keys, a recovery point, a Secret and a file", partial(_write_and_back_up, lab)
+    )
+    rows = report.step_with_result(
+        "PostgreSQL takes its scheduled base backup, and archives later rows", partial(_archive_rows, lab)
+    )
+    if written is None or rows is None or not _run_until_failure(report, disaster(lab)):
+        return
+
+    kubectl = lab.kubectl
+    report.step("after the second commit, every Application is Healthy", partial(_end_recovery, lab))
+    report.step("the keys are back", partial(data.check_keys, kubectl, written))
+    report.step("the recovery point is back", partial(data.check_recovery_point, kubectl, written))
+    report.step("the team's Secret is back", partial(data.check_secret, kubectl, written))
+    report.step("the team's file is back", partial(data.check_file, kubectl, written))
+    report.step("the rows are back, and PostgreSQL archives new ones", partial(_check_rows, lab, rows))
+    report.step("Velero backs up the restored region", partial(velero.back_up, kubectl, "restored"))
+
+
+def _run_until_failure(report: Report, steps: Steps) -> bool:
+    return all(report.step(name, action) for name, action in steps.items())
+
+
+def _deploy(lab: Lab) -> None:
+    revision = lab.fleet.synth_and_push("Describe the production fleet")
+    lab.shell(f"argocd cluster add {REGION} --name {REGION} --yes")
+    lab.shell(example("--context hub"))
+    deployment.create_secrets(lab.kubectl, names.POSTGRESQL_ARCHIVE)
+    lab.wait_until_synced(revision)
+    wait_for_pods(lab.kubectl)
+
+
+def _write_and_back_up(lab: Lab) -> data.Data:
+    written = data.write(lab)
+    data.check_recovery_point(lab.kubectl, written)
+    velero.back_up(lab.kubectl, "good")
+    return written
+
+
+def _archive_rows(lab: Lab) -> set[int]:
+    wait_for("the archive has a base backup", lambda: bool(database.completed_backups(lab.kubectl)))
+    return data.write_rows(lab.kubectl)
+
+
+def _delete_namespace(lab: Lab) -> None:
+    lab.kubectl("delete", "namespace", names.NAMESPACE)
+    wait_for("Argo CD has recreated the Cluster", lambda: lab.kubectl.find(*database.CLUSTER))
+
+
+def _check_archive_protected(lab: Lab) -> None:
+    kubectl = lab.kubectl
+    before = _archive_digests(lab)
+    # A secret store would return the bucket's credentials too.
+    deployment.create_archive_secret(kubectl, names.POSTGRESQL_ARCHIVE)
+    database.wait_until_healthy(kubectl)
+    check_equal(
+        "WAL archiving", "False", condition(kubectl.get(*database.CLUSTER), "ContinuousArchiving")["status"]
+    )
+    manual_backup = guides.command("postgresql", "kind: Backup")
+    check_contains("does not archive its WAL", lab.shell(f"! bash -ec {shlex.quote(manual_backup)}"))
+    check_equal("base backups", [], kubectl.items("backups.postgresql.cnpg.io", "-n", names.NAMESPACE))
+
+    _begin_recovery(lab, is_cluster_lost=False)
+    core = names.region_application(ENVIRONMENT, REGION, "core")
+    wait_for(
+        "Argo CD has tried to move the empty database to the next directory",
+        lambda: "applies only to a new Cluster" in str(lab.argo.application(core)["status"]),
+    )
+    check_equal("the archive", before, _archive_digests(lab))
+
+
+def _archive_digests(lab: Lab) -> dict[str, str]:
+    digests = {}
+    for path in (lab.bucket / "postgresql").rglob("*"):
+        if path.is_file():
+            digests[str(path.relative_to(lab.bucket))] = hashlib.sha256(path.read_bytes()).hexdigest()
+    assert digests
+    return digests
+
+
+def _begin_recovery(lab: Lab, *, is_cluster_lost: bool) -> None:
+    with lab.fleet.edit() as settings:
+        (region,) = settings["regions"]
+        region["backup"]["recovering"] = True
+        region["postgresql"] = {"rebuilds": 1}
+        if is_cluster_lost:
+            settings["argocd"]["lostRegions"] = [REGION]
+    lab.fleet.synth_and_push("Begin the recovery")
+
+
+def _restore(lab: Lab, option: str) -> None:
+    output = lab.shell(example(option), typed=f"{REGION}\n")
+    check_contains("PostgreSQL was restored", output)
+    check_equal(
+        "the restored database has a base backup", True, bool(database.completed_backups(lab.kubectl))
+    )
+
+
+def _end_recovery(lab: Lab) -> None:
+    with lab.fleet.edit() as settings:
+        del settings["regions"][0]["backup"]["recovering"]
+        settings["argocd"].pop("lostRegions", None)
+    lab.wait_until_synced(lab.fleet.synth_and_push("End the recovery"))
+
+
+def _check_rows(lab: Lab, expected: set[int]) -> None:
+    # The guide tells teams to restart the pods that have the password from before the loss.
+    namespace = lab.kubectl.get("namespace", names.NAMESPACE)["metadata"]
+    for pod in lab.kubectl.items("pods", "-n", TEAM_NAMESPACE):
+        if pod["metadata"]["creationTimestamp"] < namespace["creationTimestamp"]:
+            lab.kubectl("delete", "pod", pod["metadata"]["name"], "-n", TEAM_NAMESPACE)
+    check_equal("the rows", expected, Client.connect(lab.kubectl).rows())
+    data.write_rows(lab.kubectl)
