@@ -27,7 +27,7 @@ from tests.platform.client_scenario import run_clients
 from tests.platform.deployment import run_add_ons, run_deploy
 from tests.platform.disaster import lab
 from tests.platform.disaster.data import QEMU
-from tests.platform.disaster.scenarios import cluster_loss, namespace_loss, run_disaster
+from tests.platform.disaster.scenarios import cluster_loss, data_loss, namespace_loss, run_disaster
 from tests.platform.failover_scenario import run_switchover, run_zone_loss
 from tests.platform.monitoring_scenario import run_monitoring
 from tests.platform.platform import Platform
@@ -57,7 +57,7 @@ SCENARIOS: Final[Mapping[str, Scenario]] = {
 issued. `standby` is last, because it stops the database of the region.
 """
 
-DISASTERS: Final = {"cluster-loss": cluster_loss, "namespace-loss": namespace_loss}
+DISASTERS: Final = {"cluster-loss": cluster_loss, "namespace-loss": namespace_loss, "data-loss": data_loss}
 """The scenarios that destroy a region. Each deploys its own, before the shared region is deployed."""
 
 BARE_SCENARIOS: Final[Mapping[str, Callable[[Supervisor, Report], None]]] = {

@@ -26,6 +26,11 @@ TEAM_DATABASE: Final = f"{TEAM_NAMESPACE}_app"
 CREATE_TABLE: Final = "CREATE TABLE IF NOT EXISTS orders (id bigint PRIMARY KEY)"
 SELECT_ROWS: Final = "SELECT id FROM orders"
 
+_NEXT_SECOND: Final = """
+SELECT to_char(date_trunc('second', now() AT TIME ZONE 'UTC') + '1s', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
+  pg_sleep(1)
+"""
+
 _WRITE_LOOP: Final = """
 while read -r id; do
   timeout 5 psql "$DATABASE_URL" -qc "INSERT INTO orders VALUES ($id)" 2>/dev/null && echo ok || echo failed
@@ -132,6 +137,10 @@ class Client:
         row = time.time_ns()
         self.query(f"INSERT INTO orders VALUES ({row})")
         return row
+
+    def restore_target(self) -> str:
+        """Return a time after every earlier commit, and before every later one."""
+        return self.query(_NEXT_SECOND).partition("|")[0]
 
     def rows(self) -> set[int]:
         return _parse_rows(self.query(SELECT_ROWS))

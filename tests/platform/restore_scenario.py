@@ -13,12 +13,6 @@ from tests.platform import database, guides
 from tests.platform.database import Client
 from tests.platform.platform import TIMEOUT_SECONDS, Platform, wait_for
 
-_NEXT_SECOND = """
-SELECT to_char(date_trunc('second', now() AT TIME ZONE 'UTC') + '1s', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
-  pg_sleep(1)
-"""
-"""Returns a time after every earlier commit, and returns only when that time has passed."""
-
 
 def run_restore(platform: Platform, report: Report) -> None:
     first = "a point-in-time restore undoes a DELETE, and the clients keep their passwords and CA"
@@ -52,7 +46,7 @@ def _restore(platform: Platform, complication: Callable[[Platform], None]) -> No
     client = Client.connect(kubectl)
     client.insert()
     rows = client.rows()
-    target = client.query(_NEXT_SECOND).partition("|")[0]
+    target = client.restore_target()
     client.query("DELETE FROM orders")
     client.insert()
     complication(platform)

@@ -12,7 +12,9 @@ from urllib.request import Request, urlopen
 
 from charts_py.contract import names
 from charts_py.contract.access import ports
+from charts_py.contract.processes.commands import DATA_MOUNT
 from dwcp_runtime.api.auth import tokens
+from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 from tests.e2e.kubectl import Kubectl
 from tests.harness.report import check_equal
 from tests.harness.wait import responds_ok
@@ -75,6 +77,15 @@ def write_rows(kubectl: Kubectl) -> set[int]:
     return client.rows()
 
 
+def corrupt(kubectl: Kubectl) -> None:
+    """Damage everything except the Secrets, which a restore after corruption leaves alone."""
+    Client.connect(kubectl).query("DELETE FROM orders")
+    _fetch(Request(f"{_keys_url(kubectl)}/orders/0", b"corrupt", method="PUT"))
+    _in_team_pod(kubectl, f"echo corrupt > {_FILE}")
+    in_store = ("exec", f"{names.DWCP_STORE}-0", "-n", names.NAMESPACE, "--")
+    kubectl(*in_store, "rm", "-r", f"{DATA_MOUNT}/{POINTS_DIR}/{_VM}")
+
+
 def check_keys(kubectl: Kubectl, expected: Data) -> None:
     url = _keys_url(kubectl)
     for key, value in expected.keys.items():
@@ -90,9 +101,9 @@ def check_file(kubectl: Kubectl, expected: Data) -> None:
     check_equal("the file", expected.file, _describe_file(kubectl))
 
 
-def check_recovery_point(kubectl: Kubectl, expected: Data) -> None:
+def check_recovery_point(expected: Data) -> None:
     """Download the VM's disk from the regional API, with the token from before the loss."""
-    url = f"http://{_service_address(kubectl, names.API)}/v1/vms/{_VM}"
+    url = f"http://{names.API}/v1/vms/{_VM}"
     headers = {"Authorization": f"Bearer {expected.api_token}"}
     wait_for("the API lists the VM", lambda: responds_ok(url, token=expected.api_token))
     (point,) = json.loads(_fetch(Request(url, headers=headers)))["points"]
@@ -139,10 +150,6 @@ def _in_team_pod(kubectl: Kubectl, script: str) -> str:
 def _keys_url(kubectl: Kubectl) -> str:
     address = kubectl.get("pod", f"{names.CONSENSUS}-0", "-n", names.NAMESPACE)["status"]["podIP"]
     return f"http://{address}:{ports.CONSENSUS_HTTP.number}/v1/keys"
-
-
-def _service_address(kubectl: Kubectl, name: str) -> str:
-    return str(kubectl.get("service", name, "-n", names.NAMESPACE)["spec"]["clusterIP"])
 
 
 def _fetch(request: Request) -> bytes:

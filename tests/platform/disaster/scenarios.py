@@ -1,4 +1,4 @@
-"""Lose a region's cluster or its namespace, restore it as the backup guide says, and compare its data."""
+"""Lose a region's cluster, namespace or data, restore it as the backup guide says, and compare the data."""
 
 from __future__ import annotations
 
@@ -56,6 +56,13 @@ def namespace_loss(lab: Lab) -> Steps:
     }
 
 
+def data_loss(lab: Lab) -> Steps:
+    return {
+        "the data is corrupted, and the first commit names an earlier time": partial(_corrupt, lab),
+        "one command replaces the data of the running region": partial(_restore, lab, "--after data"),
+    }
+
+
 def run_disaster(disaster: Disaster, run_name: str, crds: CrdSet, report: Report) -> None:
     report.simulated.update(_SIMULATED)
     # The sandbox deletes the directory, unless the user passes --keep.
@@ -86,7 +93,7 @@ def _lose_and_restore(lab: Lab, disaster: Disaster, report: Report) -> None:
     kubectl = lab.kubectl
     report.step("after the second commit, every Application is Healthy", partial(_end_recovery, lab))
     report.step("the keys are back", partial(data.check_keys, kubectl, written))
-    report.step("the recovery point is back", partial(data.check_recovery_point, kubectl, written))
+    report.step("the recovery point is back", partial(data.check_recovery_point, written))
     report.step("the team's Secret is back", partial(data.check_secret, kubectl, written))
     report.step("the team's file is back", partial(data.check_file, kubectl, written))
     report.step("the rows are back, and PostgreSQL archives new ones", partial(_check_rows, lab, rows))
@@ -108,8 +115,9 @@ def _deploy(lab: Lab) -> None:
 
 def _write_and_back_up(lab: Lab) -> data.Data:
     written = data.write(lab)
-    data.check_recovery_point(lab.kubectl, written)
-    velero.back_up(lab.kubectl, "good")
+    data.check_recovery_point(written)
+    name_in_guide = example("--after data").split()[-1]
+    velero.back_up(lab.kubectl, name_in_guide)
     return written
 
 
@@ -118,9 +126,25 @@ def _archive_rows(lab: Lab) -> set[int]:
     return data.write_rows(lab.kubectl)
 
 
+def _corrupt(lab: Lab) -> None:
+    with lab.fleet.edit_region() as region:
+        region["postgresql"] = {"restoreTo": Client.connect(lab.kubectl).restore_target()}
+    data.corrupt(lab.kubectl)
+    _begin_recovery(lab, is_cluster_lost=False)
+
+
 def _delete_namespace(lab: Lab) -> None:
-    lab.kubectl("delete", "namespace", names.NAMESPACE)
-    wait_for("Argo CD has recreated the Cluster", lambda: lab.kubectl.find(*database.CLUSTER))
+    kubectl = lab.kubectl
+    uid = kubectl.get(*database.CLUSTER)["metadata"]["uid"]
+    kubectl("delete", "namespace", names.NAMESPACE, "--wait=false")
+    wait_for("the pods are gone", lambda: not kubectl.items("pods", "-n", names.NAMESPACE))
+    database.run_guide(kubectl, "kubectl annotate namespace")
+
+    def is_recreated() -> bool:
+        cluster = kubectl.find(*database.CLUSTER) or {}
+        return "status" in cluster and cluster["metadata"]["uid"] != uid
+
+    wait_for("Argo CD has recreated the Cluster", is_recreated)
 
 
 def _check_archive_protected(lab: Lab) -> None:
@@ -158,7 +182,7 @@ def _begin_recovery(lab: Lab, *, is_cluster_lost: bool) -> None:
     with lab.fleet.edit() as settings:
         (region,) = settings["regions"]
         region["backup"]["recovering"] = True
-        region["postgresql"] = {"rebuilds": 1}
+        region.setdefault("postgresql", {})["rebuilds"] = 1
         if is_cluster_lost:
             settings["argocd"]["lostRegions"] = [REGION]
     lab.fleet.synth_and_push("Begin the recovery")
