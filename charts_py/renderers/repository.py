@@ -238,9 +238,10 @@ class Repository:
 
     def _render_chart(self, source: Source, directory: Path) -> Rendering:
         tool = find_tool("helm")
-        staged = self._staged_charts.get((source.tree, source.path), partial(self._stage_chart, source))
         flags = helm.template_flags(source)
         file_flags = helm.file_flags(source, partial(self._tree_of_ref, source.request), self._cache)
+        # This comes last, so that an unavailable dependency does not hide a missing values file.
+        staged = self._staged_charts.get((source.tree, source.path), partial(self._stage_chart, source))
 
         files = {}
         for number, flag in enumerate(file_flags):

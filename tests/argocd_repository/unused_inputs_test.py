@@ -134,3 +134,11 @@ def test_only_a_new_patch_without_a_match_is_reported(repository):
 def test_patch_whose_target_is_renamed_is_reported(repository):
     report = repository.diff(OVERLAY | kustomization("web"), {"out/shop/web.yaml": deployment(name="site")})
     assert "name web no longer matches any object" in warnings(report)[0]
+
+
+def test_unavailable_dependency_does_not_hide_a_missing_values_file(repository):
+    dependency = "\ndependencies: [{name: cache, version: 1.0.0, repository: 'https://charts.example.com'}]"
+    before = {**SHOP, "out/shop/Chart.yaml": SHOP["out/shop/Chart.yaml"] + dependency}
+    report = repository.diff(before, helm_application(valueFiles=["prod.yaml"]))
+    reasons = [entry["reason"] for entry in report["not_evaluated"]]
+    assert "the values file out/shop/prod.yaml does not exist" in reasons

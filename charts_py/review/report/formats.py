@@ -86,7 +86,9 @@ class UnevaluatedGroup(NamedTuple):
 
 
 def unevaluated_groups(report: Report) -> Iterator[UnevaluatedGroup]:
-    groups = group_by(report.not_evaluated, lambda entry: (entry.reason, entry.remedy))
+    # A broken root source leaves all of its remote charts unevaluated, and a long list is truncated.
+    faults_first = sorted(report.not_evaluated, key=lambda entry: "--fetch" in entry.remedy)
+    groups = group_by(faults_first, lambda entry: (entry.reason, entry.remedy))
     for (reason, remedy), entries in groups.items():
         files = sorted({entry.file for entry in entries})
         applications = sorted({entry.application for entry in entries if entry.application})

@@ -5,7 +5,7 @@ import pytest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import NotEvaluated, OtherFile, Report, Risk
 from charts_py.review.report.console import console_lines
-from charts_py.review.report.formats import summary, to_html, to_json
+from charts_py.review.report.formats import summary, to_html, to_json, unevaluated_groups
 from charts_py.review.report.github_comment import MAX_COMMENT, markdown
 from tests.fakes.reviewed_change import manifest, verdicts
 
@@ -54,3 +54,10 @@ def test_many_unevaluated_changes_fit_in_a_comment():
     comment = markdown(Report(not_evaluated=entries))
     assert len(comment.encode()) <= MAX_COMMENT
     assert "3000 files not evaluated" in comment.replace(",", "")
+
+
+def test_broken_source_is_listed_before_unavailable_ones():
+    unavailable = NotEvaluated(file="a.yaml", reason="not in the cache", remedy="run again with --fetch")
+    broken = NotEvaluated(file="z.yaml", reason="kustomize failed", remedy="fix the source")
+    groups = unevaluated_groups(Report(not_evaluated=[unavailable, broken]))
+    assert [group.files for group in groups] == [["z.yaml"], ["a.yaml"]]
