@@ -42,8 +42,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     run_parser = commands.add_parser(
         "run",
         help="restore a region's data from one backup, and verify it",
-        description="Restore a region's etcd keys, volumes and Secrets. The command checks the cluster, "
-        "lists the backups, shows what you will lose, and asks for confirmation. If it is "
+        description="Restore a region's etcd keys, volumes, Secrets and PostgreSQL. The command checks "
+        "the cluster, lists the backups, shows what you will lose, and asks for confirmation. If it is "
         "interrupted, run it again. "
         "With --after, first merge backup.recovering: true for the region.",
         example=EXAMPLE,

@@ -71,7 +71,10 @@ BARE_SCENARIOS: Final[Mapping[str, Callable[[Supervisor, Report], None]]] = {
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the suite. Return 1 if a step failed, or 2 if the suite could not start."""
-    options = _parser().parse_args(arguments)
+    parser = _parser()
+    options = parser.parse_args(arguments)
+    if options.attach and options.only and _selected(options, [*BARE_SCENARIOS, *DISASTERS]):
+        parser.error("a scenario in --only starts its own clusters; omit --attach")
     try:
         if options.exec:
             return held_cluster.enter(options.exec)

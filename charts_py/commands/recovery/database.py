@@ -143,7 +143,8 @@ def verify(recovery: Recovery) -> None:
     live = _find(cluster)
     if live is None or not has_started(live):
         progress.failures.append(
-            f"PostgreSQL: its recovery fails. Read `kubectl --context {cluster.context} logs -n "
+            "PostgreSQL: it was not restored. Check postgresql.rebuilds, and that backup.bucket still has "
+            f"the archive. Read `kubectl --context {cluster.context} logs -n "
             f"{names.NAMESPACE} -l cnpg.io/jobRole=full-recovery --all-containers`, and see {GUIDE}"
         )
         return
@@ -171,7 +172,7 @@ def _wait_for_recovery(recovery: Recovery) -> None:
     def obstacle() -> str | None:
         live = _find(cluster)
         if live is None or directory(live) != desired_directory(recovery.request.target):
-            return "the new PostgreSQL Cluster is not synced. Without automatic syncs, apply the manifests"
+            return "the new PostgreSQL Cluster is not synced; if Argo CD does not retry, sync it yourself"
         if _failed_attempts(cluster, live) >= _MAX_FAILED_ATTEMPTS:
             return None
         ready, instances = integer(live, "status", "readyInstances", default=0), live["spec"]["instances"]

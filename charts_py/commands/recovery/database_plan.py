@@ -66,7 +66,7 @@ def decide(situation: Situation) -> Plan:
     if not situation.is_bucket_available:
         return Plan(
             "fail",
-            "its archive is only in backup.bucket, which is unavailable; see "
+            "it is not restored, because its archive is only in backup.bucket, which is unavailable; see "
             "docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
         )
     if archive.bootstrap_source(region) is None:
