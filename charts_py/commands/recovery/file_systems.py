@@ -72,13 +72,7 @@ def download(recovery: Recovery, backups: Collection[FileSystemBackup], restore:
 
     def obstacle() -> str | None:
         new_claims = _new_claims(recovery, restore)
-        requests = {}
-        for request in cluster.items(
-            velero.POD_VOLUME_RESTORES, velero.NAMESPACE, f"{_HELPER_LABEL}={restore}"
-        ):
-            if "deletionTimestamp" not in request["metadata"]:
-                requests[request["metadata"]["labels"][_CLAIM_UID_LABEL]] = request
-
+        requests = _requests_by_claim_uid(recovery, restore)
         waiting = []
         for backup in backups:
             if backup.claim not in new_claims:
@@ -99,6 +93,15 @@ def download(recovery: Recovery, backups: Collection[FileSystemBackup], restore:
 
 def delete_requests(recovery: Recovery) -> None:
     recovery.cluster.remove(velero.POD_VOLUME_RESTORES, f"--selector={_HELPER_LABEL}", velero.NAMESPACE)
+
+
+def _requests_by_claim_uid(recovery: Recovery, restore: str) -> dict[str, Manifest]:
+    selector = f"{_HELPER_LABEL}={restore}"
+    requests = {}
+    for request in recovery.cluster.items(velero.POD_VOLUME_RESTORES, velero.NAMESPACE, selector):
+        if "deletionTimestamp" not in request["metadata"]:
+            requests[request["metadata"]["labels"][_CLAIM_UID_LABEL]] = request
+    return requests
 
 
 def _new_claims(recovery: Recovery, restore: str) -> dict[str, Manifest]:
