@@ -238,6 +238,128 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
+  name: novacron-retry-rejected-argocd
+  labels:
+    app: novacron
+    app.kubernetes.io/name: novacron
+    app.kubernetes.io/component: delivery
+    app.kubernetes.io/part-of: novacron
+    app.kubernetes.io/managed-by: novacron-generator
+  annotations:
+    argocd.argoproj.io/sync-wave: "-10"
+spec:
+  failurePolicy: Ignore
+  reinvocationPolicy: Never
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - argoproj.io
+      apiVersions:
+      - v1alpha1
+      operations:
+      - UPDATE
+      resources:
+      - applications
+  matchConditions:
+  - name: generated
+    expression: object.metadata.?labels[?'novacron.io/part'].hasValue()
+  - name: not-a-dry-run
+    expression: '!request.dryRun'
+  - name: automated
+    expression: object.?status.?operationState.?operation.?initiatedBy.?automated.orValue(false) && !object.status.operationState.operation.?retry.?refresh.orValue(false)
+  - name: waiting
+    expression: object.?status.?operationState.?phase.orValue('') == 'Running' && object.?status.?operationState.?message.orValue('').startsWith('waiting for healthy state of')
+  - name: rejected
+    expression: object.?status.?operationState.?syncResult.?resources.orValue([]).exists(result, result.?status.orValue('') == 'SyncFailed')
+  mutations:
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: 'object.?status.?operationState.?syncResult.?resources.orValue([]).transformList(index, result, result.?hookPhase.orValue('''') == ''Running'', JSONPatch{op: ''replace'', path: ''/status/operationState/syncResult/resources/'' + string(index) + ''/hookPhase'', value: ''Succeeded''})'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: novacron-retry-rejected-argocd
+  labels:
+    app: novacron
+    app.kubernetes.io/name: novacron
+    app.kubernetes.io/component: delivery
+    app.kubernetes.io/part-of: novacron
+    app.kubernetes.io/managed-by: novacron-generator
+  annotations:
+    argocd.argoproj.io/sync-wave: "-10"
+spec:
+  policyName: novacron-retry-rejected-argocd
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: argocd
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
+  name: novacron-reinstall-with-hooks-argocd
+  labels:
+    app: novacron
+    app.kubernetes.io/name: novacron
+    app.kubernetes.io/component: delivery
+    app.kubernetes.io/part-of: novacron
+    app.kubernetes.io/managed-by: novacron-generator
+  annotations:
+    argocd.argoproj.io/sync-wave: "-10"
+spec:
+  failurePolicy: Ignore
+  reinvocationPolicy: Never
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - argoproj.io
+      apiVersions:
+      - v1alpha1
+      operations:
+      - UPDATE
+      resources:
+      - applications
+  matchConditions:
+  - name: generated
+    expression: object.metadata.?labels[?'novacron.io/part'].hasValue()
+  - name: not-a-dry-run
+    expression: '!request.dryRun'
+  - name: add-on
+    expression: object.metadata.?labels[?'novacron.io/part'].orValue('') == 'add-ons'
+  - name: starts-sync
+    expression: has(object.operation) && !has(oldObject.operation)
+  - name: automated
+    expression: object.?operation.?initiatedBy.?automated.orValue(false) == true
+  - name: reinstalls
+    expression: object.?operation.?sync.?resources.orValue([]).exists(resource, resource.kind == 'ServiceAccount')
+  mutations:
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: '[JSONPatch{op: ''remove'', path: ''/operation/sync/resources''}]'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata:
+  name: novacron-reinstall-with-hooks-argocd
+  labels:
+    app: novacron
+    app.kubernetes.io/name: novacron
+    app.kubernetes.io/component: delivery
+    app.kubernetes.io/part-of: novacron
+    app.kubernetes.io/managed-by: novacron-generator
+  annotations:
+    argocd.argoproj.io/sync-wave: "-10"
+spec:
+  policyName: novacron-reinstall-with-hooks-argocd
+  matchResources:
+    namespaceSelector:
+      matchLabels:
+        kubernetes.io/metadata.name: argocd
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata:
   name: novacron-end-superseded-argocd
   labels:
     app: novacron

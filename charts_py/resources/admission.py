@@ -59,7 +59,7 @@ def mutating_policy(
     *,
     requests: Mapping[str, Any],
     conditions: Mapping[str, str],
-    patches: Sequence[str],
+    patches: Sequence[str] | str,
     namespace_name: str = names.NAMESPACE,
     failure_policy: str = "Fail",
     param_kind: Mapping[str, str] | None = None,
@@ -68,17 +68,23 @@ def mutating_policy(
 ) -> list[Manifest]:
     """Return a policy and binding that patch the matching `requests` in one namespace.
 
-    Each of `patches` is the body of a JSON patch in CEL. `param_kind` and `param_ref` identify the object
-    that they can read as `params`. `metadata` is passed to `manifest`.
+    Each of `patches` is the body of a JSON patch in CEL. A single string is an expression that computes the
+    whole list. `param_kind` and `param_ref` identify the object that the patches can read as `params`.
+    `metadata` is passed to `manifest`.
     """
-    operations = ", ".join(f"JSONPatch{{{patch}}}" for patch in patches)
+    if isinstance(patches, str):
+        expression = patches
+    else:
+        operations = ", ".join(f"JSONPatch{{{patch}}}" for patch in patches)
+        expression = f"[{operations}]"
+
     policy = {
         "failurePolicy": failure_policy,
         "reinvocationPolicy": "Never",
         **({"paramKind": param_kind} if param_kind else {}),
         "matchConstraints": requests,
         **_expressions(matchConditions=conditions),
-        "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": f"[{operations}]"}}],
+        "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}],
     }
     reference = {"paramRef": param_ref} if param_ref else {}
     binding = {**reference, "matchResources": _match_namespaces([namespace_name])}

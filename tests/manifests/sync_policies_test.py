@@ -182,3 +182,43 @@ def test_terminated_sync_is_repeated_without_pruning_if_the_newer_commit_is_alre
 
     assert "operation" not in write(syncing(message=WAITING), NEW_COMMIT, ended)
     assert "operation" not in write(syncing(message=WAITING), SYNCED, ended)
+
+
+@pytest.mark.parametrize(
+    ("message", "certificate", "expected"),
+    [
+        (WAITING, {"status": "SyncFailed", "hookPhase": "Failed"}, "Succeeded"),
+        (WAITING, {"status": "Synced", "hookPhase": "Running"}, "Running"),
+        ("waiting for completion of hook batch/Job/migrate", {"status": "SyncFailed"}, "Running"),
+        ("waiting for pruning confirmation of /Namespace/shop", {"status": "SyncFailed"}, "Running"),
+    ],
+    ids=["rejected", "accepted", "hook", "confirmation"],
+)
+def test_sync_stops_waiting_for_health_only_after_a_rejected_object(write, message, certificate, expected):
+    workload = {"status": "Synced", "hookPhase": "Running"}
+    progress = syncing(message=message, syncResult={"resources": [workload, certificate, workload]})
+
+    results = write(syncing(), progress)["status"]["operationState"]["syncResult"]["resources"]
+
+    assert results[0] == results[2] == {**workload, "hookPhase": expected}
+    assert results[1] == certificate
+
+
+@pytest.mark.parametrize(
+    ("layer", "kind", "automated", "stays_partial"),
+    [
+        ("add-ons", "ServiceAccount", True, False),
+        ("add-ons", "ServiceAccount", False, True),
+        ("add-ons", "Deployment", True, True),
+        ("app", "ServiceAccount", True, True),
+    ],
+)
+def test_self_heal_runs_hooks_only_to_reinstall_an_add_on(write, layer, kind, automated, stays_partial):
+    changes = {
+        "initiatedBy": {"automated": automated},
+        "sync": {"resources": [{"kind": kind, "name": "web"}]},
+    }
+    result = write(
+        {"metadata": {"labels": {labels.PART: layer}}}, {"operation": deep_merge(OPERATION, changes)}
+    )
+    assert ("resources" in result["operation"]["sync"]) == stays_partial

@@ -1,12 +1,14 @@
 """Admission policies that keep the status of generated Applications true, and their syncs moving.
 
-No field of an Application can change these two behaviors of Argo CD:
+No field of an Application can change these behaviors of Argo CD:
 
 - After a failed comparison, it caches "no difference" for every object (`CompareAppState`). With server-side
   diff, it reuses that cache until the revision or the spec changes (`useDiffCache`), and reports Synced.
 - A sync either stops retrying for good, or never ends and so blocks the commit that would fix it.
+- A sync waits for the objects that it applied before it retries those that the cluster rejected.
+- Self-heal runs no hooks, even in an empty cluster.
 
-Argo CD keeps the state of both in the Application, so the API server can correct it on each write.
+Argo CD keeps the relevant state in the Application, so the API server can correct it on each write.
 """
 
 from __future__ import annotations
@@ -26,6 +28,11 @@ _GENERATED: Final = {
     "generated": f"object.metadata.?labels[?'{labels.PART}'].hasValue()",
     # Argo CD compares an Application that another one syncs with the result of a dry run.
     "not-a-dry-run": "!request.dryRun",
+}
+
+_STARTS_AUTOMATED_SYNC: Final = {
+    "starts-sync": "has(object.operation) && !has(oldObject.operation)",
+    "automated": "object.?operation.?initiatedBy.?automated.orValue(false) == true",
 }
 
 _STATE: Final = "object.status.operationState"
@@ -103,6 +110,8 @@ def mutating_policies(namespace: str) -> list[Manifest]:
         *_repeat_failed_comparisons(namespace),
         *_retry_without_limit(namespace),
         *_retry_all_objects(namespace),
+        *_retry_rejected_objects(namespace),
+        *_reinstall_with_hooks(namespace),
         *_end_superseded_syncs(namespace),
         *_finish_ended_syncs(namespace),
     ]
@@ -128,11 +137,7 @@ def _retry_without_limit(namespace: str) -> list[Manifest]:
     The Applications cannot have this retry policy themselves, because it would block every later commit
     where these policies are missing.
     """
-    conditions = {
-        "starts-sync": "has(object.operation) && !has(oldObject.operation)",
-        "automated": "object.?operation.?initiatedBy.?automated.orValue(false) == true",
-    }
-    return _policy("keep-retrying", namespace, conditions, _RETRY_SAME_REVISION)
+    return _policy("keep-retrying", namespace, _STARTS_AUTOMATED_SYNC, _RETRY_SAME_REVISION)
 
 
 def _retry_all_objects(namespace: str) -> list[Manifest]:
@@ -148,6 +153,45 @@ def _retry_all_objects(namespace: str) -> list[Manifest]:
     }
     patch = "op: 'remove', path: '/status/operationState/operation/sync/resources'"
     return _policy("retry-all-objects", namespace, conditions, [patch])
+
+
+def _retry_rejected_objects(namespace: str) -> list[Manifest]:
+    """Stop waiting for a wave in which the cluster rejected an object, so that the sync fails and retries.
+
+    The other objects may need the rejected one. If cert-manager's webhook is not running yet, a StatefulSet
+    would wait forever for the Secret of its Certificate. The rejected object still holds back later waves.
+    """
+    results = "object.?status.?operationState.?syncResult.?resources.orValue([])"
+    message = "object.?status.?operationState.?message.orValue('')"
+    conditions = {
+        "automated": _IS_AUTOMATED,
+        # The message is different while a hook runs or a deletion awaits its confirmation.
+        "waiting": f"{_PHASE} == 'Running' && {message}.startsWith('waiting for healthy state of')",
+        "rejected": f"{results}.exists(result, result.?status.orValue('') == 'SyncFailed')",
+    }
+    # Argo CD also uses `hookPhase` for the progress of ordinary objects.
+    path = "'/status/operationState/syncResult/resources/' + string(index) + '/hookPhase'"
+    patches = (
+        f"{results}.transformList(index, result, result.?hookPhase.orValue('') == 'Running', "
+        f"JSONPatch{{op: 'replace', path: {path}, value: 'Succeeded'}})"
+    )
+    return _policy("retry-rejected", namespace, conditions, patches)
+
+
+def _reinstall_with_hooks(namespace: str) -> list[Manifest]:
+    """Turn the self-heal of an add-on that has lost its cluster or its namespace into a complete sync.
+
+    Only a complete sync runs hooks, and the Prometheus Operator does not start without the Secret that a hook
+    creates. ServiceAccounts rarely drift, so a self-heal that includes one indicates such a loss.
+    """
+    resources = "object.?operation.?sync.?resources.orValue([])"
+    conditions = {
+        "add-on": f"object.metadata.?labels[?'{labels.PART}'].orValue('') == '{names.ADD_ONS}'",
+        **_STARTS_AUTOMATED_SYNC,
+        "reinstalls": f"{resources}.exists(resource, resource.kind == 'ServiceAccount')",
+    }
+    patch = "op: 'remove', path: '/operation/sync/resources'"
+    return _policy("reinstall-with-hooks", namespace, conditions, [patch])
 
 
 def _end_superseded_syncs(namespace: str) -> list[Manifest]:
@@ -198,7 +242,7 @@ def _finish_ended_syncs(namespace: str) -> list[Manifest]:
 
 
 def _policy(
-    purpose: str, namespace: str, conditions: Mapping[str, str], patches: Sequence[str]
+    purpose: str, namespace: str, conditions: Mapping[str, str], patches: Sequence[str] | str
 ) -> list[Manifest]:
     return mutating_policy(
         f"{names.PRODUCT}-{purpose}-{namespace}",
