@@ -75,6 +75,8 @@ class Cloud:
     """What to do instead, if NovaCron configures no node autoscaler for the provider."""
     built_in_add_ons: frozenset[str] = frozenset()
     """The add-ons that the provider's clusters already include, by their field names in `AddOns`."""
+    webhook_selector_keys: tuple[str, ...] = ()
+    """The label keys that the provider adds to the `namespaceSelector` of every admission webhook."""
     istio_platform: str = ""
     """Istio's platform name for the provider, if Istio needs one."""
     load_balancer_annotations: Mapping[str, str] = field(default_factory=dict)
@@ -143,6 +145,7 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         no_autoscaler_message="AKS adds and removes nodes itself: remove this key, "
         "and create its node pools with --enable-cluster-autoscaler",
         built_in_add_ons=frozenset({"metrics_server", "snapshot_controller"}),
+        webhook_selector_keys=("control-plane", "kubernetes.azure.com/managedby"),
         load_balancer_scope_annotations={
             "private": {"service.beta.kubernetes.io/azure-load-balancer-internal": "true"}
         },

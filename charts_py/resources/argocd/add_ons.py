@@ -174,7 +174,7 @@ def applications(
     result = []
     for release in releases:
         wave = last_wave - depths[release.chart.name]
-        spec = _chart_spec(release, owned_namespaces)
+        spec = _chart_spec(region, release, owned_namespaces)
         result.append(_application(region, argocd, destination, release.chart, wave, spec))
     for chart in removed_charts(region, destination, deployed or Deployed()):
         result.append(_application(region, argocd, destination, chart, last_wave, _emptied_spec(argocd)))
@@ -285,13 +285,32 @@ def _emptied_spec(argocd: ArgoCd) -> dict[str, Any]:
     }
 
 
-def _chart_spec(helm_release: HelmRelease, owned_namespaces: Collection[str]) -> dict[str, Any]:
+def _ignored_webhook_selectors(region: Region) -> list[dict[str, Any]]:
+    """Return `ignoreDifferences` entries for the expressions that the provider adds to webhooks.
+
+    A selector has only one owner, so a chart that sets one would otherwise never be Synced.
+    """
+    expressions = [
+        f'.webhooks[]?.namespaceSelector.matchExpressions[]? | select(.key == "{key}")'
+        for key in region.cloud.webhook_selector_keys
+    ]
+    if not expressions:
+        return []
+    return [
+        {"group": "admissionregistration.k8s.io", "kind": kind, "jqPathExpressions": expressions}
+        for kind in ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
+    ]
+
+
+def _chart_spec(
+    region: Region, helm_release: HelmRelease, owned_namespaces: Collection[str]
+) -> dict[str, Any]:
     chart = helm_release.chart
     options = [*SYNC_POLICY["syncOptions"], CREATE_NAMESPACE]
-    ignored: dict[str, Any] = {}
+    ignored = _ignored_webhook_selectors(region)
     if chart.ignore_differences:
         options.append("RespectIgnoreDifferences=true")
-        ignored = {"ignoreDifferences": [dict(entry) for entry in chart.ignore_differences]}
+        ignored += [dict(entry) for entry in chart.ignore_differences]
     policy = {**SYNC_POLICY, "syncOptions": options}
     # All Applications share one field manager, so a second one would erase the owner's labels on every sync.
     if chart.has_privileged_pods(helm_release.values) and chart.namespace not in owned_namespaces:
@@ -307,5 +326,5 @@ def _chart_spec(helm_release: HelmRelease, owned_namespaces: Collection[str]) ->
             },
         },
         "syncPolicy": policy,
-        **ignored,
+        **({"ignoreDifferences": ignored} if ignored else {}),
     }

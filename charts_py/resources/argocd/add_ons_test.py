@@ -284,3 +284,17 @@ def test_default_values_do_not_replace_the_pods_that_keep_data_without_a_volume(
     stack = values(REGION, "kube-prometheus-stack")
     assert not {"alertmanager", "grafana"} & stack.keys()
     assert all(key.endswith("SelectorNilUsesHelmValues") for key in stack["prometheus"]["prometheusSpec"])
+
+
+def test_only_aks_ignores_the_providers_expressions_in_webhook_selectors():
+    assert "ignoreDifferences" not in applications_by_chart(REGION)["istiod"]["spec"]
+
+    spec = applications_by_chart(replace(REGION, provider="azure"))["istiod"]["spec"]
+    assert "kubernetes.azure.com/managedby" in str(spec["ignoreDifferences"])
+    assert "RespectIgnoreDifferences=true" not in spec["syncPolicy"]["syncOptions"]
+
+
+def test_only_a_recovery_replaces_the_gateway_pods():
+    backup = Backup(enabled=True, bucket=Bucket(name="backups", region="eu-west-1"), recovering=True)
+    assert "podAnnotations" not in values(REGION, "gateway")
+    assert values(replace(REGION, backup=backup), "gateway")["podAnnotations"]

@@ -104,11 +104,14 @@ def gateway(region: Region) -> Values:
     """Return the values of the gateway chart, which derives the pods' `istio` label from `name`."""
     public = region.cloud.load_balancer_scope_annotations.get("public")
     exposed = public and region.api.host is not None and not _sets_load_balancer_scheme(region)
-    return {
-        **platform(region),
-        "name": f"istio-{region.service_mesh.gateway}",
-        **({"service": {"annotations": public}} if exposed else {}),
-    }
+    values = {**platform(region), "name": f"istio-{region.service_mesh.gateway}"}
+    if exposed:
+        values["service"] = {"annotations": public}
+    if region.backup.recovering:
+        # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
+        # image. A change of the values follows that order, and replaces such pods.
+        values["podAnnotations"] = {f"{names.API_GROUP}/recovering": "true"}
+    return values
 
 
 def _sets_load_balancer_scheme(region: Region) -> bool:
