@@ -137,7 +137,9 @@ def test_null_is_kept_in_helm_values_and_dropped_from_typed_fields(project: Proj
     files = (project.root / "argocd/applicationsets/add-ons").rglob("*.yaml")
     documents = (each for file in files for each in yaml.safe_load_all(file.read_text()))
     (add_on,) = (each for each in documents if each["metadata"]["name"].endswith("metrics-server"))
-    assert add_on["spec"]["source"]["helm"]["valuesObject"]["securityContext"] == {"runAsUser": None}
+    assert add_on["spec"]["source"]["helm"]["parameters"] == [
+        {"name": "securityContext.runAsUser", "value": "null"}
+    ]
 
 
 def test_patch_can_name_a_namespace_and_an_ambiguous_one_warns(project: Project) -> None:

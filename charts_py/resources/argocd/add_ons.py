@@ -7,6 +7,7 @@ depends on come last, so that they cannot block the others.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -320,11 +321,42 @@ def _chart_spec(
             "repoURL": chart.repository,
             "chart": chart.name,
             "targetRevision": helm_release.version,
-            "helm": {
-                "releaseName": chart.release or chart.name,
-                **({"valuesObject": helm_release.values} if helm_release.values else {}),
-            },
+            "helm": _helm_options(helm_release),
         },
         "syncPolicy": policy,
         **({"ignoreDifferences": ignored} if ignored else {}),
     }
+
+
+def _helm_options(helm_release: HelmRelease) -> dict[str, Any]:
+    """Return the `helm` field of a source, which passes each null as a parameter.
+
+    Argo CD copies the source to the status with a merge patch, which drops nulls. With a null in
+    `valuesObject`, the source would always seem new, and Argo CD would compare it again and again.
+    """
+    options: dict[str, Any] = {"releaseName": helm_release.chart.release or helm_release.chart.name}
+    if values := _without_nulls(helm_release.values):
+        options["valuesObject"] = values
+    if paths := list(_null_paths(helm_release.values)):
+        options["parameters"] = [{"name": path, "value": "null"} for path in paths]
+    return options
+
+
+def _without_nulls(values: Mapping[str, Any]) -> dict[str, Any]:
+    result = {}
+    for key, value in values.items():
+        if isinstance(value, Mapping):
+            result[key] = _without_nulls(value)
+        elif value is not None:
+            result[key] = value
+    return result
+
+
+def _null_paths(values: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
+    """Yield the path of each null in the syntax of `helm --set`."""
+    for key, value in values.items():
+        path = prefix + re.sub(r"([.,=\[\\])", r"\\\1", str(key))
+        if value is None:
+            yield path
+        elif isinstance(value, Mapping):
+            yield from _null_paths(value, f"{path}.")

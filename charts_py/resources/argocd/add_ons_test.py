@@ -298,3 +298,17 @@ def test_only_a_recovery_replaces_the_gateway_pods():
     backup = Backup(enabled=True, bucket=Bucket(name="backups", region="eu-west-1"), recovering=True)
     assert "podAnnotations" not in values(REGION, "gateway")
     assert values(replace(REGION, backup=backup), "gateway")["podAnnotations"]
+
+
+def test_nulls_become_parameters_because_argo_cd_drops_them_from_its_status():
+    overrides = {"istiod": {"podLabels": {"example.com/a": None, "b": ""}, "meshConfig": None}}
+    region = replace(REGION, add_ons=AddOns(istio=AddOnSettings(values=overrides)))
+
+    helm = applications_by_chart(region)["istiod"]["spec"]["source"]["helm"]
+
+    assert helm["valuesObject"]["podLabels"] == {"b": ""}
+    assert "meshConfig" not in helm["valuesObject"]
+    assert helm["parameters"] == [
+        {"name": r"podLabels.example\.com/a", "value": "null"},
+        {"name": "meshConfig", "value": "null"},
+    ]
