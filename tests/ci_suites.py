@@ -7,6 +7,7 @@ from tests.e2e.__main__ import SCENARIOS
 OTHER_SUITES: Final = ("consensus", "long-tests")
 DEFAULT_SECONDS: Final = 400
 SECONDS: Final = {
+    "add-ons": 470,
     "application-sets": 90,
     "argo": 650,
     "bad-days": 900,

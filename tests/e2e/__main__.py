@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.e2e import apply, argo, control_plane
+from tests.e2e.add_ons.scenario import run_add_ons
 from tests.e2e.all_manifests_scenario import run_all_manifests
 from tests.e2e.app_scenario import run_app
 from tests.e2e.application_set_scenario import run_application_sets
@@ -58,6 +59,7 @@ SCENARIOS: Final = {
     "teams": (run_teams,),
     "team-settings": (run_team_settings,),
     "shared-cluster": (run_shared_cluster,),
+    "add-ons": (run_add_ons,),
     "federation": (run_federation,),
     "argo": (run_argo,),
     "application-sets": (run_application_sets,),
@@ -85,6 +87,7 @@ WITH_OWN_FLEETS: Final = (
     "teams",
     "team-settings",
     "shared-cluster",
+    "add-ons",
     "history",
     "upgrade",
     "older-upgrades",
@@ -111,7 +114,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     )
     parser.add_argument("--region", action="append", help="test only this ENVIRONMENT-REGION; repeatable")
     parser.add_argument("--only", choices=SCENARIOS, help="run only this scenario")
-    parser.add_argument("--seed", type=int, action="append", help="seed of a random history; repeatable")
+    parser.add_argument(
+        "--seed", type=int, action="append", help="seed of a history or add-on order; repeatable"
+    )
     parser.add_argument("--commits", type=int, default=8, help="commits per history (default: %(default)s)")
     parser.add_argument("--case", choices=CASES, action="append", help="name of a fixed history; repeatable")
     parser.add_argument(

@@ -176,7 +176,7 @@ def start_clusters(suite: Suite, name: str, setups: Collection[sources.Setup], s
     argocd = argo.start_argo(
         suite.supervisor,
         planes[EAST.cluster].kubectl,
-        _load_argo_crds(suite),
+        load_argo_crds(suite),
         name=f"{name}-argo",
         variables={
             "ARGOCD_RECONCILIATION_TIMEOUT": f"{suite.poll_seconds}s",
@@ -221,7 +221,7 @@ def start_simulated_nodes(suite: Suite, clusters: Clusters, tree: Mapping[Key, O
         start_nodes(suite.supervisor, plane, nodes(name, [f"{name}-a"])[:2])
 
 
-def _load_argo_crds(suite: Suite) -> list[Object]:
+def load_argo_crds(suite: Suite) -> list[Object]:
     """Return Argo CD's CRDs with only the `list` generator. The others slow down the API server."""
     crds = _load_crds(suite, _ARGO_CRDS)
     for crd in crds:
