@@ -140,7 +140,9 @@ def load_snapshot(recovery: Recovery) -> None:
         status = _status(cluster)
         if value_at(status, "quorum", "held") and integer(status, "epoch", default=0) > progress.epoch:
             return None
-        return "; ".join(["etcd has no quorum", *texts(status, "waiting_for")])
+        # Until the agent reads the plan, it advises a recovery, which is already under way.
+        report = "; ".join(texts(status, "waiting_for")) or "no quorum"
+        return f"etcd is starting from the snapshot (act only if this report persists: {report})"
 
     cluster.wait(obstacle)
     cluster.execute(_FIRST_MEMBER, "sh", "-c", f"rm -f {_SNAPSHOT_COPY} {_PLAN}")
