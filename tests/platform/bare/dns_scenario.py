@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import urllib.request
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
@@ -45,10 +45,10 @@ class _Regions:
     zone_url: str
     _applied: dict[str, dict[ObjectId, Object]] = field(default_factory=dict)
 
-    def deploy(self, *regions: Object) -> None:
+    def deploy(self, *regions: Object, lost: Sequence[str] = ()) -> None:
         """Apply and prune the objects that external-dns reads, and let it update the zone."""
-        add_ons = {"defaults": {"addOns": {}}}
-        self.fleet.synth(guides.settings(_GUIDE, "provider: route53"), add_ons, {"regions": list(regions)})
+        shared = {"defaults": {"addOns": {}}, "argocd": {"lostRegions": list(lost)}}
+        self.fleet.synth(guides.settings(_GUIDE, "provider: route53"), shared, {"regions": list(regions)})
         for region in regions:
             cluster = self.clusters[region.get("cluster", region["name"])]
             application = self.fleet.add_on(region["name"], "external-dns")
@@ -94,6 +94,7 @@ def run_dns(supervisor: Supervisor, report: Report) -> None:
     for description, check in {
         "each region publishes its own names and its share of the shared name": _check_creation,
         "a change of the routing policy updates the shared records": _check_routing,
+        "a restore withdraws the region's names, and in a new cluster also those of teams": _check_restore,
         "a renamed region keeps its records, and leaves none under its old name": _check_rename,
         "names that are removed from the fleet file leave the zone": _check_removal,
     }.items():
@@ -177,6 +178,24 @@ def _check_routing(regions: _Regions) -> None:
     regions.deploy(_region(_US, by="weight", weight=100), _region(_EU, by="weight", weight=20))
     regions.check_zone(_records(_US) | _records(_EU))
     check_equal("the routing", {_US: {"aws/weight": "100"}, _EU: {"aws/weight": "20"}}, _routing(regions))
+
+
+def _check_restore(regions: _Regions) -> None:
+    kubectl, host = regions.clusters[_EU].kubectl, f"shop.{_ZONE}"
+    kubectl("create", "service", "loadbalancer", "shop", "--tcp=443")
+    kubectl("annotate", "service/shop", f"external-dns.alpha.kubernetes.io/hostname={host}")
+    team_record = {(host, ""): [f"shop.dns-{_EU}.cloud.example"]}
+    # The shared name's health check fails as soon as the region's own name is gone.
+    shared_record = {(f"api.{_ZONE}", f"{ENVIRONMENT}/{_EU}"): [f"api.{_EU}.{_ZONE}"]}
+    recovering = merged(_region(_EU), {"backup": {"recovering": True}})
+
+    regions.deploy(_region(_US), recovering)
+    regions.check_zone(_records(_US) | shared_record | team_record)
+    regions.deploy(_region(_US), recovering, lost=[_EU])
+    regions.check_zone(_records(_US))
+    regions.deploy(_region(_US), _region(_EU))
+    regions.check_zone(_records(_US) | _records(_EU) | team_record)
+    kubectl("delete", "service/shop")
 
 
 def _renamed_region() -> Object:
