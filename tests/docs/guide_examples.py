@@ -19,14 +19,17 @@ RUN_BY: Final = {
     "kubectl rollout status deployment/novacron-api": "tests/e2e/guide_scenario.py",
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
     "velero backup create try": "tests/recovery/backup_checks.py",
+    "velero install": "tests/platform/disaster/velero.py",
     "--context hub": "tests/recovery/lab.py",
     "--after cluster": "tests/recovery/scenario.py",
+    "argocd cluster rm": "tests/recovery/scenario.py",
+    "--after data": "tests/recovery/scenario.py",
+    "--into": "tests/recovery/scenario.py",
     "--after namespace": "tests/recovery/scenario.py",
 }
 """The file that contains and runs each example, by a substring of the example."""
 
 NEEDS_A_CLOUD: Final = {
-    "velero install": "a bucket, and pods for its server",
     "delete pvc data-novacron-dwcp-store-0": "a driver of disks that takes snapshots",
     "--name NAME": "the name of a kubeconfig context",
     "helm install": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
@@ -34,9 +37,6 @@ NEEDS_A_CLOUD: Final = {
         "running pods; tests/pods/tutorial_scenario.py runs the tutorial's version"
     ),
     "delete -R -f": "running pods; tests/pods/tutorial_scenario.py runs the tutorial's version",
-    "argocd cluster rm": "a hub that outlives a region's cluster",
-    "--after data": "a scenario in tests/recovery; its steps are among those after a lost namespace",
-    "--into": "a second region with Velero",
 }
 """What each untested example requires, by a substring of the example."""
 

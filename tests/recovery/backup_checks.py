@@ -1,4 +1,4 @@
-"""Check the guide's manual backup and the restore test."""
+"""Check the recovery mode, the guide's manual backup and the restore test."""
 
 from __future__ import annotations
 
@@ -9,9 +9,20 @@ from charts_py.contract import names
 from charts_py.contract.processes.backup_drill import parse_drill_result
 from tests.docs.guide_examples import example
 from tests.e2e.kubectl import as_list, run
-from tests.harness.report import CheckError
+from tests.harness.report import CheckError, check_equal
 from tests.harness.toolchain import CHECKOUT
 from tests.recovery.lab import Site
+
+
+def check_recovery_mode(site: Site, *, is_on: bool) -> None:
+    for schedule in site.kubectl.items("schedules.velero.io", "-n", names.VELERO_NAMESPACE):
+        check_equal("whether the Schedule is paused", is_on, schedule["spec"].get("paused", False))
+    for location in site.kubectl.items("backupstoragelocations", "-n", names.VELERO_NAMESPACE):
+        check_equal("whether the location is read-only", is_on, location["spec"]["accessMode"] == "ReadOnly")
+
+    gateway = site.kubectl.get("service/novacron-dwcp-gateway", "-n", names.NAMESPACE)
+    is_published = "external-dns.kubernetes.io/hostname" in gateway["metadata"]["annotations"]
+    check_equal("whether the gateway requests a DNS record", not is_on, is_published)
 
 
 def check_guide_backup(site: Site) -> None:
@@ -38,7 +49,7 @@ def check_drill(site: Site) -> None:
         raise CheckError(f"left behind: {[each['metadata']['name'] for each in leftovers]}")
 
 
-def check_drill_account_restricted(site: Site) -> None:
+def check_drill_account(site: Site) -> None:
     restore = {
         "apiVersion": "velero.io/v1",
         "kind": "Restore",

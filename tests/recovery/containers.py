@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 from charts_py.contract import names
@@ -44,7 +45,12 @@ exec "$PYTHON" -P "$ENTRY_POINT" "$@"
 
 
 class Containers:
-    def __init__(self, supervisor: Supervisor, cluster: ControlPlane, storage: Storage) -> None:
+    """`releases` has the source directory for each image tag of an earlier release."""
+
+    def __init__(
+        self, supervisor: Supervisor, cluster: ControlPlane, storage: Storage, releases: Mapping[str, Path]
+    ) -> None:
+        self._releases = releases
         self._supervisor = supervisor
         self._cluster = cluster
         self._storage = storage
@@ -56,7 +62,6 @@ class Containers:
             "AGENT": self.client_endpoint(0)[0],
             "TOOLS": str(BINARIES),
             "PYTHON": sys.executable,
-            "PYTHONPATH": str(CHECKOUT),
             "ENTRY_POINT": str(Path(__file__).with_name("pod_runtime.py")),
             "API_SERVER": cluster.server,
             "ACCOUNT": str(self._directory / "account"),
@@ -73,32 +78,49 @@ class Containers:
         variables = {}
         for namespace in (names.NAMESPACE, names.DRILL_NAMESPACE, names.RESTORE_NAMESPACE):
             scratch = str(self._directory / namespace)
-            variables[namespace] = {**self._variables, "SCRATCH": scratch, "DATA": scratch}
+            variables[namespace] = {
+                **self._variables,
+                "SCRATCH": scratch,
+                "DATA": scratch,
+                "PYTHONPATH": f"{scratch}-image",
+            }
         variables[names.NAMESPACE]["DATA"] = str(self._directory / f"{names.CONSENSUS}-0")
         return LocalCommands(port=worker.port(), programs=self._directory / "programs", variables=variables)
 
     def reconcile(self) -> None:
-        for pod in self._running_pods(names.CONSENSUS_BACKUP).values():
-            self._mount(pod["namespace"], self._storage.scratch_volume(pod["uid"]))
+        for uid, pod in self._running_pods(names.CONSENSUS_BACKUP).items():
+            namespace = pod["metadata"]["namespace"]
+            self._mount(namespace, self._storage.scratch_volume(uid))
+            self._mount(f"{namespace}-image", self._source(pod))
 
         pods = self._running_pods(names.CONSENSUS)
         for uid in self._members.keys() - pods.keys():
             self._members.pop(uid).kill()
         for uid in pods.keys() - self._members.keys():
-            self._members[uid] = self._start_member(pods[uid]["name"], uid)
+            self._members[uid] = self._start_member(pods[uid])
 
         path = f"/apis/apps/v1/namespaces/{names.NAMESPACE}/statefulsets/{names.CONSENSUS}"
         if self._cluster.request(path)["spec"]["replicas"] < MEMBERS:
             scale_consensus(self._cluster.kubectl, MEMBERS)
 
-    def _start_member(self, name: str, uid: str) -> Process:
+    def _source(self, pod: Object) -> Path:
+        tag = pod["spec"]["containers"][0]["image"].rpartition(":")[2]
+        return self._releases.get(tag, CHECKOUT)
+
+    def _start_member(self, pod: Object) -> Process:
+        name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         volume = self._storage.volume(names.NAMESPACE, names.consensus_claim(name))
         self._mount(name, volume)
         self._cluster.write_service_account(self._directory / "account", names.CONSENSUS, names.NAMESPACE)
         return self._supervisor.start(
             f"{self._cluster.name}-{name}-{uid[:4]}",
             [self._directory / "programs/dwcp-runtime", "consensus", "--unsafe-no-fsync"],
-            environment={**self._variables, "POD_NAME": name, "DATA": str(volume)},
+            environment={
+                **self._variables,
+                "POD_NAME": name,
+                "DATA": str(volume),
+                "PYTHONPATH": str(self._source(pod)),
+            },
         )
 
     def _mount(self, name: str, volume: Path) -> None:
@@ -107,8 +129,8 @@ class Containers:
         link.replace(self._directory / name)
 
     def _running_pods(self, app: str) -> dict[str, Object]:
-        """Return the metadata of the app's running pods in all namespaces, by UID."""
+        """Return the app's running pods in all namespaces, by UID."""
         pods = self._cluster.request(
             f"/api/v1/pods?labelSelector=app={app}&fieldSelector=status.phase=Running"
         )
-        return {pod["metadata"]["uid"]: pod["metadata"] for pod in pods["items"]}
+        return {pod["metadata"]["uid"]: pod for pod in pods["items"]}

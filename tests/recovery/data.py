@@ -17,26 +17,42 @@ from tests.recovery.containers import MEMBERS
 from tests.recovery.lab import TIMEOUT_SECONDS, Lab, Site
 from tests.recovery.velero import velero
 
-CLAIMS = {names.NAMESPACE: f"{names.DWCP_DATA}-{names.DWCP_STORE}-0", "shop": "uploads", "blog": "uploads"}
+CLAIMS = {
+    names.NAMESPACE: [f"{names.DWCP_DATA}-{names.DWCP_STORE}-0"],
+    "shop": ["uploads", "invoices", "data-queue-0"],
+    "blog": ["uploads"],
+}
 BACKED_UP = (names.NAMESPACE, "shop")
 
 
-def wait_until_running(lab: Lab, site: Site) -> None:
+def wait_until_running(lab: Lab) -> None:
+    site = lab.site
+
     def is_running() -> bool:
         status = site.containers.client_endpoint(0)[0] + http_paths.CONSENSUS_STATUS
         with suppress(OSError, KeyError, TypeError), urlopen(status, timeout=5) as response:
-            has_volumes = all(site.storage.volume(*claim).exists() for claim in CLAIMS.items())
-            return has_volumes and json.load(response)["quorum"]["healthy"] == MEMBERS
+            return json.load(response)["quorum"]["healthy"] == MEMBERS
         return False
 
     lab.wait_until_synced()
-    wait_until("etcd and all volumes are ready", is_running, seconds=TIMEOUT_SECONDS, interval=1)
+    _wait_for_workloads(site)
+    wait_until("etcd is healthy", is_running, seconds=TIMEOUT_SECONDS, interval=1)
+
+
+def _wait_for_workloads(site: Site) -> None:
+    for namespace in CLAIMS:
+        site.kubectl("rollout", "status", "deployments,statefulsets", "-n", namespace, "--timeout=2m")
+
+
+def write_key(site: Site, value: str) -> None:
+    key_client.put(site.containers, 0, "vm/1", value.encode())
 
 
 def write(site: Site, value: str) -> None:
-    key_client.put(site.containers, 0, "vm/1", value.encode())
-    for namespace, claim in CLAIMS.items():
-        (site.storage.volume(namespace, claim) / "file").write_text(f"{namespace} {value}")
+    write_key(site, value)
+    for namespace, claims in CLAIMS.items():
+        for claim in claims:
+            (site.storage.volume(namespace, claim) / "file").write_text(f"{namespace}/{claim} {value}")
         metadata = {"name": "token", "namespace": namespace}
         site.kubectl.apply(
             [{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"ann": namespace}}]
@@ -52,8 +68,9 @@ def check_keys(site: Site, value: str) -> None:
 
 def check_files_and_secrets(site: Site, value: str, namespaces: Sequence[str] = BACKED_UP) -> None:
     for namespace in namespaces:
-        file = site.storage.volume(namespace, CLAIMS[namespace]) / "file"
-        check_equal("the file", f"{namespace} {value}", file.read_text())
+        for claim in CLAIMS[namespace]:
+            file = site.storage.volume(namespace, claim) / "file"
+            check_equal("the file", f"{namespace}/{claim} {value}", file.read_text())
         secret = site.kubectl.get("secret", "token", "-n", namespace)
         check_equal("the Secret", namespace, base64.b64decode(secret["data"]["ann"]).decode())
 
@@ -61,6 +78,7 @@ def check_files_and_secrets(site: Site, value: str, namespaces: Sequence[str] = 
 def check(site: Site, value: str) -> None:
     check_keys(site, value)
     check_files_and_secrets(site, value)
+    _wait_for_workloads(site)
 
 
 def back_up(site: Site, name: str, schedule: str = names.HOURLY_BACKUP) -> None:

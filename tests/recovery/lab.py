@@ -1,15 +1,16 @@
-"""The fleet, buckets, hub and clusters of one scenario. Leaving a `with` block destroys a cluster."""
+"""The fleet, buckets, hub and clusters of the scenarios, and the terminal of their user."""
 
 from __future__ import annotations
 
+import copy
 import os
 import shutil
 import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -24,7 +25,8 @@ from tests.e2e.apply import apply_crds
 from tests.e2e.control_plane import ControlPlane, start_control_plane, write_kubeconfig
 from tests.e2e.crds import CrdSet
 from tests.e2e.git_repository import GitRepository
-from tests.e2e.kubectl import CommandError, Kubectl, run
+from tests.e2e.history.pull_requests import export_release
+from tests.e2e.kubectl import CommandError, Kubectl, Object, run
 from tests.e2e.kwok import nodes, start_nodes
 from tests.harness.background import background
 from tests.harness.processes import Supervisor
@@ -37,7 +39,20 @@ from tests.recovery.storage import Storage
 from tests.repository import NOVACRON
 
 REGION = "us-east-1"
+OTHER_REGION = "eu-west-1"
+"""With a second region, a rollout pins each commit. This region counts as lost while it has no cluster."""
 TIMEOUT_SECONDS = 400
+PULL_SECRET = "registry"
+
+_RELEASE, _RELEASE_COMMIT = "3.3.0", "d1bf0da9"
+_ADD_ONS = ("certManager", "externalDns", "metricsServer", "snapshotController", "velero")
+"""The suite provides or omits these add-ons, so that Argo CD downloads no chart."""
+_ISSUER = {
+    "apiVersion": "cert-manager.io/v1",
+    "kind": "ClusterIssuer",
+    "metadata": {"name": "novacron-ca"},
+    "spec": {"ca": {"secretName": "novacron-ca"}},
+}
 
 _cluster_numbers = count(1)
 
@@ -51,6 +66,16 @@ class Site:
     storage: Storage
     containers: Containers
 
+    def provide_credentials(self, *namespaces: str, kopia_password: str = "our own") -> None:
+        """Create the objects that neither Git nor a backup has, and the pull Secret in `namespaces`."""
+        self.kubectl("wait", f"namespace/{names.DRILL_NAMESPACE}", "--for=create", "--timeout=3m")
+        password = {"repository-password": kopia_password}
+        objects = [_ISSUER, _secret(names.VELERO_NAMESPACE, "velero-repo-credentials", password)]
+        for namespace in (names.DRILL_NAMESPACE, *namespaces):
+            secret = _secret(namespace, PULL_SECRET, {".dockerconfigjson": "{}"})
+            objects.append({**secret, "type": "kubernetes.io/dockerconfigjson"})
+        self.kubectl.apply(objects)
+
     def simulate(self, stop: threading.Event) -> None:
         while not stop.wait(0.5):
             for controller in (self.storage, self.containers):
@@ -59,11 +84,23 @@ class Site:
                     controller.reconcile()
 
 
+def _secret(namespace: str, name: str, values: dict[str, str]) -> Object:
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": values}
+
+
 class Lab:
+    site: Site
+
     def __init__(self, supervisor: Supervisor, etcd: str, crds: CrdSet, name: str) -> None:
         self.supervisor = supervisor
         self.crds = crds
         self._etcd = etcd
+        self._hub_processes = ExitStack()
+        self._cluster_processes = ExitStack()
+        self._generator = CHECKOUT
+        self._releases: dict[str, Path] = {}
+        self.is_deployed = False
         self.directory = supervisor.directory / name
         self.directory.mkdir()
         self.git = GitRepository(self.directory)
@@ -75,29 +112,63 @@ class Lab:
 
         endpoint = velero.start_s3_server(supervisor, self.directory / "s3")
         self.fleet = yaml.safe_load((CHECKOUT / "fleet/example.yaml").read_text())
+        self.primary_bucket = self.directory / "s3" / velero.BUCKET
+        self._version = self.fleet["version"]
         self.fleet |= {"environment": "production", "argocd": {"mode": "hub", "repoURL": self.git.url}}
         self.region = self.fleet["regions"][0]
-        self.region |= {"name": REGION, "drill": {}, "dwcp": {"acp": {"nodes": MEMBERS}}}
+        self.region |= {
+            "name": REGION,
+            "drill": {},
+            "dwcp": {"acp": {"nodes": MEMBERS}},
+            "addOns": {name: {"managed": False} for name in _ADD_ONS},
+            "dns": {"provider": "route53"},
+            "network": {"dwcpEndpoint": f"dwcp.{REGION}.novacron.example:8888"},
+            "pods": {"imagePullSecrets": [PULL_SECRET]},
+            "security": {"certificates": "cert-manager", "issuer": {"name": "novacron-ca"}},
+        }
         self.region["backup"] = {
             "enabled": True,
             "bucket": {"name": velero.BUCKET, "region": REGION, "endpoint": endpoint},
             "crossRegion": {"name": velero.CROSS_REGION_BUCKET, "region": REGION, "endpoint": endpoint},
             "namespaces": ["shop"],
         }
+        self.other_region = {**copy.deepcopy(self.region), "name": OTHER_REGION}
+        self.other_region["network"] = {"dwcpEndpoint": f"dwcp.{OTHER_REGION}.novacron.example:8888"}
+        self.fleet["regions"].append(self.other_region)
         shutil.copytree(CHECKOUT / "schemas", self.git.work / "schemas")
         manifests = self.git.work / "fleet/manifests/production"
         manifests.mkdir(parents=True)
         shutil.copy(Path(__file__).with_name("teams.yaml"), manifests)
 
-    def merge(self, *, recovering: bool = False) -> None:
-        self.region["backup"].pop("recovering", None)
+    def use_release(self) -> None:
+        """Use the generator and the images of 3.3.0, which cannot back up teams' namespaces."""
+        self._generator = export_release(_RELEASE_COMMIT, self.directory, "dwcp_runtime")
+        self._releases[_RELEASE] = self._generator
+        self.fleet["version"] = _RELEASE
+        for region in self.fleet["regions"]:
+            del region["backup"]["namespaces"]
+
+    def upgrade_generator(self) -> None:
+        self._generator = CHECKOUT
+
+    def upgrade_fleet(self) -> None:
+        self.fleet["version"] = self._version
+        self.region["backup"]["namespaces"] = ["shop"]
+
+    def merge(self, *, recovering: bool = False, lost: bool = False) -> None:
+        fleet = copy.deepcopy(self.fleet)
         if recovering:
-            self.region["backup"]["recovering"] = True
-        (self.git.work / "fleet/production.yaml").write_text(yaml.safe_dump(self.fleet))
-        run([*NOVACRON, "synth"], cwd=self.git.work, environment={"PYTHONPATH": str(CHECKOUT)})
+            fleet["regions"][0]["backup"]["recovering"] = True
+        lost_regions = [REGION] if lost else []
+        if self.region is not self.other_region:
+            lost_regions.append(OTHER_REGION)
+        if self._generator == CHECKOUT:
+            fleet["argocd"]["lostRegions"] = lost_regions
+        (self.git.work / "fleet/production.yaml").write_text(yaml.safe_dump(fleet))
+        run([*NOVACRON, "synth"], cwd=self.git.work, environment={"PYTHONPATH": str(self._generator)})
         self.git.push("Change the fleet")
 
-    def start(self, script: str, answer: str = REGION, **environment: str) -> subprocess.Popen[str]:
+    def _start(self, script: str, answer: str, **environment: str) -> subprocess.Popen[str]:
         """Start a command in the fleet repository, and type `answer` at its prompt."""
         typed = self.directory / "typed"
         typed.write_text(f"{answer}\n")
@@ -113,11 +184,22 @@ class Lab:
                 start_new_session=True,
             )
 
-    def shell(self, script: str, *, code: int = 0, answer: str = REGION, **environment: str) -> str:
-        """Run a command, check its exit code, and return its output, which also goes to `terminal.log`."""
+    def shell(
+        self,
+        script: str,
+        *,
+        code: int = 0,
+        answer: str = REGION,
+        kill_at: Callable[[str], bool] | None = None,
+        **environment: str,
+    ) -> str:
+        """Run a command, check its exit code, and return its output, which also goes to `terminal.log`.
+
+        The command gets SIGKILL as soon as it prints a line for which `kill_at` is true.
+        """
         log = self.supervisor.directory / "logs/terminal.log"
         output = ""
-        with self.start(script, answer, **environment) as process, log.open("a", buffering=1) as terminal:
+        with self._start(script, answer, **environment) as process, log.open("a", buffering=1) as terminal:
             watchdog = threading.Timer(TIMEOUT_SECONDS, os.killpg, (process.pid, signal.SIGKILL))
             watchdog.start()
             try:
@@ -125,6 +207,9 @@ class Lab:
                 for line in process.stdout or ():
                     terminal.write(line)
                     output += line
+                    if kill_at is not None and kill_at(line):
+                        os.killpg(process.pid, signal.SIGKILL)
+                        return output
             except BaseException:
                 os.killpg(process.pid, signal.SIGKILL)
                 raise
@@ -136,8 +221,22 @@ class Lab:
             )
         return output
 
+    def close(self) -> None:
+        """Destroy the cluster and the hub."""
+        self.destroy_cluster()
+        self._hub_processes.close()
+
+    def destroy_cluster(self) -> None:
+        self._cluster_processes.close()
+
+    def create_hub(self) -> None:
+        self._hub_processes.enter_context(self._hub())
+
+    def create_cluster(self) -> None:
+        self.site = self._cluster_processes.enter_context(self._cluster())
+
     @contextmanager
-    def hub(self) -> Iterator[None]:
+    def _hub(self) -> Iterator[None]:
         """Install Argo CD in a new cluster."""
         name = f"hub-{next(_cluster_numbers)}"
         with self.supervisor.scope():
@@ -157,7 +256,7 @@ class Lab:
             yield
 
     @contextmanager
-    def cluster(self) -> Iterator[Site]:
+    def _cluster(self) -> Iterator[Site]:
         """Create an empty cluster with Velero. The user's kubeconfig context has the region's name."""
         name = f"cluster-{next(_cluster_numbers)}"
         with self.supervisor.scope():
@@ -169,9 +268,9 @@ class Lab:
                 plane.certificate,
                 plane.token,
             )
-            apply_crds(plane.kubectl, self.crds.in_groups({"snapshot.storage.k8s.io"}))
+            apply_crds(plane.kubectl, self.crds.in_groups({"snapshot.storage.k8s.io", "cert-manager.io"}))
             volumes = Storage(plane, self.supervisor.directory / name / "disks", self.directory / "uploads")
-            containers = Containers(self.supervisor, plane, volumes)
+            containers = Containers(self.supervisor, plane, volumes, self._releases)
             commands = containers.local_commands()
             start_nodes(
                 self.supervisor,
@@ -193,13 +292,28 @@ class Lab:
         self.shell(f"argocd cluster add {name} --name {name} --yes")
         self.shell(example("--context hub"), KUBECONFIG=str(self._hub_kubeconfig))
 
+    def wait_until_rolled_out(self) -> None:
+        """Wait until the region's Applications target the last commit, as the guide tells the user to."""
+        revision = self.git.head
+
+        def is_rolled_out() -> bool:
+            applications = self.argo.applications()
+            sources = [applications[name]["spec"]["source"] for name in self._application_names()]
+            return all(source["targetRevision"] == revision for source in sources)
+
+        wait_until("the commit is rolled out", is_rolled_out, seconds=TIMEOUT_SECONDS, interval=2)
+
+    def _application_names(self) -> list[str]:
+        return [
+            names.region_application("production", self.region["name"], layer) for layer in ("core", "dwcp")
+        ]
+
     def wait_until_synced(self) -> None:
         revision = self.git.head
 
         def unsynced() -> str:
             applications = self.argo.applications()
-            for layer in ("core", "dwcp"):
-                name = names.region_application("production", self.region["name"], layer)
+            for name in self._application_names():
                 sync = applications.get(name, {}).get("status", {}).get("sync", {})
                 if (sync.get("status"), sync.get("revision")) != ("Synced", revision):
                     return argo.describe(applications.get(name), name)

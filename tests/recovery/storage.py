@@ -57,6 +57,8 @@ class Storage:
         self._cluster = cluster
         self.disks = disks
         self._uploads = uploads
+        self.full_claims: set[str] = set()
+        """The names of the PVCs whose downloads fail."""
 
     def volume(self, namespace: str, claim: str) -> Path:
         return self.disks / str(self._claim(namespace, claim)["spec"]["volumeName"])
@@ -136,11 +138,47 @@ class Storage:
 
     def _copy_pod_volumes(self) -> None:
         for path, spec in self._pending(f"{_POD_VOLUMES}/podvolumebackups").items():
-            self._upload(path, self.scratch_volume(spec["pod"]["uid"]))
+            claim = self._claim_name(spec)
+            self._upload(path, self._pod_volume(spec["pod"], claim))
         for path, spec in self._pending(f"{_POD_VOLUMES}/podvolumerestores").items():
-            volume = self.scratch_volume(spec["pod"]["uid"])
-            shutil.copytree(self._uploads / spec["snapshotID"], volume, dirs_exist_ok=True)
-            self._set_status(path, phase="Completed")
+            if spec.get("cancel"):
+                self._set_status(path, phase="Canceled")
+            elif self._pod(spec["pod"])["status"]["phase"] == "Running":
+                self._download_into_pod(path, spec)
+
+    def _download_into_pod(self, request: str, spec: Object) -> None:
+        pod, claim = spec["pod"], self._claim_name(spec)
+        if self._password() != (self._uploads / "password").read_text():
+            self._set_status(request, phase="Failed", message="invalid repository password")
+        elif claim in self.full_claims:
+            self._set_status(request, phase="Failed", message="no space left on device")
+        elif claim and self._users(pod["namespace"], claim) != [pod["uid"]]:
+            # The real node agent would write below the running workload.
+            self._set_status(request, phase="Failed", message="a workload mounted the volume too early")
+        else:
+            shutil.copytree(
+                self._uploads / spec["snapshotID"], self._pod_volume(pod, claim), dirs_exist_ok=True
+            )
+            self._set_status(request, phase="Completed")
+
+    def _pod(self, reference: Object) -> Object:
+        return dict(
+            self._cluster.request(f"/api/v1/namespaces/{reference['namespace']}/pods/{reference['name']}")
+        )
+
+    def _claim_name(self, request_spec: Object) -> str | None:
+        return _claim_names(self._pod(request_spec["pod"]))[request_spec["volume"]]
+
+    def _pod_volume(self, pod: Object, claim: str | None) -> Path:
+        return self.volume(pod["namespace"], claim) if claim else self.scratch_volume(pod["uid"])
+
+    def _users(self, namespace: str, claim: str) -> list[str]:
+        pods = self._items(f"/api/v1/namespaces/{namespace}/pods")
+        return [pod["metadata"]["uid"] for pod in pods if claim in _claim_names(pod).values()]
+
+    def _password(self) -> str:
+        secret = self._cluster.request("/api/v1/namespaces/velero/secrets/velero-repo-credentials")
+        return str(secret["data"]["repository-password"])
 
     def _move_data(self) -> None:
         for path, spec in self._pending(f"{_DATA_MOVER}/datauploads").items():
@@ -151,20 +189,23 @@ class Storage:
             )
         for path, spec in self._pending(f"{_DATA_MOVER}/datadownloads").items():
             claim = self._claim(spec["targetVolume"]["namespace"], spec["targetVolume"]["pvc"])
-            if _awaits_volume(claim):
+            if claim["metadata"]["name"] in self.full_claims:
+                self._set_status(path, phase="Failed", message="no space left on device")
+            elif _awaits_volume(claim):
                 self._provision(claim, self._uploads / spec["snapshotID"])
                 self._set_status(path, phase="Completed")
 
     def _upload(self, request: str, volume: Path) -> None:
         name = request.rpartition("/")[2]
         shutil.copytree(volume, self._uploads / name, dirs_exist_ok=True)
+        (self._uploads / "password").write_text(self._password())
         self._set_status(request, phase="Completed", snapshotID=name)
 
     def _pending(self, collection: str) -> dict[str, Object]:
         """Return the spec of each unfinished request, by its path."""
         pending = {}
         for request in self._items(collection):
-            if request.get("status", {}).get("phase") not in ("Completed", "Failed"):
+            if request.get("status", {}).get("phase") not in ("Completed", "Failed", "Canceled"):
                 pending[f"{collection}/{request['metadata']['name']}"] = request["spec"]
         return pending
 
@@ -176,6 +217,11 @@ class Storage:
 
     def _set_status(self, path: str, **status: object) -> None:
         self._cluster.request(path, {"status": status})
+
+
+def _claim_names(pod: Object) -> dict[str, str | None]:
+    volumes = pod["spec"].get("volumes", [])
+    return {each["name"]: each.get("persistentVolumeClaim", {}).get("claimName") for each in volumes}
 
 
 def _awaits_volume(claim: Object) -> bool:

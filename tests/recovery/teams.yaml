@@ -56,3 +56,52 @@ spec:
       volumes:
         - name: uploads
           persistentVolumeClaim: {claimName: uploads}
+---
+# These two volumes have only a file system backup. Argo CD recreates one PVC, and a StatefulSet the other.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: invoices, namespace: shop}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 1Gi}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: billing, namespace: shop}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: billing}}
+  template:
+    metadata:
+      labels: {app: billing}
+      annotations: {backup.velero.io/backup-volumes: data}
+    spec:
+      containers:
+        - name: billing
+          image: registry.example/billing:1.0
+          volumeMounts: [{name: data, mountPath: /data}]
+      volumes:
+        - name: data
+          persistentVolumeClaim: {claimName: invoices}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: queue, namespace: shop}
+spec:
+  replicas: 1
+  selector: {matchLabels: {app: queue}}
+  template:
+    metadata:
+      labels: {app: queue}
+      annotations: {backup.velero.io/backup-volumes: data}
+    spec:
+      containers:
+        - name: queue
+          image: registry.example/queue:1.0
+          volumeMounts: [{name: data, mountPath: /data}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 1Gi}}

@@ -39,6 +39,10 @@ def velero(cluster: ControlPlane, *args: str) -> str:
     return run([BINARIES / "velero", "--kubeconfig", cluster.kubeconfig, *args])
 
 
+def wait_for(cluster: ControlPlane, name: str, condition: str) -> None:
+    cluster.kubectl("wait", name, "-n", names.VELERO_NAMESPACE, f"--for={condition}", "--timeout=2m")
+
+
 def start_s3_server(supervisor: Supervisor, directory: Path) -> str:
     """Start an S3 server with two empty buckets, and return its URL."""
     port = worker.port()
@@ -78,6 +82,7 @@ def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
             f"--profiler-address=127.0.0.1:{worker.port()}",
             "--backup-sync-period=10s",
             "--item-operation-sync-frequency=2s",
+            "--garbage-collection-frequency=5s",
             "--features=EnableCSI",
             "--store-validation-frequency=10s",
         ],

@@ -120,13 +120,21 @@ def _without_determinism_check() -> AbstractContextManager[object]:
     )
 
 
-def export_release(commit: str, parent: Path) -> Path:
-    """Return a directory in `parent` that has the generator of this commit."""
+def export_release(commit: str, parent: Path, *other_paths: str) -> Path:
+    """Return a directory in `parent` that has the generator and `other_paths` of this commit."""
     directory = parent / f"release-{commit}"
     if run_program("git", "cat-file", "-e", commit).returncode:
         raise StepSkippedError(f"this clone lacks commit {commit}; run git fetch --unshallow")
     if not directory.exists():
         directory.mkdir()
-        git(ROOT, "archive", f"--output={directory / 'release.tar'}", commit, "charts_py", "schemas")
+        git(
+            ROOT,
+            "archive",
+            f"--output={directory / 'release.tar'}",
+            commit,
+            "charts_py",
+            "schemas",
+            *other_paths,
+        )
         program_output("tar", "-xf", "release.tar", cwd=directory)
     return directory
