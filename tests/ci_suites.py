@@ -24,6 +24,7 @@ SECONDS: Final = {
     "render": 120,
     "security": 120,
     "strategies": 120,
+    "stuck-syncs": 90,
     "upgrade": 420,
     "vms": 450,
 }
