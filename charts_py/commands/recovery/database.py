@@ -6,6 +6,7 @@ the way, and Argo CD creates the new one from Git.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from charts_py.commands.recovery import claims
@@ -20,6 +21,7 @@ from charts_py.commands.recovery.database_plan import (
     has_started,
 )
 from charts_py.commands.recovery.progress import Recovery
+from charts_py.commands.recovery.selection import Backup
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mappings, text, value_at
 from charts_py.contract.manifest import Manifest
@@ -39,7 +41,7 @@ _LIST_DATABASES: Final = (
 )
 
 
-def select(recovery: Recovery, *, is_bucket_available: bool) -> None:
+def select(recovery: Recovery, backups: Sequence[Backup]) -> None:
     """Record whether the restore includes PostgreSQL, and which Cluster it may delete."""
     cluster, progress, region = recovery.cluster, recovery.progress, recovery.request.target
     if region.postgresql is None:
@@ -50,7 +52,8 @@ def select(recovery: Recovery, *, is_bucket_available: bool) -> None:
         region=region,
         live=live,
         object_store=cluster.find(_OBJECT_STORES, names.POSTGRESQL_ARCHIVE, names.NAMESPACE),
-        is_bucket_available=is_bucket_available,
+        # Barman recreates a deleted bucket, so only its content shows that it has survived.
+        is_bucket_available=any(backup.location == names.BACKUP_LOCATION for backup in backups),
         recovery_point=progress.recovery_point,
     )
     plan = decide(situation)

@@ -66,8 +66,8 @@ def decide(situation: Situation) -> Plan:
     if not situation.is_bucket_available:
         return Plan(
             "fail",
-            "it is not restored, because its archive is only in backup.bucket, which is unavailable; see "
-            "docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
+            "it is not restored, because its archive is only in backup.bucket, which is unavailable or has "
+            "no Velero backups; see docs/guides/postgresql.md#survive-the-loss-of-the-bucket",
         )
     if archive.bootstrap_source(region) is None:
         return Plan("fail", f"the fleet file creates it empty; {_INCREASE}")

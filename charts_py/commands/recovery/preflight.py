@@ -93,7 +93,7 @@ def prepare(recovery: Recovery) -> None:
     _record_choice(recovery, backup, lease)
     if request.loss is not None:
         volumes.select(recovery, objects)
-        database.select(recovery, is_bucket_available=available[names.BACKUP_LOCATION])
+        database.select(recovery, backups)
 
     print_diagnostic(f"  testing the Kopia password and the etcd snapshot of backup {backup.name}")
     velero.check_repository(cluster, backup.location)
