@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.region import Region
 from charts_py.resources.api import api
@@ -110,7 +110,7 @@ def gateway(region: Region) -> Values:
     if region.backup.recovering:
         # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
         # image. A change of the values follows that order, and replaces such pods.
-        values["podAnnotations"] = {f"{names.API_GROUP}/recovering": "true"}
+        values["podAnnotations"] = {labels.RECOVERING: "true"}
     return values
 
 
