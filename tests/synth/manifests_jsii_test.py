@@ -1,5 +1,6 @@
 """The committed jsii archive matches its TypeScript source."""
 
+import json
 import runpy
 import sys
 import tarfile
@@ -23,6 +24,12 @@ def contents(archive: Path) -> dict[str, bytes]:
 def test_committed_archive_contains_the_committed_source(member: str) -> None:
     packed = contents(BUILDER["ARCHIVE"])[f"package/{member}"]
     assert packed == (BUILDER["ASSEMBLY"] / member).read_bytes()
+
+
+def test_committed_archive_contains_the_committed_readme() -> None:
+    assembly = json.loads(contents(BUILDER["ARCHIVE"])["package/.jsii"])
+    readme = (BUILDER["ASSEMBLY"] / "README.md").read_text()
+    assert assembly["readme"]["markdown"] == readme, "run `python tools/compile_jsii_library.py`"
 
 
 @pytest.mark.long(seconds=8)
