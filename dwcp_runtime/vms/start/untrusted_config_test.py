@@ -1,5 +1,6 @@
 """Whatever a host sends as a VM configuration, the result is a safe script of bounded size or a refusal."""
 
+import gc
 import json
 import re
 import time
@@ -216,7 +217,11 @@ LARGE = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", LARGE)
-def test_time_grows_linearly_with_the_size_of_a_configuration(case):
+def test_time_grows_linearly_with_the_size_of_a_configuration(case, request):
+    # Only the large input triggers full collections, whose cost depends on the objects of earlier tests.
+    gc.disable()
+    request.addfinalizer(gc.enable)
+
     def seconds(size):
         point, started = filled(*LARGE[case], size), time.process_time()
         list(scripts(point))
