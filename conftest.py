@@ -98,7 +98,14 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     return True
 
 
-DEBIAN_PACKAGES = {"qemu-img": "qemu-utils", "qemu-nbd": "qemu-utils", "systemd-analyze": "systemd"}
+DEBIAN_PACKAGES = {
+    "libvirtd": "libvirt-daemon-system",
+    "virsh": "libvirt-clients",
+    "qemu-system-x86_64": "qemu-system-x86",
+    "qemu-img": "qemu-utils",
+    "qemu-nbd": "qemu-utils",
+    "systemd-analyze": "systemd",
+}
 """The Debian package of each program whose package has a different name."""
 
 
