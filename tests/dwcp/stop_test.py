@@ -79,12 +79,15 @@ async def test_receiver_shutdown_notifies_senders_and_they_resume_after_restart(
     receiver = await ReceiverProcess.start(directory, tls=receiver_tls)
     async with proxied(receiver.port) as proxy:
         sending = await SenderProcess.start(source, proxy.port, "disk.img", *SLOW, tls=sender_tls)
+        await until(lambda: durable_bytes(directory, "disk.img") > 0, "blocks of the first transfer")
+        # Suspend the first sender, so that it cannot finish while the second one starts.
+        sending.signal(signal.SIGSTOP)
         impatient = await SenderProcess.start(
             source, proxy.port, "other.img", *SLOW, "--patience", "0", tls=sender_tls
         )
-        await until(
-            lambda: all(durable_bytes(directory, f"{name}.img") > 0 for name in ("disk", "other")), "blocks"
-        )
+        await until(lambda: durable_bytes(directory, "other.img") > 0, "blocks of the second transfer")
+        sending.signal(signal.SIGCONT)
+
         assert await receiver.stop() == 0
         assert sorted(report["code"] for report in receiver.reports) == ["draining", "draining"]
         assert receiver.visible_files() == {}
