@@ -6,7 +6,10 @@ import pytest
 
 from tests.acp.history import CHECKER, History, Operation, find_violation
 
-pytestmark = pytest.mark.skipif(not CHECKER.exists(), reason="run `python tools/build.py consensus`")
+pytestmark = [
+    pytest.mark.tools,
+    pytest.mark.skipif(not CHECKER.exists(), reason="run `python tools/build.py consensus`"),
+]
 
 
 def op(kind, call, answered, **rest):

@@ -55,11 +55,13 @@ def run_and_check(store, tmp_path):
 needs_checker = pytest.mark.skipif(not CHECKER.exists(), reason="run `python tools/build.py consensus`")
 
 
+@pytest.mark.tools
 @needs_checker
 def test_correct_store_passes(tmp_path):
     assert run_and_check(MemoryStore(), tmp_path) == ([], "")
 
 
+@pytest.mark.tools
 @needs_checker
 def test_lost_acknowledged_write_is_detected(tmp_path):
     lost, violation_text = run_and_check(LossyStore(), tmp_path)
