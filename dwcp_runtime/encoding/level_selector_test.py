@@ -148,6 +148,7 @@ def share_of_second_version(link, starved, *, seed):
     return world.sent / (1224 * BLOCK)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 @pytest.mark.parametrize("starved", [1, 2, 4, 8, 16])
 @pytest.mark.parametrize("link", [8 * MEGA, 25 * MEGA, 40 * MEGA])

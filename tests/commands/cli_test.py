@@ -76,6 +76,7 @@ def test_json_option_prints_json_for_every_outcome(repository, argv, code):
     assert result.stderr == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "environment",
     [
@@ -125,6 +126,7 @@ def test_file_system_error_is_reported_without_a_traceback(tmp_path):
     assert ".novacron/lock" in result.stderr
 
 
+@pytest.mark.slow
 def test_internal_error_has_its_own_exit_code_and_a_traceback(repository):
     program = (
         "from charts_py import cli\n"
@@ -169,6 +171,7 @@ def test_help_lists_exit_code_1_only_for_a_command_that_can_return_it(command, c
     assert listed == ["0", *["1"] * can_fail, "2", *["3"] * (command == "doctor")]
 
 
+@pytest.mark.slow
 def test_mistyped_command_suggests_the_closest_one(repository):
     result = repository.novacron("sync")
     assert result.returncode == exit_codes.BAD_INPUT

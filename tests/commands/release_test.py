@@ -147,6 +147,7 @@ def test_release_refuses_an_old_region_digest_unless_the_region_pins_its_version
     assert regions(repository)["lab"].image("api") == f"novacron/api:3.0.0@{old}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("argv", "message"),
     [

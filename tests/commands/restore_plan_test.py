@@ -118,6 +118,7 @@ def test_invalid_arguments_are_rejected_with_the_reason(repository, argv, messag
     assert message in plan(repository, *argv, code=2)["error"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("loss", "restored"), [("cluster", ["state", "files", "secrets"]), ("data", ["state", "files"])]
 )
@@ -131,6 +132,7 @@ def test_plan_names_one_backup_and_the_cluster_everywhere(repository, loss, rest
     assert prefixes == {f"novacron restore run lab/lab-1 --after {loss} --context lab-1 --backup before"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("argv", "message"),
     [

@@ -71,6 +71,7 @@ def files_under(trees, environment, path_prefix):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "row"), [*enumerate(ROWS)], ids=[lines for _, lines, _ in ROWS])
 def test_pasted_snippet_enables_its_system(trees, number, row):
     system, lines, path_prefix = row

@@ -27,6 +27,7 @@ async def run_model(seed, steps, volume, tmp_path, monkeypatch):
     return +model.seen
 
 
+@pytest.mark.slow
 async def test_offered_points_equal_their_source_and_intact_ones_can_be_read(tmp_path, monkeypatch):
     seen = await run_model(1, 14, SimulatedVolume(tmp_path / "store"), tmp_path, monkeypatch)
     assert seen.keys() >= OUTCOMES

@@ -161,6 +161,7 @@ async def test_legacy_cluster_with_two_regions_is_not_adopted(tmp_path, empty_cl
     assert cluster.content() == before
 
 
+@pytest.mark.slow
 async def test_object_created_between_check_and_apply_is_not_overwritten(tmp_path, empty_cluster):
     hub = HubHarness("ours")
     api, region = kind.DEPLOYMENTS.object_path(names.API), kind.REGIONS.object_path("us")

@@ -148,6 +148,7 @@ def test_line_of_the_app_is_the_cause_of_what_it_creates_patches_and_stops_patch
     }
 
 
+@pytest.mark.slow
 @pytest.mark.needs("kubectl")
 def test_inputs_of_a_kustomization_are_the_cause_of_its_objects(lab):
     directory = "fleet/manifests/lab/conf"

@@ -49,6 +49,7 @@ def teams(count, version, prefix, *, own_namespaces=False):
     return objects
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("own_namespaces", [False, True])
 def test_four_times_the_workloads_take_four_times_the_calls(own_namespaces):
     def calls(count):

@@ -40,6 +40,7 @@ IMMEDIATELY_HEALTHY_KINDS: Final = {
 """Kinds that Argo CD considers healthy as soon as they exist."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choices", CASES, ids=describe)
 def test_any_two_settings_can_be_combined_without_findings(tmp_path, choices):
     findings = []

@@ -155,6 +155,7 @@ def check_an_argo_cd_in_each_cluster(count):
     return lambda: registry.run_argocd(files)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "step",
     [

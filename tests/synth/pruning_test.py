@@ -33,6 +33,7 @@ def allowed_names(fleet):
     return [entry["name"] for entry in fleet.read(PROJECT)["spec"].get("clusterResourceWhitelist", ())]
 
 
+@pytest.mark.slow
 def test_removal_changes_no_argocd_file_until_it_is_forgotten(fleet):
     fleet.set_directory("", config_map("default"), cluster_role("reader"), service_account("kube-system"))
     fleet.commit()

@@ -65,6 +65,7 @@ def test_watch_refuses_forget_removed_and_a_directory_without_a_fleet(fleet, tmp
     assert "has no fleet/ directory" in result.stderr
 
 
+@pytest.mark.slow
 def test_each_run_prints_one_line_and_ctrl_c_leaves_nothing_behind(fleet, tmp_path):
     temporary = tmp_path / "temporary"
     temporary.mkdir()

@@ -291,6 +291,7 @@ def predicted_effects(
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(80))
 def test_predicted_effects_match_simulated_argo_cd_sync(seed: int, tmp_path: Path) -> None:
     rng = random.Random(seed)

@@ -53,6 +53,7 @@ def catalog(kubernetes):
     return Catalog(kubernetes, SCHEMAS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kubernetes", KUBERNETES_VERSIONS)
 def test_every_object_schema_restricts_unknown_keys(kubernetes):
     core_kinds = map(GroupVersionKind.parse, CoreSchemas.load(kubernetes).kinds)

@@ -237,6 +237,7 @@ def test_replication_continues_while_vm_discovery_fails():
     assert host.messages == [(None, "cannot list the VMs on this host: libvirt does not respond")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_healthy_vms_stay_on_schedule_under_random_faults_of_other_vms(seed):
     """VMs that are always healthy have no gap, and every VM that is present at the end is protected."""
