@@ -1,4 +1,4 @@
-"""Aliases and durations are accepted, and the option prefixes of the last release keep their meaning."""
+"""Aliases and durations are accepted, and the option prefixes of earlier releases keep their meaning."""
 
 import json
 import shlex
@@ -13,11 +13,21 @@ from tests.released.data import HERE
 
 API = "--api https://api.example --token-file token"
 
-RELEASED_OPTIONS = {
-    title.removeprefix("options of dwcp "): [*options, "--version"]
-    for title, options in json.loads((HERE / "public/c649cb1.json").read_bytes())["commands"].items()
-    if title.startswith("options of dwcp ")
-}
+BEFORE_STABLE_PREFIXES = ("cd5e7a1", "954639e", "d8ca56b")
+"""Release c649cb1 made some of their prefixes ambiguous, such as `--t` for `--tls`."""
+
+
+def released_options():
+    """Yield each distinct list of options that a command had in a release."""
+    seen = set()
+    for file in sorted(HERE.glob("public/*.json")):
+        if file.stem in BEFORE_STABLE_PREFIXES:
+            continue
+        for title, options in json.loads(file.read_bytes())["commands"].items():
+            if title.startswith("options of dwcp ") and (title, *options) not in seen:
+                seen.add((title, *options))
+                command = title.removeprefix("options of dwcp ")
+                yield pytest.param(command, [*options, "--version"], id=f"{command}-{file.stem}")
 
 
 def parse(line):
@@ -63,12 +73,11 @@ def test_timeouts_accept_durations_and_keep_their_defaults():
         assert drill.parse_timeout(parse(command)) == 300
 
 
-@pytest.mark.parametrize("command", RELEASED_OPTIONS)
-def test_unambiguous_prefix_of_a_released_option_still_selects_that_option(command):
+@pytest.mark.parametrize(("command", "options"), list(released_options()))
+def test_unambiguous_prefix_of_a_released_option_still_selects_that_option(command, options):
     parser = dwcp.build_parser([command])._actions[-1].choices[command]
     # Formatting the usage for each error would take most of the time.
     parser.format_usage = lambda: ""
-    options = RELEASED_OPTIONS[command]
     for option in options:
         # A flag with a value, or an option without its value, causes an error that names the option.
         suffix = "=1" if parser._option_string_actions[option].nargs == 0 else ""
