@@ -32,9 +32,10 @@ $(ENV): requirements.lock pyproject.toml
 env: $(ENV) ## Install the locked Python environment into .venv
 
 .PHONY: lock
-lock: $(ENV) ## Update requirements.lock from pyproject.toml
+lock: $(ENV) ## Update requirements.lock from pyproject.toml, and install it
 	$(BIN)/uv pip compile pyproject.toml --group dev --generate-hashes --universal --no-emit-index-url --quiet --upgrade -o requirements.lock
 	$(BIN)/uv pip compile tools/site/requirements.in --generate-hashes --universal --no-emit-index-url --quiet --upgrade -o tools/site/requirements.lock
+	$(MAKE) env
 
 .PHONY: synth
 synth: $(ENV) ## Generate and validate generated/ and argocd/ from fleet/*.yaml
