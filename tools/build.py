@@ -337,7 +337,8 @@ def go_environment(*, cgo: bool = False) -> dict[str, str]:
     """
     settings = {
         "GOTOOLCHAIN": "local",
-        "GOFLAGS": "-trimpath -buildvcs=false",
+        # The linker strips the debug information, so the compiler need not spend time on it.
+        "GOFLAGS": "-trimpath -buildvcs=false -gcflags=all=-dwarf=false",
         "CGO_ENABLED": str(int(cgo)),
         "GOWORK": "off",
     }
