@@ -8,13 +8,14 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import Mark, Node
 from charts_py.inputs.yaml_loader import Document, load_manifests
 from charts_py.review.change import Change, changes
-from charts_py.review.images import Image, image_changes
+from charts_py.review.images import image_changes
 from charts_py.review.model import Verdict, configuration
 from charts_py.validation.finding import Cause
 

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from charts_py.contract.program.user_error import MissingToolError
+from charts_py.contract.version_order import version_numbers
 
 _CACHE_SETTINGS = {"JSII_RUNTIME_PACKAGE_CACHE", "JSII_RUNTIME_PACKAGE_CACHE_ROOT"}
 _NODE_SETTINGS = ("JSII_NODE", "NODE_OPTIONS")
@@ -99,7 +100,7 @@ def version(node: Path) -> str:
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NodeMissingError(f"{node} cannot be run: {error}; {_remedy()}") from error
     output = result.stdout.strip()
-    if result.returncode != 0 or not output.startswith("v") or not output[1:].split(".")[0].isdigit():
+    if result.returncode != 0 or not output.startswith("v") or not version_numbers(output):
         lines = (result.stderr.strip() or output).splitlines()
         reason = lines[0] if lines else f"exit code {result.returncode}, no version"
         raise NodeMissingError(f"{node} is not a working Node executable: {reason}; {_remedy()}")

@@ -16,6 +16,7 @@ from charts_py.commands import doctor_hub, exit_codes
 from charts_py.commands.region_options import select_region
 from charts_py.contract import distributions
 from charts_py.contract.program.user_error import MissingToolError, UserError
+from charts_py.contract.version_order import version_numbers
 from charts_py.doctor.cluster import check_cluster
 from charts_py.kubectl import Kubectl, find_program
 from charts_py.resources.prerequisites.network_policy_probe import (
@@ -181,11 +182,10 @@ def _check_node() -> Check:
         version = nodejs.version(executable)
     except MissingToolError as missing:
         return Check(name="node", found="missing", ok=False, advice=str(missing))
-    major = int(version[1:].split(".")[0])
     return Check(
         name="node",
         found=f"{version} ({executable})",
-        ok=major in _NODE_MAJORS,
+        ok=version_numbers(version)[0] in _NODE_MAJORS,
         advice=f"unset JSII_NODE, or set it to Node.js {' or '.join(map(str, _NODE_MAJORS))}",
     )
 

@@ -15,6 +15,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import GIT_URL, KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.third_party import DEFAULT_KUBERNETES, KUBERNETES_VERSIONS
+from charts_py.contract.version_order import version_numbers
 from charts_py.hub import controller
 from charts_py.inputs.git import find_git_root, run_git
 from charts_py.kubectl import Kubectl
@@ -113,7 +114,7 @@ def detect_provider(responses: Mapping[str, object]) -> str:
 
 
 def _minor_version(version: str) -> str:
-    minor = ".".join(version.removeprefix("v").split(".")[:2])
+    minor = ".".join(map(str, version_numbers(version)[:2]))
     if not matches(KUBERNETES, minor):
         raise UserError(f"Kubernetes {version} is not supported; use {KUBERNETES_VERSIONS[0]} or newer")
     return minor

@@ -21,17 +21,18 @@ from charts_py.commands.release_versions import (
     promoted_versions,
     version_of,
 )
+from charts_py.contract.image_reference import Image
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, SEMVER
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import IMAGES
+from charts_py.contract.version_order import is_older
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.edit import set_values
 from charts_py.fleet.image_files import IMAGE_KEY, IMAGES_DIR, read_image_files
 from charts_py.fleet.image_promotion import (
     RegionalPin,
     edited_content,
-    is_older,
     promoted_references,
     regional_pins,
 )
@@ -294,7 +295,7 @@ def _plan_image_file(plan: _Plan, pair: FilePair) -> None:
         plan.changes.append(
             ValueChange(file=target.path.as_posix(), path=key, before=before, after=reference)
         )
-        if "@" not in reference:
+        if not Image.parse(reference).digest:
             print_diagnostic(
                 f"warning: {source.path.as_posix()} has no digest for {name}, so only the tag is "
                 f"promoted to {target.environment}"

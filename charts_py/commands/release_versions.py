@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from charts_py.contract.grouping import group_by
+from charts_py.contract.image_reference import Image
 from charts_py.contract.region import Region
 from charts_py.contract.third_party import postgresql_major_version
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.positions import KeyPath
 from charts_py.resources.versions import POSTGRESQL_IMAGE, REDIS_IMAGE, Setting, versions_in_use
-from charts_py.review.images import Image
 
 ADD_ONS_OPTION: Final = "--add-ons"
 DATABASES_OPTION: Final = "--databases"
@@ -118,8 +118,7 @@ def _obstacle(target: FleetSource, use: _Use, offered: str, options: Collection[
 
 def _is_same_program(image: str, other: str) -> bool:
     """Compare the last part of the names. A mirror with `images.flat` puts the other parts in front of it."""
-    names = (Image.parse(reference).name.rpartition("/")[2] for reference in (image, other))
-    shorter, longer = sorted(names, key=len)
+    shorter, longer = sorted([Image.parse(image).program, Image.parse(other).program], key=len)
     return f"-{longer}".endswith(f"-{shorter}")
 
 

@@ -9,6 +9,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from charts_py.contract.image_reference import Image
+from charts_py.contract.version_order import version_numbers
+
 POSTGRESQL: Final = (
     "ghcr.io/cloudnative-pg/postgresql:18.6-202608170814-minimal-trixie"
     "@sha256:eb7979e4bd7fccaec0369b550b9649eec1f014de04621fac6e653244e75cca46"
@@ -60,12 +63,12 @@ IMAGES: Final = frozenset(
 
 
 def postgresql_major_version(image: str) -> int | None:
-    match = re.search(POSTGRESQL_TAG, image.partition("@")[0])
+    match = re.search(POSTGRESQL_TAG, f":{Image.parse(image).tag}")
     return int(match[1]) if match else None
 
 
 def minor_number(kubernetes: str) -> int:
-    return int(kubernetes.split(".")[1])
+    return version_numbers(kubernetes)[1]
 
 
 def known_kubernetes(version: str) -> str:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import DNS_LABEL, IMAGE
 from charts_py.contract.schema.setting import matches
 from charts_py.fleet.check import FleetSource
@@ -42,12 +43,7 @@ class ImageEntry:
 
     @property
     def repository(self) -> str:
-        return self.reference.partition("@")[0].rpartition(":")[0]
-
-    @property
-    def build(self) -> str:
-        """The tag and the digest, with their separators."""
-        return self.reference.removeprefix(self.repository)
+        return Image.parse(self.reference).name
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
+from charts_py.contract.image_reference import Image
 from charts_py.fleet.edit import format_scalar, set_values
 from charts_py.fleet.image_files import IMAGE_KEY, ImageFile
 from charts_py.fleet.problem import FleetError, file_problem
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath
 from charts_py.inputs.text import detect_encoding
-
-_VERSION: Final = re.compile(r"v?(\d+(?:\.\d+)+|\d{1,6})(-(?:alpha|beta|rc|pre|dev)|-|$)")
-"""Matches the numbers of a version, and the start of its suffix. Seven digits or more could be a commit."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,25 +35,12 @@ def regional_pins(file: ImageFile, names: Collection[str]) -> Iterator[RegionalP
             )
 
 
-def is_older(tag: str, other: str) -> bool:
-    """Return whether both tags are versions, and `tag` is the older one."""
-    version, other_version = _VERSION.match(tag), _VERSION.match(other)
-    if version is None or other_version is None:
-        return False
-    # A floating tag such as 17 is neither older nor newer than 17.2.
-    for number, other_number in zip(version[1].split("."), other_version[1].split("."), strict=False):
-        if int(number) != int(other_number):
-            return int(number) < int(other_number)
-    is_prerelease = version[2] not in ("", "-")
-    return is_prerelease and other_version[2] == ""
-
-
 def promoted_references(source: ImageFile, target: ImageFile) -> dict[str, str]:
     """Return the new reference of each entry that changes. An entry keeps its own repository."""
     references = {}
     for name, entry in source.entries.items():
         current = target.entries.get(name)
-        reference = (current or entry).repository + entry.build
+        reference = Image.parse(entry.reference)._replace(name=(current or entry).repository).reference
         if current is None or current.reference != reference:
             references[name] = reference
     return references

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import entries, mapping, mappings, text, value_at
+from charts_py.contract.image_reference import Image
+from charts_py.contract.version_order import version_numbers
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult
 
 Lookup = Callable[[str], LookupResult]
@@ -22,8 +23,10 @@ _MISSING_FIELDS: Final = {
 
 def find_version(container: Mapping[str, Any], get: Lookup) -> tuple[int, int] | None:
     """Return the minor version, or None if it is unknown. Without an image tag, it is an upper bound."""
-    if tag := re.search(r"/argocd:v?(\d+)\.(\d+)", text(container, "image")):
-        return int(tag[1]), int(tag[2])
+    image = Image.parse(text(container, "image"))
+    numbers = version_numbers(image.tag)
+    if image.program == "argocd" and len(numbers) >= 2:
+        return numbers[0], numbers[1]
     for version, (plural, field) in _MISSING_FIELDS.items():
         crd = get(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{plural}.argoproj.io")
         if isinstance(crd, Mapping) and not any(entries(crd, f"{_SPEC}.{field}")):

@@ -11,6 +11,7 @@ from charts_py.contract.distributions import REINSTALL
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import GENERATED
 from charts_py.contract.version import VERSION
+from charts_py.contract.version_order import is_older
 from charts_py.output.write_plan import Difference
 from charts_py.output.writer import FILE_MODE, TEMPORARY_PREFIX
 
@@ -24,18 +25,19 @@ _CONTENT: Final = f"""\
 {VERSION}
 """.encode()
 
-_VERSION_LINE: Final = re.compile(r"^(\d{1,9})\.(\d{1,9})\.(\d{1,9})(\S*)(?=\s*$)", re.MULTILINE)
+_VERSION_LINE: Final = re.compile(r"^\d+\.\d+\.\d+\S*(?=\s*$)", re.MULTILINE)
 
 
 def newer_version(recorded: str, running: str) -> str | None:
     """Return the newest version in the text `recorded` if it is newer than `running`.
 
-    After a merge conflict, the text has the versions of both branches. A prerelease is older than its
-    release, and prereleases of one release count as equal.
+    After a merge conflict, the text has the versions of both branches.
     """
-    candidates = _VERSION_LINE.finditer(f"{running}\n{recorded}")
-    newest = max(candidates, key=lambda found: (*map(int, found.groups()[:3]), found[4][:1] in ("", "+")))
-    return None if newest[0] == running else newest[0]
+    newest = running
+    for version in _VERSION_LINE.findall(recorded):
+        if is_older(newest, version):
+            newest = version
+    return None if newest == running else newest
 
 
 def refuse_downgrade(root: Path) -> None:

@@ -18,13 +18,14 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.schema.patterns import IMAGE_DIGEST
+from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.renderers.downloads import archive_revision, download_file, pull_chart
 from charts_py.renderers.error_output import error_message, without_credentials
 from charts_py.renderers.errors import FETCH_REMEDY, NotRenderedError
 from charts_py.renderers.parallel import Once
 from charts_py.renderers.tree import DAMAGED_ARCHIVE_ERRORS, Tree, check_size, unpack_chart, zip_tree
 
-_EXACT_VERSION: Final = re.compile(r"v?\d+\.\d+\.\d+(-[\w.-]+)?(\+[\w.-]+)?|sha256:[0-9a-f]{64}")
 _CHART_NAME: Final = re.compile(r"\w[\w.-]*(/\w[\w.-]*)*")
 _CHART_REPOSITORY: Final = re.compile(r"(https?|oci)://[\w\[]\S*")
 _GIT_URL: Final = re.compile(r"(https?|ssh)://[\w\[]\S*|\w[\w-]*@\w[\w.-]*[:/]\S+")
@@ -55,7 +56,7 @@ class Cache:
                 f"The {description} has an unsupported address.",
                 "Name the chart, and give its repository as an https:// or oci:// URL.",
             )
-        if not _EXACT_VERSION.fullmatch(version):
+        if not EXACT_VERSION.fullmatch(version) and not re.fullmatch(IMAGE_DIGEST, version):
             raise NotRenderedError(
                 f"The {description} has no exact version.",
                 "Pin the version. For a chart's dependency, you can commit Chart.lock instead.",

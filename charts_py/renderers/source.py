@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, text, texts
 from charts_py.contract.merge_patch import merge_patch
+from charts_py.contract.version_order import version_numbers
 from charts_py.inputs.kustomizations import FILE_NAMES
 from charts_py.renderers.errors import BrokenSourceError
 from charts_py.renderers.objects import read_mapping
@@ -92,8 +93,8 @@ class Source:
         """Return the flags that pass the Kubernetes version and APIs to Helm."""
         version = text(self.options, "kubeVersion") or self.request.kube_version
         # Argo CD drops the suffix that a provider adds, as in `v1.33.1-eks-1`.
-        number = re.match(r"\s*v?(\d+(\.\d+)+)", version)
-        flags = [f"{prefix}kube-version={number[1] if number else version}"] if version else []
+        number = ".".join(map(str, version_numbers(version.strip())))
+        flags = [f"{prefix}kube-version={number or version}"] if version else []
         api_versions = texts(self.options, "apiVersions") or self.request.api_versions
         if api_versions:
             flags.append(f"{prefix}api-versions={','.join(api_versions)}")

@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.image_reference import Image
 from charts_py.contract.kinds import is_sops_encrypted
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 
-_BUILD: Final = re.compile(r"(:[^:/@]*)?(@.*)?$")
-"""Matches the tag and the digest at the end of a reference. A registry's port is followed by a slash."""
 _CONTAINER_KEYS: Final = ("containers", "initContainers")
-
-
-def without_build(image: str) -> str:
-    """Return an image reference without its tag and its digest."""
-    return _BUILD.sub("", image, count=1)
 
 
 def container_images(value: Any, *, is_container: bool = False) -> Iterator[str]:
@@ -47,7 +40,7 @@ def _replace(value: Any, references: Mapping[str, str], *, is_container: bool) -
     if not isinstance(value, dict):
         return value
     if is_container:
-        reference = references.get(without_build(text(value, "image")))
+        reference = references.get(Image.parse(text(value, "image")).name)
         return value if reference is None else {**value, "image": reference}
     return {
         key: _replace(entry, references, is_container=key in _CONTAINER_KEYS) for key, entry in value.items()

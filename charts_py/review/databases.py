@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from charts_py.contract.accessors import mappings, text
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.review.images import Image
 from charts_py.validation.checks.pods import pod_template
 
 _POSTGRESQL_IMAGES: Final = ("postgres", "postgresql", "postgis")
@@ -51,8 +51,7 @@ def _databases(workload: Manifest | None) -> dict[str, Database]:
     databases = {}
     for container in pod.containers:
         image = Image.parse(text(container.spec, "image"))
-        program = image.name.rpartition("/")[2]
-        major = _major_version(program, image)
+        major = _major_version(image)
         if major is None or container.role == "init":
             continue
         variables = {text(each, "name"): text(each, "value") for each in mappings(container.spec, "env")}
@@ -60,14 +59,13 @@ def _databases(workload: Manifest | None) -> dict[str, Database]:
         for mount in mappings(container.spec, "volumeMounts"):
             if source := volumes.get(text(mount, "name")):
                 storage.add(f"{source}:{text(mount, 'subPath')}:{variables.get('PGDATA')}")
-        databases[container.name] = Database(image, major, program not in _OTHER_IMAGES, frozenset(storage))
+        is_postgresql = image.program not in _OTHER_IMAGES
+        databases[container.name] = Database(image, major, is_postgresql, frozenset(storage))
     return databases
 
 
-def _major_version(program: str, image: Image) -> int | None:
-    if program in _EXTENSION_IMAGES:
+def _major_version(image: Image) -> int | None:
+    if image.program in _EXTENSION_IMAGES:
         match = re.search(r"pg(\d{1,3})", image.tag)
         return int(match[1]) if match else None
-    if program in (*_POSTGRESQL_IMAGES, *_OTHER_IMAGES) and image.version:
-        return image.version[0]
-    return None
+    return image.major if image.program in (*_POSTGRESQL_IMAGES, *_OTHER_IMAGES) else None

@@ -23,3 +23,12 @@ def test_upgrade_without_old_data_is_a_notice():
     assert ratings(database("postgres:16", "emptyDir: {}"), database("postgres:17", "emptyDir: {}")) == notice
     assert ratings(database("postgres:16"), database("postgres:17", directory="new")) == notice
     assert not ratings(database("postgres:16.4"), database("postgres:16.5"))
+
+
+@pytest.mark.parametrize(
+    ("older", "newer"), [("2025.3.0", "2026.10.1"), ("2.0.0-rc.1", "2.0.0"), ("2.0.0-rc.9", "2.0.0-rc.10")]
+)
+def test_calendar_version_or_prerelease_is_a_risk_only_as_a_downgrade(older, newer):
+    old, new = database(f"ledger:{older}"), database(f"ledger:{newer}")
+    assert ratings(new, old) == {"warning older-version"}
+    assert ratings(old, new) == set()

@@ -2,54 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from charts_py.contract.accessors import value_at
-
-
-class Image(NamedTuple):
-    """A container image, or a Helm chart with its version as the tag."""
-
-    name: str
-    tag: str = ""
-    digest: str = ""
-    is_chart: bool = False
-
-    @classmethod
-    def parse(cls, reference: str) -> Image:
-        name, _, digest = reference.partition("@")
-        path, _, last = name.rpartition("/")
-        last, _, tag = last.partition(":")
-        return cls(f"{path}/{last}" if path else last, tag, digest)
-
-    @property
-    def full_name(self) -> str:
-        """The name as a container runtime completes it: `redis` is `docker.io/library/redis`."""
-        host, _, path = self.name.partition("/")
-        if not (path and (host == "localhost" or "." in host or ":" in host)):
-            path = self.name
-        elif host not in ("docker.io", "index.docker.io", "registry-1.docker.io"):
-            return self.name
-        return f"docker.io/{path}" if "/" in path else f"docker.io/library/{path}"
-
-    @property
-    def version(self) -> tuple[int, ...]:
-        """The leading numbers of the tag. Empty if the tag is not a version, such as a commit or a date."""
-        match = re.match(r"v?(\d{1,3}(?:\.\d{1,9})+|\d{1,3}(?=$|-))(?![\w])", self.tag)
-        return tuple(map(int, match[1].split("."))) if match else ()
-
-    @property
-    def revision(self) -> str:
-        """The tag and the digest, as they follow the name."""
-        return f"{self.tag}@{self.digest}" if self.digest else self.tag or "latest"
-
-    @property
-    def reference(self) -> str:
-        """The name, the tag and the digest, as a pod names the image."""
-        return self.name + (f":{self.tag}" if self.tag else "") + (f"@{self.digest}" if self.digest else "")
-
+from charts_py.contract.image_reference import Image
 
 Configuration = Mapping[str, Mapping[str, Any]]
 

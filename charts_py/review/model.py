@@ -13,12 +13,12 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple, Protocol
 
 from charts_py.contract.accessors import value_at, walk_mappings
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change, Operation
 from charts_py.review.helm_values import with_helm_values
-from charts_py.review.images import Image
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.unified_diff import CONTEXT_LINES, Line, object_diff
 

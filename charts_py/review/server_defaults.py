@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any, Final
 
 from charts_py.contract.accessors import value_at
+from charts_py.contract.image_reference import Image
 from charts_py.review.change import Change
-from charts_py.review.images import Image
 from charts_py.review.model import ObjectReview
 
 _DEFAULTS: Final[dict[str, Any]] = {

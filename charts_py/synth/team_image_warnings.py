@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
@@ -12,7 +13,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import REGIONS_KEY, ImageFile, read_image_files
 from charts_py.fleet.problem import Problem
 from charts_py.inputs.documents import parse_objects
-from charts_py.resources.team_images import container_images, without_build
+from charts_py.resources.team_images import container_images
 
 
 def team_image_warnings(
@@ -50,10 +51,10 @@ def _discarded_tags(file: ImageFile, source: FleetSource, region: Region) -> Ite
         if identity.namespace != file.namespace:
             continue
         for image in container_images(manifest):
-            entry = entries.get(without_build(image))
-            if entry is None or image == without_build(image):
+            entry = entries.get(Image.parse(image).name)
+            if entry is None or image == Image.parse(image).name:
                 continue
-            if image in (entry.reference, entry.reference.partition("@")[0]):
+            if image in (entry.reference, Image.parse(entry.reference)._replace(digest="").reference):
                 continue
             path, line = source.origins[region.name][identity]
             yield file.problem(
@@ -73,7 +74,7 @@ def _overridden_entries(file: ImageFile, region: Region, contents: Sequence[byte
             continue
         for identity, manifest in (parse_objects(content) or {}).items():
             for image in container_images(manifest):
-                entry = entries.get(without_build(image))
+                entry = entries.get(Image.parse(image).name)
                 if entry is not None and image != entry.reference:
                     yield file.problem(
                         entry,

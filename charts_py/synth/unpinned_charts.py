@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Final
 
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
+from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.fleet.custom_manifests import MANIFESTS_DIR
 from charts_py.inputs.kustomizations import FILE_NAMES, find_references, read_regular_file
-
-_EXACT_VERSION: Final = re.compile(r"=?v?\d+\.\d+\.\d+([-+]\S+)?")
 
 
 def unpinned_chart_warnings(root: Path, app_releases: Iterable[str]) -> list[str]:
@@ -38,6 +35,6 @@ def _in_kustomizations(root: Path) -> Iterator[tuple[str, str]]:
             for copy, chart in find_references(real_path, read_regular_file, os.path.realpath).charts:
                 # Kustomize downloads nothing if the repository has a copy of the chart.
                 is_remote = chart.get("repo") and not Path(copy).is_dir()
-                if is_remote and not _EXACT_VERSION.fullmatch(text(chart, "version")):
+                if is_remote and not EXACT_VERSION.fullmatch(text(chart, "version").removeprefix("=")):
                     yield os.path.relpath(directory, root), text(chart, "name")
         visited.add(real_path)

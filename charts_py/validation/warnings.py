@@ -8,6 +8,7 @@ from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import mappings, number, string_map, text, value_at
+from charts_py.contract.image_reference import Image
 from charts_py.contract.names import DWCP, DWCP_CONFIG, DWCP_STORE, NAMESPACE, PRODUCT
 from charts_py.fleet.warnings import StoreFacts
 from charts_py.inputs.yaml_loader import load_value
@@ -46,7 +47,6 @@ def _file_of(files: Mapping[str, bytes], kind: str, name: str) -> bytes:
 
 
 _IMAGE: Final = re.compile(rb"^[ -]*image(?:Name)?: ['\"]?([^\s'\"{]+:[^\s'\"]+)", re.MULTILINE)
-_PINNED: Final = "@sha256:"
 
 
 def find_images(files: Iterable[bytes]) -> list[str]:
@@ -70,8 +70,8 @@ def _lines_containing(content: bytes, word: bytes) -> Iterator[bytes]:
 
 def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str]:
     """Return one warning for images without a registry, and one for other images without a digest."""
-    unpinned = [name for name in names if _PINNED not in name]
-    unqualified = [name for name in unpinned if not _has_registry(name)]
+    unpinned = [name for name in names if not Image.parse(name).digest]
+    unqualified = [name for name in unpinned if not Image.parse(name).registry]
     fleet_file = fleet_files[0] if len(fleet_files) == 1 else "fleet/*.yaml"
     warnings = []
     if unqualified:
@@ -86,7 +86,7 @@ def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str
             f"nodes will pull {_summarize(unqualified)} from Docker Hub, where anyone could own the name.\n"
             f"  {fix}"
         )
-    tagged = [name for name in unpinned if _has_registry(name)]
+    tagged = [name for name in unpinned if Image.parse(name).registry]
     if tagged:
         fix = "Append @sha256:DIGEST to each name."
         if any(PRODUCT in name for name in tagged):
@@ -95,12 +95,6 @@ def image_warnings(names: Iterable[str], fleet_files: Sequence[str]) -> list[str
             )
         warnings.append(f"no digest pins {_summarize(tagged)}.\n  {fix}")
     return warnings
-
-
-def _has_registry(name: str) -> bool:
-    """Return whether the name starts with a registry host, by the test that container engines use."""
-    host, slash, _ = name.partition("/")
-    return bool(slash) and (host == "localhost" or "." in host or ":" in host)
 
 
 def _summarize(names: list[str]) -> str:

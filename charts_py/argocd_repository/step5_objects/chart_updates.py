@@ -11,9 +11,9 @@ from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.contract.accessors import entries, text
+from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.inputs.kustomizations import FILE_NAMES
-from charts_py.review.images import Image
 from charts_py.review.model import ChartUpdate, Report, Risk
 
 _FILES: Final = ("Chart.yaml", "requirements.yaml", *FILE_NAMES)
@@ -24,7 +24,7 @@ def with_chart_updates(report: Report, selection: Selection, placement: ClusterP
     updates = sorted(set(_find_updates(selection, placement)))
     notices = []
     for old, new, _ in updates:
-        if old.version and new.version[:1] > old.version[:1]:
+        if old.major is not None and new.major is not None and new.major > old.major:
             consequence = f"{old.tag} to {new.tag} is a major upgrade of the chart {new.name}"
             notices.append(
                 Risk(RiskRule.MAJOR_VERSION, consequence, "read the upgrade notes", Severity.NOTICE)

@@ -37,9 +37,9 @@ from charts_py.argocd_repository.step6_accounting.missing_clusters import sets_w
 from charts_py.argocd_repository.step6_accounting.notes import guessed_installations
 from charts_py.contract.accessors import text, value_at
 from charts_py.contract.grouping import group_by
+from charts_py.contract.version_order import EXACT_VERSION
 from charts_py.fleet.manifest_file import SUFFIXES
 
-_EXACT_VERSION: Final = re.compile(r"v?\d+\.\d+\.\d+\S*")
 _TOP_LEVEL_VALUE: Final = re.compile(r"\.Values\.(\w+)")
 _SOURCE_FIELD: Final = re.compile(rb"\b(sources?|sourceHydrator|generators)\b")
 _ANYWHERE: Final = PathPatterns(["*"])
@@ -247,7 +247,7 @@ def _is_published_for(revision: RepositoryRevision, target: Target, path: str) -
         return False
     chart = contents.mapping(contents.charts[directory])
     version = text(target.request.settings, "targetRevision")
-    pins_other_version = _EXACT_VERSION.fullmatch(version) and version != text(chart, "version")
+    pins_other_version = EXACT_VERSION.fullmatch(version) and version != text(chart, "version")
     return text(chart, "name") == text(target.request.settings, "chart") and not pins_other_version
 
 

@@ -20,6 +20,7 @@ from charts_py.contract.schema.patterns import (
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting
 from charts_py.contract.third_party import WITHOUT_MUTATING_POLICIES
+from charts_py.contract.version_order import version_numbers
 
 REPOSITORY_ROOT: Final = "."
 """The value of `argocd.folder` for a fleet at the root of its Git repository."""
@@ -154,7 +155,7 @@ class ArgoCd:
     @property
     def required_version(self) -> tuple[int, ...]:
         """The oldest Argo CD on which the generated objects are safe."""
-        return tuple(map(int, (self.version or "3.4").split(".")))
+        return version_numbers(self.version or "3.4")
 
     @property
     def soak_seconds(self) -> int:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
 from charts_py.contract import names, third_party
+from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, IMAGE_TAG, SEMVER
 from charts_py.contract.schema.setting import CelRule, optional, setting, setting_keys
 
@@ -71,7 +72,7 @@ class Images:
         """
         if self.registry is None or self.others == "public" or image not in third_party.IMAGES:
             return image
-        path = image.partition("/")[2]
+        path = image.removeprefix(f"{Image.parse(image).registry}/")
         return f"{self.registry}/{path.replace('/', '-') if self.flat else path}"
 
     def reference(self, image: str, version: str) -> str:

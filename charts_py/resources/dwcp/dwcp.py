@@ -22,6 +22,7 @@ from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.dwcp import AgentConfig, History, Host, HostQuota, Peer, Recovery
 from charts_py.contract.settings.workloads import AgentVolume, Store
+from charts_py.contract.version_order import is_older
 from charts_py.resources import certificates, pods
 from charts_py.resources.dwcp import agent_pod, host_network, peers
 from charts_py.resources.dwcp import store as dwcp_store
@@ -169,8 +170,7 @@ def _eligible_nodes(region: Region) -> dict[str, Any]:
     A restart empties the agents' scratch volumes. A region therefore gets these fields together with the
     images of 3.5, which restart the agents anyway.
     """
-    major, minor, _ = region.version.split(".", 2)
-    if (int(major), int(minor)) < (3, 5):
+    if is_older(region.version, "3.5"):
         return {}
 
     virtual_nodes = region.cloud.virtual_nodes

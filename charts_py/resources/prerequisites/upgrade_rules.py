@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from charts_py.contract.third_party import minor_number
+from charts_py.contract.version_order import version_numbers
 
 
 class Release(NamedTuple):
@@ -20,9 +21,8 @@ class Release(NamedTuple):
     @classmethod
     def parse(cls, version: str) -> Release | None:
         """Return the release of a version such as `v1.21.1`, or None for a range or a branch."""
-        major, _, rest = version.removeprefix("v").partition(".")
-        minor = rest.partition(".")[0]
-        return cls(int(major), int(minor)) if major.isdecimal() and minor.isdecimal() else None
+        numbers = version_numbers(version)
+        return cls(*numbers[:2]) if len(numbers) >= 2 else None
 
     def __str__(self) -> str:
         return f"{self.major}.{self.minor}"

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.wording import join_truncated
-from charts_py.review.images import Image, find_images, image_changes
+from charts_py.review.images import find_images, image_changes
 from charts_py.review.model import ManifestLookup, Verdict, configuration
 from charts_py.review.pod_index import POD_KINDS
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule
 from charts_py.fleet.image_files import ImageFile, image_file_path, read_image_files
-from charts_py.resources.team_images import container_images, without_build
+from charts_py.resources.team_images import container_images
 from charts_py.review.model import Risk, Verdict
 
 
@@ -23,7 +24,7 @@ def _new_untagged_images(verdict: Verdict) -> list[str]:
         return []
     added = set(container_images(verdict.new)) - set(container_images(verdict.old))
     images = {image.removesuffix(":latest") for image in added}
-    return sorted(image for image in images if image == without_build(image))
+    return sorted(image for image in images if image == Image.parse(image).name)
 
 
 def _risks(verdict: Verdict, files: Sequence[ImageFile]) -> Iterator[Risk]:

@@ -11,9 +11,10 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from charts_py.contract.grouping import group_by
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import qualified_kind
 from charts_py.inputs.redactor import PLACEHOLDER
-from charts_py.review.images import Image, image_changes
+from charts_py.review.images import image_changes
 from charts_py.review.model import Effect, Report, Risk, Verdict, configuration
 from charts_py.review.redact import with_old_placeholders
 from charts_py.review.renames import find_renames

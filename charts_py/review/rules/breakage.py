@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.image_reference import VALID_REFERENCE
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.review.breakage.substitutions import has_substitution
@@ -16,14 +15,6 @@ from charts_py.review.model import Effect, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply, on_prune
 from charts_py.validation.checks.pods import pod_template
 from charts_py.validation.finding import Finding
-
-_REGISTRY: Final = r"([a-zA-Z0-9][a-zA-Z0-9.-]*|\[[a-fA-F0-9:]+\])(:\d+)?"
-_PATH_PART: Final = r"[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*"
-_DIGEST: Final = r"sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128}"
-_IMAGE: Final = re.compile(
-    rf"({_REGISTRY}/)?{_PATH_PART}(/{_PATH_PART})*(:\w[\w.-]{{0,127}})?(@({_DIGEST}))?", re.ASCII
-)
-"""The grammar of github.com/distribution/reference, with which the kubelet parses an image reference."""
 
 
 @on_apply
@@ -69,7 +60,7 @@ def image_reference_malformed(review: ObjectReview) -> Iterator[Risk]:
         if image in old_images:
             continue
         # Admission controllers fill in a blank image.
-        if image.strip() and not _IMAGE.fullmatch(image) and not has_substitution(image):
+        if image.strip() and not VALID_REFERENCE.fullmatch(image) and not has_substitution(image):
             yield Risk(
                 RiskRule.OBJECT_REFUSED,
                 f"the image of container {container} is not a valid reference, so its pods cannot start",

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import text, value_at
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
-from charts_py.review.images import Image
 from charts_py.review.model import POSTGRESQL, ObjectReview, Risk
 from charts_py.review.postgresql import MajorChange, archive_of, is_rebuilt, major_change
 from charts_py.review.rule_registry import on_apply

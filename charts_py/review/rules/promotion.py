@@ -7,9 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.risks import RiskRule
-from charts_py.review.images import Image, find_images, image_changes
+from charts_py.review.images import find_images, image_changes
 from charts_py.review.model import ManifestLookup, ObjectReview, Risk, configuration
 from charts_py.review.pod_index import POD_KINDS
 
@@ -65,7 +66,7 @@ class DeployedImages:
     def _is_deployed(self, image: Image, kind: str, clusters: Sequence[str]) -> bool:
         for other_kind in dict.fromkeys((kind, *(name.partition(".")[0] for name in POD_KINDS))):
             for cluster in clusters:
-                candidates = self._images(cluster, other_kind).get(_program(image), ())
+                candidates = self._images(cluster, other_kind).get(image.program, ())
                 if any(_is_same_build(image, other) for other in candidates):
                     return True
         return False
@@ -81,13 +82,8 @@ class DeployedImages:
             builds = self._builds[cluster, kind] = {}
             for manifest in manifests:
                 for image in find_images(configuration(manifest)).values():
-                    builds.setdefault(_program(image), set()).add(image)
+                    builds.setdefault(image.program, set()).add(image)
         return self._builds[cluster, kind]
-
-
-def _program(image: Image) -> str:
-    """Return the last part of an image's name, because each environment can have its own registry."""
-    return image.name.rpartition("/")[2]
 
 
 def _is_same_build(image: Image, other: Image) -> bool:

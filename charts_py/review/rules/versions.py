@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from charts_py.contract.image_reference import Image
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.version_order import is_older
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.databases import major_upgrades
-from charts_py.review.images import Image, image_changes
+from charts_py.review.images import image_changes
 from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.pod_index import POD_KINDS
 from charts_py.review.postgresql import major_change
@@ -84,17 +86,14 @@ def _origin_risks(old: Image, new: Image) -> Iterator[Risk]:
 
 
 def _version_risks(review: ObjectReview, old: Image, new: Image) -> Iterator[Risk]:
-    # A floating tag such as 17 is neither older nor newer than 17.2.
-    length = min(len(old.version), len(new.version))
-    before, after = old.version[:length], new.version[:length]
-    if old.name.rpartition("/")[2] != new.name.rpartition("/")[2]:
+    if old.program != new.program:
         return  # the versions of different programs cannot be compared
     if major_change(review):
         return  # `rules/postgresql.py` reports it.
-    if after < before:
+    if is_older(new.tag, old.tag):
         consequence = f"{new.tag} may be unable to read the data that {old.tag} has stored"
         yield Risk(RiskRule.OLDER_VERSION, consequence, "check that the downgrade is supported")
-    elif after[:1] > before[:1]:
+    elif old.major is not None and new.major is not None and new.major > old.major:
         if any(database.image == new for _, database in major_upgrades(review.old, review.new)):
             return  # `database_upgraded_on_old_volume` reports it.
         yield Risk(

@@ -9,7 +9,6 @@ import yaml
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.conftest import CLUSTER, DELETE, EXTERNAL
 from charts_py.validation.checks.registry import RULES, run
-from charts_py.validation.checks.rules.health import image_tag
 
 API = "Deployment.apps novacron/novacron-api"
 POD = "spec.template.spec"
@@ -446,11 +445,6 @@ def test_message_contains_a_helpful_hint(baseline, case):
     rule, item, field, value, hint = case
     baseline.put(item, field, value)
     assert hint in baseline.message(rule)
-
-
-def test_registry_port_is_not_an_image_tag():
-    assert image_tag("registry.example:5000/novacron/api") == ""
-    assert image_tag("registry.example:5000/novacron/api:3.0.0@sha256:00") == "3.0.0"
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from charts_py.contract.accessors import text, walk_mappings
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.third_party import known_kubernetes
+from charts_py.contract.version_order import version_numbers
 from charts_py.validation.schemas import bundled
 from charts_py.validation.schemas.kubernetes_constraints import add_constraints
 from charts_py.validation.schemas.structural import GroupVersionKind, Schema, SchemaError, schemas_from_crd
@@ -132,10 +133,8 @@ class CoreSchemas:
         directory = bundled.SCHEMAS / "kubernetes"
         file = directory / f"{known_kubernetes(minor_version(kubernetes))}{SUFFIX}"
         if not file.is_file():
-            available = sorted(
-                (entry.name.removesuffix(SUFFIX) for entry in directory.glob(f"*{SUFFIX}")),
-                key=lambda version: [int(part) for part in version.split(".")],
-            )
+            versions = [entry.name.removesuffix(SUFFIX) for entry in directory.glob(f"*{SUFFIX}")]
+            available = sorted(versions, key=version_numbers)
             raise SchemaError(f"no schemas for Kubernetes {kubernetes}; NovaCron has {', '.join(available)}")
         return cls(**json.loads(zstandard.decompress(file.read_bytes())))
 

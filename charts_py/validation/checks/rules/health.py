@@ -8,6 +8,7 @@ from typing import Final
 
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import integer, mapping, number, text, texts
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.quantity import Quantity, is_smaller, parse_quantity
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
@@ -44,17 +45,12 @@ def readiness_probe_missing(view: ClusterView) -> Iterator[Problem]:
     return _missing_probes(view, "readinessProbe", "it would receive requests before it is ready")
 
 
-def image_tag(image: str) -> str:
-    """Return the tag of an image reference, or an empty string. A registry's port is not a tag."""
-    return image.partition("@")[0].rpartition("/")[2].partition(":")[2]
-
-
 @rule("image-untagged", RuleSeverity.STYLE, per_object=True)
 def image_untagged(view: ClusterView) -> Iterator[Problem]:
     """Every container image has a tag or a digest."""
     for pod, container in view.containers():
         image = text(container.spec, "image")
-        if not image_tag(image) and "@" not in image:
+        if not Image.parse(image).tag and not Image.parse(image).digest:
             message = f"{image!r} has no tag, which means latest. Pin the version that you tested."
             yield pod.owner, f"{container.field}.image", message
 
@@ -64,7 +60,7 @@ def image_latest(view: ClusterView) -> Iterator[Problem]:
     """No container image uses the tag `latest`, which can refer to a different image on every pull."""
     for pod, container in view.containers():
         image = text(container.spec, "image")
-        if image_tag(image) == "latest":
+        if Image.parse(image).tag == "latest":
             message = (
                 f"{image!r} can refer to a different image on every pull. Pin the version that you tested."
             )

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text, texts
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.schema.patterns import IMAGE_DIGEST
 from charts_py.resources.image_policy import NAMESPACES
 from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 from charts_py.validation.checks.rules.monitoring import parse_json
-
-_PINNED: Final = re.compile(r"@sha256:[0-9a-f]{64}$")
 
 
 @rule("image-not-allowed", RuleSeverity.ERROR)
@@ -30,7 +29,7 @@ def image_not_allowed(view: ClusterView) -> Iterator[Problem]:
     for owner, field, image, pin in (*_pod_images(view), *_operator_images(view)):
         if owner.namespace not in NAMESPACES:
             continue
-        if not _PINNED.search(image):
+        if not re.search(IMAGE_DIGEST, Image.parse(image).digest):
             message = f"{image or 'the default image'} has no digest, so imagePolicy rejects it; {pin}"
         elif not image.startswith(tuple(f"{registry}/" for registry in registries)):
             message = f"{image} is not from any registry in imagePolicy.registries: {', '.join(registries)}"

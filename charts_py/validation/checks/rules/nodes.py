@@ -9,6 +9,7 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, number, text, texts
 from charts_py.contract.clouds import KARPENTER_SPOT
+from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pods import PodTemplate
@@ -36,8 +37,7 @@ def node_autoscalers_fight(view: ClusterView) -> Iterator[Problem]:
 
 
 def _is_cluster_autoscaler(container: Mapping[str, Any]) -> bool:
-    image = text(container, "image").partition("@")[0].rpartition("/")[2]
-    return image.partition(":")[0] == names.NODE_AUTOSCALER
+    return Image.parse(text(container, "image")).program == names.NODE_AUTOSCALER
 
 
 @rule("more-nodes-than-planned", RuleSeverity.ADVICE)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from charts_py.contract.accessors import text
+from charts_py.contract.third_party import minor_number
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.pod_security_standards import LEVELS, Level, Violation, violations
 from charts_py.validation.checks.pods import PodTemplate
@@ -35,7 +36,7 @@ def _pod_violations(pod: PodTemplate, level: Level, minor: int) -> list[Violatio
 
 def enforced_minor(namespace: Mapping[str, str], kubernetes: str) -> int:
     """Return the minor version of the standard: the cluster's, or an older one that the namespace pins."""
-    cluster_minor = int(kubernetes.split(".")[1])
+    cluster_minor = minor_number(kubernetes)
     pinned = namespace.get(VERSION, "").removeprefix("v1.")
     return min(int(pinned), cluster_minor) if pinned.isdecimal() else cluster_minor
 

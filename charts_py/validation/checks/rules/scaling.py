@@ -8,6 +8,7 @@ from typing import Any, Final
 from charts_py.contract import names, selectors
 from charts_py.contract.accessors import mapping, mappings, text, value_at, walk
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.third_party import minor_number
 from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 
@@ -173,7 +174,7 @@ def hpa_bounds_invalid(view: ClusterView) -> Iterator[Problem]:
 def _can_scale_to_zero(view: ClusterView, autoscaler: Manifest) -> bool:
     """Kubernetes allows it by default since 1.37, for a metric that exists without pods."""
     types = {text(metric, "type") for metric in mappings(autoscaler, "spec", "metrics")}
-    return int(view.kubernetes.split(".")[1]) >= 37 and bool(types & {"Object", "External"})
+    return minor_number(view.kubernetes) >= 37 and bool(types & {"Object", "External"})
 
 
 API_BOUNDS: Final = range(3, 101)
