@@ -14,10 +14,10 @@ from charts_py.contract import clouds, labels, names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
-from charts_py.doctor import node_filters
+from charts_py.contract.scheduling import Object, allows_label, amounts, node_terms
 from charts_py.doctor.node_filters import Node, capacity_obstacle, eligibility_obstacle, topology_obstacles
 from charts_py.doctor.scheduler import Schedule
-from charts_py.doctor.workloads import Object, Pod, amounts, of_kind
+from charts_py.doctor.workloads import Pod, of_kind
 
 NODE_POOLS_PATH: Final = "/apis/karpenter.sh/v1/nodepools"
 NODE_CLASSES_PATH: Final = "/apis/karpenter.k8s.aws/v1/ec2nodeclasses"
@@ -77,7 +77,7 @@ class Autoscalers:
                 and node_class.get("name") in self._classes_with_default_disk
             ):
                 size["ephemeral-storage"] = clouds.EKS_DEFAULT_NODE_DISK
-            for term in node_filters.node_terms(pod) or [{}]:
+            for term in node_terms(pod.spec) or [{}]:
                 node = Node(
                     name=f"NodePool {name}",
                     labels=_best_labels(pool, pod, term),
@@ -106,9 +106,9 @@ def _best_labels(pool: Object, pod: Pod, term: Object) -> dict[str, str]:
         for requirement in (*of_pool, *of_pod):
             values += texts(requirement, "values")
         for value in values:
-            if all(node_filters.satisfies(each, {key: value}) for each in of_pool):
+            if allows_label(of_pool, key, value):
                 chosen[key] = value
-                if all(node_filters.satisfies(each, chosen) for each in of_pod):
+                if allows_label(of_pod, key, value):
                     break
     fixed = string_map(pool, "spec", "template", "metadata", "labels")
     return {**chosen, **fixed, "karpenter.sh/nodepool": text(pool, "metadata", "name")}

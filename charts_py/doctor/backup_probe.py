@@ -11,9 +11,10 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
+from charts_py.contract.scheduling import Object
 from charts_py.doctor import results
 from charts_py.doctor.results import fleet_line
-from charts_py.doctor.workloads import Object, of_kind
+from charts_py.doctor.workloads import of_kind
 from charts_py.kubectl import Kubectl, RequestFailedError
 from charts_py.resources import workload_identity
 from charts_py.resources.prerequisites.network_policy_probe import OPTION

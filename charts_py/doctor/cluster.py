@@ -14,6 +14,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.region import Region
+from charts_py.contract.scheduling import Object
 from charts_py.doctor import (
     backup_probe,
     network_probe,
@@ -25,7 +26,7 @@ from charts_py.doctor import (
 )
 from charts_py.doctor.bulk_read import read_paths
 from charts_py.doctor.served_kinds import ServedKinds
-from charts_py.doctor.workloads import Object, region_workloads
+from charts_py.doctor.workloads import region_workloads
 from charts_py.generated_files.region_files import read_region_manifests
 from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl
 from charts_py.resources.additions import with_additions

@@ -12,7 +12,8 @@ from typing import Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text, texts
-from charts_py.doctor.workloads import REQUIRED, Object, Pod, amounts
+from charts_py.contract.scheduling import REQUIRED, Object, amounts, node_terms, satisfies, untolerated_taint
+from charts_py.doctor.workloads import Pod
 
 UNMATCHED: Final = "node selector or affinity"
 TAINT: Final = "taint"
@@ -61,7 +62,7 @@ def eligibility_obstacle(pod: Pod, node: Node) -> Obstacle | None:
     """Return what keeps the pod off the node even if the node is empty and large enough."""
     if not _matches_node(pod, node):
         return Obstacle(UNMATCHED)
-    taint = _untolerated_taint(pod, node)
+    taint = untolerated_taint(pod.spec, node.taints)
     return Obstacle(TAINT, taint) if taint else None
 
 
@@ -75,17 +76,12 @@ def capacity_obstacle(pod: Pod, node: Node) -> Obstacle | None:
     return None
 
 
-def node_terms(pod: Pod) -> list[Object]:
-    """Return the terms of the pod's required node affinity, of which one must match."""
-    return mappings(pod.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
-
-
 def _matches_node(pod: Pod, node: Node) -> bool:
     if text(pod.spec, "nodeName") not in ("", node.name):
         return False
     if not string_map(pod.spec, "nodeSelector").items() <= node.labels.items():
         return False
-    terms = node_terms(pod)
+    terms = node_terms(pod.spec)
     return not terms or any(_matches_term(term, node) for term in terms)
 
 
@@ -93,31 +89,6 @@ def _matches_term(term: Object, node: Node) -> bool:
     results = [satisfies(each, node.labels) for each in mappings(term, "matchExpressions")]
     results += [satisfies(each, {"metadata.name": node.name}) for each in mappings(term, "matchFields")]
     return bool(results) and all(results)
-
-
-def satisfies(requirement: Object, node_labels: Mapping[str, str]) -> bool:
-    operator = requirement.get("operator")
-    if operator not in ("Gt", "Lt"):
-        return selectors.matches({"matchExpressions": [requirement]}, node_labels)
-    try:
-        value, bound = int(node_labels[requirement["key"]]), int(requirement["values"][0])
-    except (LookupError, ValueError):
-        return False
-    return value > bound if operator == "Gt" else value < bound
-
-
-def _untolerated_taint(pod: Pod, node: Node) -> str:
-    for taint in node.taints:
-        is_tolerated = any(_tolerates(each, taint) for each in mappings(pod.spec, "tolerations"))
-        if not is_tolerated and taint.get("effect") != "PreferNoSchedule":
-            return text(taint, "key")
-    return ""
-
-
-def _tolerates(toleration: Object, taint: Object) -> bool:
-    if any(text(toleration, key) not in ("", text(taint, key)) for key in ("key", "effect")):
-        return False
-    return toleration.get("operator") == "Exists" or text(toleration, "value") == text(taint, "value")
 
 
 def topology_obstacles(pod: Pod, nodes: Sequence[Node]) -> dict[Node, Obstacle]:
@@ -161,7 +132,7 @@ def _spread_obstacles(pod: Pod, constraint: Object, nodes: Sequence[Node]) -> di
     if constraint.get("nodeAffinityPolicy") != "Ignore":
         counted = [node for node in counted if _matches_node(pod, node)]
     if constraint.get("nodeTaintsPolicy") == "Honor":
-        counted = [node for node in counted if not _untolerated_taint(pod, node)]
+        counted = [node for node in counted if not untolerated_taint(pod.spec, node.taints)]
     counts = _matching_pods(pod, constraint, counted)
     has_enough_domains = len(counts) >= integer(constraint, "minDomains", default=1)
     fewest = min(counts.values(), default=0) if has_enough_domains else 0

@@ -9,9 +9,9 @@ from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, string_map, text
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.scheduling import Object
 from charts_py.doctor import results
 from charts_py.doctor.results import fleet_line
-from charts_py.doctor.workloads import Object
 from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, AddOn
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite

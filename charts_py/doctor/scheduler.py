@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 
 from charts_py.contract import selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text
+from charts_py.contract.scheduling import Object
 from charts_py.doctor.node_filters import (
     Node,
     Obstacle,
@@ -18,7 +19,7 @@ from charts_py.doctor.node_filters import (
     eligibility_obstacle,
     topology_obstacles,
 )
-from charts_py.doctor.workloads import Object, Pod, Workload
+from charts_py.doctor.workloads import Pod, Workload
 
 
 @dataclass(kw_only=True)

@@ -9,10 +9,11 @@ from typing import Final
 from charts_py.contract import clouds, names
 from charts_py.contract.accessors import mapping, mappings, text, walk
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.scheduling import Object
 from charts_py.doctor import results
 from charts_py.doctor.placement import fleet_section
 from charts_py.doctor.results import fleet_line
-from charts_py.doctor.workloads import Object, Workload, of_kind
+from charts_py.doctor.workloads import Workload, of_kind
 from charts_py.resources.prerequisites import cluster_traits
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite
 

@@ -16,10 +16,11 @@ from typing import Final
 from charts_py.contract import selectors
 from charts_py.contract.accessors import entries, integer, mapping, mappings, string_map, string_set, text
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.scheduling import Object
 from charts_py.contract.settings.compute import compute
 from charts_py.doctor import results
 from charts_py.doctor.served_kinds import ServedKinds
-from charts_py.doctor.workloads import Object, Workload
+from charts_py.doctor.workloads import Workload
 from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestFailedError
 from charts_py.resources import pods
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite

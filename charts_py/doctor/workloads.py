@@ -6,18 +6,14 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
 from charts_py.contract.region import Region
-from charts_py.contract.schema.quantity import parse, parse_quantity
+from charts_py.contract.scheduling import REQUIRED, Object, pod_resources
+from charts_py.contract.schema.quantity import parse
 from charts_py.validation.checks.pods import PodTemplate, pod_template
-
-Object = Mapping[str, Any]
-
-REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -33,16 +29,7 @@ class Pod:
     @cached_property
     def requests(self) -> Counter[str]:
         """What the scheduler reserves, in billionths of each resource's unit."""
-        running, peak = Counter[str](), Counter[str]()
-        for container in mappings(self.spec, "initContainers"):
-            if container.get("restartPolicy") == "Always":
-                running += _container_requests(container)
-            else:
-                peak |= running + _container_requests(container)
-        for container in mappings(self.spec, "containers"):
-            running += _container_requests(container)
-        total = running | peak | amounts(mapping(self.spec, "resources", "requests"))
-        return total + amounts(mapping(self.spec, "overhead")) + Counter(pods=parse("1").nano)
+        return pod_resources(self.spec, "requests") + Counter(pods=parse("1").nano)
 
     @cached_property
     def host_ports(self) -> set[str]:
@@ -79,16 +66,6 @@ class Workload:
     @property
     def is_temporary(self) -> bool:
         return self.owner.kind in ("Job", "CronJob")
-
-
-def amounts(quantities: Object) -> Counter[str]:
-    return Counter({resource: parse_quantity(value) or 0 for resource, value in quantities.items()})
-
-
-def _container_requests(container: Object) -> Counter[str]:
-    """Return a container's requests, each of which defaults to its limit."""
-    resources = mapping(container, "resources")
-    return amounts({**mapping(resources, "limits"), **mapping(resources, "requests")})
 
 
 def of_kind(manifests: Sequence[Manifest], kind: str) -> list[Manifest]:

@@ -14,15 +14,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from charts_py.contract.scheduling import is_tolerated
+
 TOLERATION_SECONDS: Final = 15
 """Longer than a node takes to restart its kubelet or container runtime."""
-
-_EFFECT: Final = "NoExecute"
 
 
 def tolerations() -> list[dict[str, Any]]:
     return [
-        {"key": key, "operator": "Exists", "effect": _EFFECT, "tolerationSeconds": TOLERATION_SECONDS}
+        {"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": TOLERATION_SECONDS}
         for key in ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
     ]
 
@@ -37,12 +37,4 @@ def merge_tolerations(
     """
     added = list(added)
     defaults = tolerations()
-    return [*(each for each in existing if each not in defaults or not _is_overridden(each, added)), *added]
-
-
-def _is_overridden(default: Mapping[str, Any], added: Iterable[Mapping[str, Any]]) -> bool:
-    """Return whether a toleration in `added` matches the same taint. An empty key or effect matches any."""
-    return any(
-        (each.get("key") or default["key"]) == default["key"] and (each.get("effect") or _EFFECT) == _EFFECT
-        for each in added
-    )
+    return [*(each for each in existing if each not in defaults or not is_tolerated(each, added)), *added]

@@ -9,12 +9,12 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.scheduling import REQUIRED
 from charts_py.restore.decisions.database_plan import has_condition
 from charts_py.restore.decisions.inventory import Storage
 from charts_py.restore.decisions.progress import Volume
 from charts_py.restore.decisions.workloads import Consumer, connected
 
-_REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
 _SPREAD: Final = "topologySpreadConstraints"
 _POD_RULES: Final = ("podAffinity", "podAntiAffinity")
@@ -78,10 +78,10 @@ def _require_any(affinity: Manifest, terms: Sequence[Mapping[str, Any]]) -> None
     if not terms:
         return
     combined = []
-    for existing in mappings(affinity, "nodeAffinity", _REQUIRED, "nodeSelectorTerms") or [{}]:
+    for existing in mappings(affinity, "nodeAffinity", REQUIRED, "nodeSelectorTerms") or [{}]:
         for term in terms:
             combined.append({key: existing.get(key, []) + term.get(key, []) for key in {**existing, **term}})
-    affinity.setdefault("nodeAffinity", {})[_REQUIRED] = {"nodeSelectorTerms": combined}
+    affinity.setdefault("nodeAffinity", {})[REQUIRED] = {"nodeSelectorTerms": combined}
 
 
 def _adapt_pod_rules(spec: Manifest, namespaces: Sequence[str], is_idle: bool) -> None:
@@ -102,7 +102,7 @@ def _adapt_pod_rules(spec: Manifest, namespaces: Sequence[str], is_idle: bool) -
         constraint.pop("minDomains", None)
     for key in _POD_RULES:
         rules = spec["affinity"].get(key, {})
-        for term in rules.pop(_REQUIRED, []):
+        for term in rules.pop(REQUIRED, []):
             rules.setdefault(_PREFERRED, []).append({"weight": 100, "podAffinityTerm": term})
 
 

@@ -11,6 +11,7 @@ from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.settings.checks import CHECKS, Checks, Level
 from charts_py.validation.checks.registry import INVALID_SETTING, RULES_BY_ID
 from charts_py.validation.checks.rule import RuleSeverity, suggest
+from charts_py.validation.checks.rules.health import IMPLICIT_DEMAND
 from charts_py.validation.finding import Finding
 
 _ADVICE: Final = frozenset(rule.id for rule in RULES_BY_ID.values() if rule.severity is RuleSeverity.ADVICE)
@@ -29,12 +30,14 @@ def assign_severity(
     findings: Iterable[Finding], checks: Checks, user_objects: Collection[ObjectId]
 ) -> list[Finding]:
     """Return `findings` with their severity set. Ignored ones are kept, so that waivers still match them."""
-    return [
-        replace(finding, severity=_level(finding.rule, checks.of_chart(finding.chart)))
-        if finding.object in user_objects or finding.rule in _ADVICE
-        else finding
-        for finding in findings
-    ]
+    rated = []
+    for finding in findings:
+        if finding.object in user_objects or finding.rule in _ADVICE:
+            finding = replace(finding, severity=_level(finding.rule, checks.of_chart(finding.chart)))
+        if finding.severity == "error" and IMPLICIT_DEMAND in finding.message:
+            finding = replace(finding, severity="warning")
+        rated.append(finding)
+    return rated
 
 
 def _level(rule: str, checks: Checks) -> Level:

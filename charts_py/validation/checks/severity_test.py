@@ -84,3 +84,11 @@ def test_former_rule_id_works_in_checks_and_waivers(old: str, new: str) -> None:
 def test_rule_that_is_newer_than_a_strict_fleet_only_warns(rule: str) -> None:
     findings = [Finding(rule, "lab/a", item, "", "") for item in (WEB, API)]
     assert {each.severity for each in assign_severity(findings, Checks(style="error"), {WEB})} == {"warning"}
+
+
+@pytest.mark.parametrize(("section", "severity"), [("requests", "error"), ("limits", "warning")])
+def test_quota_exceeded_only_by_defaulted_requests_is_a_warning(baseline, section, severity):
+    resources = "spec.template.spec.containers[0].resources"
+    baseline.put("Deployment.apps novacron/novacron-api", resources, {section: {"cpu": "50"}})
+    findings = assign_severity(baseline.findings(), Checks(style="error"), ())
+    assert [each.severity for each in findings if each.rule == "quota-too-small"] == [severity]

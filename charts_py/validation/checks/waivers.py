@@ -27,7 +27,7 @@ RULES: Final = (
 
 RELAXED: Final = frozenset(
     [
-        "api-replicas-out-of-range",
+        *("api-replicas-out-of-range", "consensus-on-spot-nodes", "quota-too-small"),
         # These refused some objects that the API server accepts.
         *("schema", "object-name-invalid", "hpa-bounds-invalid"),
         # These did not know the Secrets that operators create or merge.

@@ -44,8 +44,9 @@ def test_expired_waiver_is_reported_and_suppresses_nothing() -> None:
     ]
 
 
-def test_waiver_of_a_relaxed_rule_may_match_nothing() -> None:
-    assert after_waivers([], waiver(rule="api-replicas-out-of-range")) == []
+@pytest.mark.parametrize("rule", ["api-replicas-out-of-range", "consensus-on-spot-nodes", "quota-too-small"])
+def test_waiver_of_a_relaxed_rule_may_match_nothing(rule: str) -> None:
+    assert after_waivers([], waiver(rule=rule)) == []
 
 
 @pytest.mark.parametrize(

@@ -11,14 +11,13 @@ from charts_py.contract.accessors import mapping, mappings, number, text, texts
 from charts_py.contract.clouds import KARPENTER_SPOT
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
+from charts_py.contract.scheduling import allows_label, node_terms, untolerated_taint
 from charts_py.validation.checks.cluster_view import ClusterView
-from charts_py.validation.checks.pods import PodTemplate
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 from charts_py.validation.checks.rules.consensus import is_consensus
 
 NODE_POOL: Final = "NodePool.karpenter.sh"
 _GROUP_MAXIMUM: Final = re.compile(r"--nodes=\d+:(\d+):")
-REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 @rule("node-autoscalers-fight", RuleSeverity.ERROR)
@@ -61,45 +60,20 @@ def more_nodes_than_planned(view: ClusterView) -> Iterator[Problem]:
 @rule("consensus-on-spot-nodes", RuleSeverity.ERROR)
 def consensus_on_spot_nodes(view: ClusterView) -> Iterator[Problem]:
     """No consensus member can be scheduled on a Karpenter spot node."""
+    key, spot = KARPENTER_SPOT.key, KARPENTER_SPOT.value
     for pod in filter(is_consensus, view.pods):
-        if _affinity_excludes_spot(pod):
+        if mapping(pod.spec, "nodeSelector").get(key, spot) != spot:
+            continue
+        terms = node_terms(pod.spec)
+        if terms and not any(allows_label(mappings(term, "matchExpressions"), key, spot) for term in terms):
             continue
         for identity, manifest in view.of_kinds(NODE_POOL):
             node = mapping(manifest, "spec", "template", "spec")
-            if _may_be_spot(node) and not _has_untolerated_taint(pod, node):
+            may_be_spot = allows_label(mappings(node, "requirements"), key, spot)
+            if may_be_spot and not untolerated_taint(pod.spec, mappings(node, "taints")):
                 message = (
                     "the pool can provision spot nodes, which can be reclaimed with two minutes' notice, "
                     f"and {pod.owner} can be scheduled on them. Add `nodes` to the region's settings, or "
                     "taint these nodes."
                 )
                 yield identity, "spec.template.spec.taints", message
-
-
-def _may_be_spot(node: Mapping[str, Any]) -> bool:
-    """Return whether a NodePool allows the capacity type spot, or does not restrict the type."""
-    for requirement in mappings(node, "requirements"):
-        if text(requirement, "key") == KARPENTER_SPOT.key and requirement.get("operator") == "In":
-            return KARPENTER_SPOT.value in texts(requirement, "values")
-    return True
-
-
-def _affinity_excludes_spot(pod: PodTemplate) -> bool:
-    terms = mappings(pod.spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
-    return bool(terms) and all(
-        any(
-            text(expression, "key") == KARPENTER_SPOT.key
-            and expression.get("operator") == "NotIn"
-            and KARPENTER_SPOT.value in texts(expression, "values")
-            for expression in mappings(term, "matchExpressions")
-        )
-        for term in terms
-    )
-
-
-def _has_untolerated_taint(pod: PodTemplate, node: Mapping[str, Any]) -> bool:
-    """Return whether a taint keeps the pod off the nodes. Any toleration with its key counts as a match."""
-    tolerated = [text(each, "key") for each in mappings(pod.spec, "tolerations")]
-    return "" not in tolerated and any(
-        text(taint, "effect") in ("NoSchedule", "NoExecute") and text(taint, "key") not in tolerated
-        for taint in mappings(node, "taints")
-    )

@@ -1,5 +1,6 @@
 import pytest
 
+from charts_py.contract.scheduling import REQUIRED
 from charts_py.validation.checks.conftest import external
 
 AUTOSCALER = """
@@ -72,4 +73,33 @@ def test_node_affinity_keeps_consensus_off_spot_nodes(with_node_pool):
 
 def test_on_demand_node_pool_needs_no_taint(with_node_pool):
     with_node_pool.put(POOL_ID, f"{NODE}.requirements[0].values", ["on-demand"])
+    assert with_node_pool.locations(SPOT) == []
+
+
+@pytest.mark.parametrize("subject", ["pool", "pod"])
+@pytest.mark.parametrize(
+    ("operators", "allows_spot"),
+    [
+        ({"NotIn": ["spot"]}, False),
+        ({"In": ["on-demand"]}, False),
+        ({"In": ["spot", "on-demand"], "NotIn": ["spot"]}, False),
+        ({"NotIn": ["on-demand"]}, True),
+        ({"Exists": []}, True),
+        ({}, True),
+    ],
+)
+def test_every_operator_counts_in_a_pool_and_in_an_affinity(with_node_pool, subject, operators, allows_spot):
+    requirements = [{"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]}]
+    for operator, values in operators.items():
+        requirements.append({"key": "karpenter.sh/capacity-type", "operator": operator, "values": values})
+    if subject == "pool":
+        with_node_pool.put(POOL_ID, f"{NODE}.requirements", requirements)
+    else:
+        required = {"nodeSelectorTerms": [{"matchExpressions": requirements}]}
+        with_node_pool.put(VOTERS, f"{NODE}.affinity", {"nodeAffinity": {REQUIRED: required}})
+    assert bool(with_node_pool.locations(SPOT)) is allows_spot
+
+
+def test_node_selector_keeps_consensus_off_spot_nodes(with_node_pool):
+    with_node_pool.put(VOTERS, f"{NODE}.nodeSelector", {"karpenter.sh/capacity-type": "on-demand"})
     assert with_node_pool.locations(SPOT) == []
