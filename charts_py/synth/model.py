@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from charts_py.contract.waivers import utc_today
+
 if TYPE_CHECKING:
     from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
@@ -15,10 +17,6 @@ if TYPE_CHECKING:
 
 PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
 """Returns warnings about the files that a run is about to write in a repository."""
-
-
-def utc_today() -> datetime.date:
-    return datetime.datetime.now(tz=datetime.UTC).date()
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,7 +9,8 @@ from typing import Final
 
 from charts_py.contract.program.failure import Failure
 from charts_py.contract.repository import APP
-from charts_py.synth.model import Request, SynthResult, utc_today
+from charts_py.contract.waivers import utc_today
+from charts_py.synth.model import Request, SynthResult
 from charts_py.synth.progress import Progress
 from charts_py.watch.messages import Finished, ProgressCall, ReadyToWrite, WritePermission
 from charts_py.watch.snapshot import checksum
