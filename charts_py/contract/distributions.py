@@ -16,4 +16,4 @@ INSTALL_SYNTH_EXTRA: Final = (
 REINSTALL: Final = "python3 -m venv --clear .venv && . .venv/bin/activate && pip install -r requirements.txt"
 """In an existing environment, pip would keep another commit of the same version, or another distribution."""
 
-WRITE_LOCK: Final = f"pip freeze --exclude {FULL} --exclude {CLI} > constraints.txt"
+WRITE_LOCK: Final = "python -m charts_py.starter.lock > constraints.txt"

@@ -1,4 +1,4 @@
-"""Lock the Python dependencies of a fleet in a pip constraints file, as `pip freeze` would list them."""
+"""Lock the Python dependencies of a fleet in a pip constraints file. The manual runs this module by name."""
 
 from __future__ import annotations
 
@@ -28,11 +28,17 @@ def constraints(requirements: Iterable[str]) -> str:
 
         # A URL in `requirements.txt` selects its own version.
         if name not in (FULL, CLI) and "@" not in requirement:
-            versions[name] = installed.version
+            versions[name] = installed.version + _python_marker(installed)
         for dependency in installed.requires or ():
             if dependency not in visited and _is_selected(dependency, requirement):
                 pending.add(dependency)
     return "".join(f"{name}=={version}\n" for name, version in sorted(versions.items()))
+
+
+def _python_marker(installed: metadata.Distribution) -> str:
+    """Let pip choose another version on a supported Python (3.11 or later) that cannot install this one."""
+    oldest = re.search(r"[>~]=\s*(3\.(\d+)[.\d]*)", installed.metadata.get("Requires-Python", ""))
+    return f'; python_full_version >= "{oldest[1]}"' if oldest and int(oldest[2]) >= 11 else ""
 
 
 def _is_selected(dependency: str, requirement: str) -> bool:
@@ -40,3 +46,8 @@ def _is_selected(dependency: str, requirement: str) -> bool:
     needed_by = re.findall(r"""extra\s*==\s*["'](.+?)["']""", dependency)
     extras = re.match(r"[\w.-]+\s*\[(.*?)\]", requirement)
     return not needed_by or bool(extras and set(needed_by) & set(re.split(r"[\s,]+", extras[1])))
+
+
+if __name__ == "__main__":
+    from_index = {each.name for each in metadata.distributions() if not each.read_text("direct_url.json")}
+    print(constraints(from_index - {"pip", "setuptools"}), end="")
