@@ -23,6 +23,7 @@ _CONFIG_PATTERNS: Final = ("renovate.json*", ".git[hl][ua]b/renovate.json*", ".r
 _IMAGE: Final = (
     r"""(?<depName>[\w.:/-]+):(?<currentValue>\w[\w.-]*)(?:@(?<currentDigest>sha256:[0-9a-f]+))?"""
 )
+_TIMESTAMPED_TAG: Final = r"^(?<major>\d+)\.(?<minor>\d+)-(?<patch>\d{12})-(?<compatibility>.+)$"
 _OTHER_ARGUMENTS: Final = r"(?:[^()]|\([^()]*\))*?"
 
 _Json = dict[str, Any]
@@ -123,8 +124,11 @@ def _add_on_manager(fleet: _Fleet) -> _Json:
         chart = add_on.charts[0]  # All charts of an add-on have the same version.
         repository = f"[repository, $$.defaults.addOns.{add_on.key}.repository, '{chart.repository}'][0]"
         queries.append(
-            f"[defaults, regions].addOns.{add_on.key}[version].{{'depName': '{add_on.key}', "
-            f"'packageName': '{chart.name}', 'currentValue': version, 'registryUrl': {repository}}}"
+            f"[defaults, regions].addOns.{add_on.key}[version].($url := {repository}; "
+            f"$merge([{{'depName': '{add_on.key}', 'currentValue': version}}, $contains($url, 'oci://') "
+            f"? {{'datasource': 'docker', "
+            f"'packageName': $replace($url, /^oci:..|[\\/]+$/, '') & '/{chart.name}'}} "
+            f": {{'datasource': 'helm', 'packageName': '{chart.name}', 'registryUrl': $url}}]))"
         )
     return {
         "description": "Add-ons. `novacron release --pin` writes their versions to the fleet file.",
@@ -132,7 +136,7 @@ def _add_on_manager(fleet: _Fleet) -> _Json:
         "fileFormat": "yaml",
         "managerFilePatterns": fleet.files(rf"fleet/{fleet.environment}\.yaml"),
         "matchStrings": queries,
-        "datasourceTemplate": "helm",
+        "versioningTemplate": "helm",
         "depTypeTemplate": "novacron-add-on",
         "extractVersionTemplate": "^v?(?<version>.+)$",
     }
@@ -146,7 +150,7 @@ def _image_and_chart_managers(fleet: _Fleet) -> list[_Json]:
         _regex_manager(
             "Images in the fleet file and in the app",
             [*fleet.files(rf"fleet/{fleet.environment}\.yaml"), *app],
-            [rf"""(?:^|\n)[^#\n]*?\bimage["']? *[:=] *["']?{_IMAGE}"""],
+            [rf"""#.*|\bimage["']? *[:=] *["']?{_IMAGE}"""],  # The first alternative skips comments.
             datasource="docker",
         ),
         _regex_manager(
@@ -193,6 +197,10 @@ def _rules(fleet: _Fleet) -> list[_Json]:
             "dependencyDashboardApproval": True,
         },
         {"matchFileNames": fleet.files("fleet/images/.+"), "pinDigests": True},
+        # NovaCron follows `main`, so every commit there would open a pull request.
+        {"matchDepNames": ["novacron"], "matchUpdateTypes": ["digest"], "dependencyDashboardApproval": True},
+        # By default, an update must keep the whole suffix of a tag, which includes PostgreSQL's build time.
+        {"matchCurrentValue": f"/{_TIMESTAMPED_TAG}/", "versioning": f"regex:{_TIMESTAMPED_TAG}"},
         {
             "description": "Some add-ons cannot skip a minor version.",
             "matchDepTypes": ["novacron-add-on"],

@@ -1,14 +1,19 @@
-"""The real Renovate extracts a fleet's dependencies. It looks up no versions, so it contacts no host."""
+"""The real Renovate extracts a fleet's dependencies, and looks up updates in a registry on loopback."""
 
 import json
 import os
+import re
 import subprocess
 
 import pytest
+import yaml
 
+from charts_py.contract.third_party import JAEGER, POSTGRESQL, REDIS
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
+from tests.fakes.source_server import serve_sources
+from tests.fakes.version_registry import digest_of, serve_versions
 from tests.in_process_cli import novacron_output
-from tests.repository import Repository, git
+from tests.repository import ROOT, Repository, git
 
 pytestmark = [pytest.mark.needs("renovate"), pytest.mark.long(seconds=20)]
 
@@ -43,16 +48,22 @@ deployment.add_container(image="registry.example.com/proxy:5.0")
 }
 
 
-def extract(top):
-    """Return the dependencies that Renovate would look up, by file."""
-    environment = {"PATH": os.environ["PATH"], "HOME": str(top.parent), "LOG_FORMAT": "json"}
-    command = ["renovate", "--platform=local", "--dry-run=extract", f"--base-dir={top.parent / 'renovate'}"]
+def run_renovate(top, phase, **variables):
+    """Run Renovate up to a phase, and return its log entries."""
+    environment = {"PATH": os.environ["PATH"], "HOME": str(top.parent), "LOG_FORMAT": "json", **variables}
+    command = ["renovate", "--platform=local", f"--dry-run={phase}", f"--base-dir={top.parent / 'renovate'}"]
     result = subprocess.run(command, cwd=top, env=environment, capture_output=True, text=True, timeout=300)
-    assert '"packageFiles"' in result.stdout, result.stdout + result.stderr
-    (entry,) = (json.loads(line) for line in result.stdout.splitlines() if '"packageFiles"' in line)
+    assert '"deps"' in result.stdout, result.stdout + result.stderr
+    return [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]
+
+
+def dependencies_in(log):
+    """Return the dependencies that Renovate does not skip, by file."""
+    messages = ("Extracted dependencies", "packageFiles with updates")
+    (entry,) = (each for each in log if each["msg"] in messages)
 
     dependencies = {}
-    for files in entry["packageFiles"].values():
+    for files in (entry.get("packageFiles") or entry["config"]).values():
         for file in files:
             usable = [
                 each for each in file["deps"] if each.get("skipReason") in (None, "github-token-required")
@@ -74,7 +85,8 @@ def test_renovate_finds_every_version_of_staging_and_none_of_production(tmp_path
         (top / prefix / name).parent.mkdir(parents=True, exist_ok=True)
         (top / prefix / name).write_text(text)
     git(top, "add", "--all")
-    dependencies = {path.removeprefix(prefix): found for path, found in extract(top).items()}
+    extracted = dependencies_in(run_renovate(top, "extract"))
+    dependencies = {path.removeprefix(prefix): found for path, found in extracted.items()}
 
     def versions(path):
         return {(each["depName"].rpartition("/")[2], each["currentValue"]) for each in dependencies[path]}
@@ -102,3 +114,83 @@ def test_renovate_finds_every_version_of_staging_and_none_of_production(tmp_path
                 chart.name,
                 repository.rstrip("/"),
             )
+
+
+def look_up(top, file, versions, level="debug"):
+    """Return the log of a lookup for one file, with every registry redirected to loopback."""
+    with serve_versions(versions) as registry:
+        config = json.loads((top / "renovate.json").read_text())
+        config["includePaths"] = [file]
+        config["packageRules"] += [
+            {"matchDatasources": ["helm", "docker"], "registryUrls": [registry.url]},
+            {"matchDatasources": ["docker"], "overridePackageName": "local/{{packageName}}"},
+        ]
+        (top / "renovate.json").write_text(json.dumps(config))
+        git(top, "add", "--all")
+
+        proxy = {"http_proxy": registry.url, "https_proxy": registry.url, "no_proxy": "127.0.0.1"}
+        log = run_renovate(top, "lookup", LOG_LEVEL=level, **proxy)
+    assert registry.refused == []
+    return log
+
+
+def increment(version, position):
+    """Add one to a number in the version."""
+    number = list(re.finditer(r"\d+", version))[position]
+    return f"{version[: number.start()]}{int(number[0]) + 1}{version[number.end() :]}"
+
+
+def initialized(tmp_path):
+    top = tmp_path / "repository"
+    git(tmp_path, "init", top.name)
+    novacron_output(Repository(root=top), "init", "--environment", "production")
+    return top
+
+
+@pytest.mark.parametrize("mirrored", [False, True], ids=["public", "mirrored-on-one-line"])
+def test_renovate_proposes_an_update_for_everything_that_pin_writes(tmp_path, mirrored):
+    top = initialized(tmp_path)
+    file = "fleet/production.yaml"
+    fleet = yaml.safe_load((ROOT / file).read_text())
+    if mirrored:
+        fleet["images"] = {"registry": "mirror.example", "others": "registry"}
+        for key in CHARTS:
+            fleet["defaults"]["addOns"].setdefault(key, {})["repository"] = "oci://mirror.example/charts/"
+    (top / file).write_text(json.dumps(fleet) if mirrored else yaml.safe_dump(fleet))
+    pinned = json.loads(novacron_output(Repository(root=top), "release", "--pin", "--json"))
+
+    versions, expected = {}, {}
+    for key, chart in CHARTS.items():
+        newer = increment(chart.version, 2)
+        name = f"local/mirror.example/charts/{chart.name}" if mirrored else chart.name
+        versions[name] = [chart.version, newer, f"{increment(newer, 2)}-rc.1"]
+        expected[key] = {(newer.removeprefix("v"), None)}
+    for image in (POSTGRESQL, REDIS, JAEGER):
+        name, tag = image.partition("@")[0].split(":")
+        if mirrored:
+            name = f"mirror.example/{name.partition('/')[2]}"
+        # The third number in PostgreSQL's tag is the build time, so the mirror offers a rebuild.
+        rebuilt = increment(tag, 2)
+        offers = [rebuilt if mirrored else increment(rebuilt, 1), increment(rebuilt, 0)]
+        other_variant = increment(offers[0], 1).removesuffix("-trixie") + "-bookworm"
+        versions[f"local/{name}"] = [tag, *offers, other_variant]
+        expected[name] = {(offer, digest_of(offer) if "@" in image else None) for offer in offers}
+
+    proposed = {}
+    for dependency in dependencies_in(look_up(top, file, versions))[file]:
+        updates = [each for each in dependency["updates"] if each["updateType"] != "digest"]
+        proposed[dependency["depName"]] = {(each["newValue"], each.get("newDigest")) for each in updates}
+    assert proposed == expected
+    assert len(proposed) == len(pinned["changes"]), pinned
+
+
+def test_new_commit_of_novacron_waits_for_approval(tmp_path):
+    top = initialized(tmp_path)
+    with serve_sources(tmp_path / "served") as server:
+        old = server.add_commit("novacron", {"README.md": "old"})
+        new = server.add_commit("novacron", {"README.md": "new"})
+        (top / "requirements.txt").write_text(f"novacron @ git+{server.url}/novacron@{old}\n")
+        log = look_up(top, "requirements.txt", {}, level="trace")
+
+    (branch,) = (entry["config"] for entry in log if entry["msg"] == "generateBranchConfig")
+    assert [(each["newDigest"], each["dependencyDashboardApproval"]) for each in branch] == [(new, True)]
