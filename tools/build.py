@@ -180,6 +180,7 @@ TOOLS_BY_NAME = {
         _tool("istioctl", "istio", _ISTIO, main="/istioctl/cmd/istioctl", **_ISTIO_TAGS),
         _tool("pilot-discovery", "istio", _ISTIO, main="/pilot/cmd/pilot-discovery", **_ISTIO_TAGS),
         _tool("pilot-agent", "istio", _ISTIO, main="/pilot/cmd/pilot-agent", **_ISTIO_TAGS),
+        _tool("istio-cni", "istio", _ISTIO, main="/cni/cmd/istio-cni", **_ISTIO_TAGS),
     )
 }
 
