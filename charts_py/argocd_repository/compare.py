@@ -16,7 +16,8 @@ from charts_py.argocd_repository.step5_objects.comparison import ObjectCompariso
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.argocd_repository.step6_accounting.evidence import collect_evidence
-from charts_py.argocd_repository.step6_accounting.file_report import report_files
+from charts_py.argocd_repository.step6_accounting.file_report import build_report
+from charts_py.argocd_repository.step6_accounting.file_states import decide
 from charts_py.argocd_repository.unused_inputs import with_unused_inputs
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
@@ -65,16 +66,14 @@ def compare_directory(
         changed_objects = list(filter(None, chain.from_iterable(pairs)))
 
         # Step 6: account for each changed file.
-        evidence = collect_evidence(
-            selection, placement, changed_objects, knows_clusters=bool(base_settings.clusters)
-        )
-        report = report_files(selection, evidence, [pair.latest for pair in pairs], full=full)
+        knows_clusters = bool(base_settings.clusters)
+        files = list(collect_evidence(selection, placement, changed_objects, knows_clusters=knows_clusters))
 
         # The risk rules claim less if a part of the change is unknown, so they run last.
-        verdicts = comparison.verdicts(pairs, is_whole_change_known=not report.not_evaluated)
-        report = replace(
-            report, base=base, verdicts=verdicts, notes=[*report.notes, *comparison.neighbors.notes()]
-        )
+        is_known = not any(decide(evidence).obstacles for evidence in files)
+        verdicts = comparison.verdicts(pairs, is_whole_change_known=is_known)
+        report = build_report(selection, files, [pair.latest for pair in pairs], verdicts, full=full)
+        report = replace(report, base=base, notes=[*report.notes, *comparison.neighbors.notes()])
         report = with_chart_updates(report, selection, placement)
         report = with_unused_inputs(report, selection, effective_settings)
 

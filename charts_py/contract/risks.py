@@ -71,10 +71,11 @@ class RiskRule(Enum):
         WARNING,
         "An autoscaler's maximum, a quota or a node pool's limit is lowered.",
     )
+    CONFIG_UNPARSABLE = "config-unparsable", WARNING, "A YAML or JSON file in a ConfigMap no longer parses."
     CONNECTION_BLOCKED = (
         "connection-blocked",
         DANGER,
-        "NetworkPolicies cut a workload off from DNS, the API server, or a host that it names.",
+        "NetworkPolicies cut a workload off from its clients, DNS, the API server, or a host that it names.",
     )
     CONSENSUS_REMOVED = "consensus-removed", DANGER, "A region's etcd cluster is removed."
     CRD_FIELD_TOO_EARLY = (
@@ -181,6 +182,7 @@ class RiskRule(Enum):
         DANGER,
         "After the change, Argo CD or Kubernetes refuses an object, its pods or its Application.",
     )
+    OBJECT_SHARED = "object-shared", DANGER, "Several Argo CD Applications start to sync the same object."
     OLD_CONFIG_IN_USE = (
         "old-config-in-use",
         WARNING,

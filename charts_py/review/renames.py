@@ -49,10 +49,10 @@ def _similar_pairs(
     values = {index: _values(verdicts[index]) for index in (*removed, *added)}
     added_by_clue: dict[object, list[int]] = {}
     for new in added:
-        for clue in (*values[new], _stem(verdicts[new].object)):
+        for clue in (*values[new], name_without_hash(verdicts[new].object)):
             added_by_clue.setdefault(clue, []).append(new)
     for old in removed:
-        stem = _stem(verdicts[old].object)
+        stem = name_without_hash(verdicts[old].object)
         candidates = Counter(added_by_clue.get(stem, [])[:_MAX_CANDIDATES])
         same_stem = list(candidates)
         for clue in sorted(values[old]):
@@ -68,7 +68,7 @@ def _similarity(old: _Values, new: _Values) -> float:
     return len(old & new) / max(len(old), len(new), 1)
 
 
-def _stem(identity: ObjectId) -> str:
+def name_without_hash(identity: ObjectId) -> str:
     return f"{identity.namespace}/{_HASH_SUFFIX.sub('', identity.name)}"
 
 

@@ -22,19 +22,19 @@ from charts_py.review.model import ObjectReview, Risk
 
 ROTATION_RISK: Final = Risk(
     RiskRule.RANDOM_VALUE_ROTATED,
-    "the sync replaces values that the chart regenerates each time Argo CD renders it",
+    "syncs replace values that the chart regenerates each time Argo CD renders it",
     "give them fixed values, or list them in ignoreDifferences with RespectIgnoreDifferences=true",
 )
 
 
 def rotated_fields(
-    old: Manifest, random_fields: Iterable[RandomField], application: ArgoApplication | None
+    manifest: Manifest, random_fields: Iterable[RandomField], application: ArgoApplication | None
 ) -> frozenset[KeyPath]:
-    """Return the fields of an object that a sync replaces, given those that are random in both revisions."""
-    identity = ObjectId.of(old)
-    if RANDOM in identity.name or not sync_phases(old):
+    """Return the fields of an object that a sync replaces, given the random fields of its source."""
+    identity = ObjectId.of(manifest)
+    if RANDOM in identity.name or not sync_phases(manifest):
         return frozenset()
-    if is_hook(old) and identity.kind not in ("ConfigMap", "Secret"):
+    if is_hook(manifest) and identity.kind not in ("ConfigMap", "Secret"):
         return frozenset()  # It runs again in every sync anyway.
 
     rules = []
@@ -45,8 +45,8 @@ def rotated_fields(
     for field in random_fields:
         if (field.kind, field.name) != (identity.kind, identity.name):
             continue
-        is_kept = not is_hook(old) and any(covers(rule, field.steps) for rule in rules)
-        if not is_kept and _marked(old, field.steps) != old:
+        is_kept = not is_hook(manifest) and any(covers(rule, field.steps) for rule in rules)
+        if not is_kept and _marked(manifest, field.steps) != manifest:
             rotated.add(field.steps)
     return frozenset(rotated)
 

@@ -56,6 +56,16 @@ def test_random_values_rotate_and_restart_pods_unless_the_sync_ignores_them(repo
     assert repository.diff_exit_code() == 0
 
 
+@pytest.mark.parametrize("is_ignored", [False, True])
+@pytest.mark.parametrize("old_secret", [{}, labelled("Secret", "db", stringData={"password": "fixed"})])
+def test_first_random_value_of_a_secret_is_a_warning_unless_ignored(repository, old_secret, is_ignored):
+    shop = application(policy={"syncOptions": [f"RespectIgnoreDifferences={json.dumps(is_ignored)}"]})
+    shop["spec"]["ignoreDifferences"] = [{"kind": "Secret", "jsonPointers": ["/stringData"]}]
+    repository.commit({"apps/shop.yaml": shop, **chart(), **template(deployment()), **old_secret})
+    repository.write(labelled("Secret", "db", stringData={"password": "{{ randAlpha 20 }}"}))
+    assert printed(repository).count("warning: random-value-rotated") == (0 if is_ignored else 1)
+
+
 def relabelled_chart(web):
     web["spec"]["template"]["metadata"]["labels"] |= VERSION_LABEL
     files = {"apps/shop.yaml": application(), **chart(), **template(web)}

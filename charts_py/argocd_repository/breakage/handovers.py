@@ -1,10 +1,18 @@
-"""Check an object that moves to an Application with server-side apply, even if the object does not change."""
+"""Check an object that another Application starts to sync, even if the object does not change."""
 
 from __future__ import annotations
 
-from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
+from collections.abc import Sequence
+
+from charts_py.application_sets.placeholders import has_placeholder
+from charts_py.argocd_repository.step3_applications.applications import DiscoveredApplication
+from charts_py.argocd_repository.step5_objects.cluster_roots import roots_by_name
+from charts_py.argocd_repository.step5_objects.placement import OFTEN_REPEATED, PlacedManifest
+from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.argocd.objects import sync_phases
 from charts_py.contract.region import Region
+from charts_py.contract.risks import RiskRule, Severity
+from charts_py.renderers.random_values import RANDOM
 from charts_py.review.breakage.context import ValidationContext
 from charts_py.review.breakage.server_side import server_side_risks
 from charts_py.review.model import Risk
@@ -18,3 +26,37 @@ def handover_refusals(old: PlacedManifest | None, new: PlacedManifest | None) ->
     if not old.is_applied_client_side or new.is_applied_client_side or not sync_phases(new.manifest):
         return []
     return server_side_risks([new.manifest], ValidationContext(schema_version=Region.kubernetes))
+
+
+def sharing_risks(old: Sequence[PlacedManifest], new: Sequence[PlacedManifest]) -> list[Risk]:
+    """Report an object that gains a further owner, given all its definitions in each revision."""
+    owners = _owners(new)
+    if len(owners) < 2 or len(owners) <= len(_owners(old)):
+        return []
+    first = new[0]
+    name = str(first.key)
+    if "generateName" in first.manifest["metadata"] or RANDOM in name or has_placeholder(name):
+        return []  # The real names can differ.
+
+    fix = "change its name or namespace, or keep it in only one Application"
+    severity = None
+    if first.identity.kind in OFTEN_REPEATED and all(each.manifest == first.manifest for each in new):
+        severity = Severity.WARNING
+
+    # Root Applications in clusters/eu and clusters/us may each bootstrap their own Argo CD.
+    environments = {max(roots_by_name([owner.lineage[-1].file], "."), default="") for owner in owners}
+    if first.cluster == IN_CLUSTER and len(environments - {""}) == len(owners):
+        severity = Severity.WARNING
+        fix = f"pass --cluster if they belong to different clusters. Otherwise, {fix}"
+
+    names = " and ".join(sorted(owner.name for owner in owners))
+    consequence = f"the Applications {names} each sync it, so one can overwrite or prune it for the other"
+    return [Risk(RiskRule.OBJECT_SHARED, consequence, fix, severity)]
+
+
+def _owners(definitions: Sequence[PlacedManifest]) -> list[DiscoveredApplication]:
+    owners = {}
+    for placed in definitions:
+        if placed.application is not None and sync_phases(placed.manifest):
+            owners[placed.application.identity] = placed.application
+    return list(owners.values())

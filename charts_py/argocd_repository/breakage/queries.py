@@ -94,6 +94,8 @@ def _consumers(review: ObjectReview) -> Iterator[SourceQuery]:
     if namespace:
         yield SourceQuery(namespace=namespace)
     if review.old is None:
+        # Another Application may already own the object.
+        yield SourceQuery(namespace=namespace, words=(identity.kind, identity.name))
         return
 
     if review.is_a(CRD):

@@ -8,7 +8,7 @@ from functools import cache, partial
 from itertools import chain
 from typing import NamedTuple
 
-from charts_py.argocd_repository.breakage.handovers import handover_refusals
+from charts_py.argocd_repository.breakage.handovers import handover_refusals, sharing_risks
 from charts_py.argocd_repository.breakage.neighbors import Neighbors
 from charts_py.argocd_repository.breakage.projects import project_risks
 from charts_py.argocd_repository.breakage.validation_context import validation_context
@@ -27,7 +27,7 @@ from charts_py.review.change import changes
 from charts_py.review.model import APPLICATIONS, Effect, ObjectReview, Risk, Verdict
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.review import VersionPairs, judge_objects
-from charts_py.review.rotations import rotated_fields, with_previous_values
+from charts_py.review.rotations import ROTATION_RISK, rotated_fields, with_previous_values
 from charts_py.review.rules.removal import is_wiped_by_sync
 
 _Index = dict[tuple[str, ObjectId], list[PlacedManifest]]
@@ -90,17 +90,23 @@ class ObjectComparison:
         old, new = pair
         if old is None or new is None or handover_refusals(old, new):
             return True
+        if _origin(old) != _origin(new) and sharing_risks(self._old[new.key], self._new[new.key]):
+            return True
         return self._handover(old, new) is not None or _differs(old, new) or bool(self._rotated_fields(pair))
 
     def _rotated_fields(self, pair: ObjectPair) -> frozenset[KeyPath]:
-        old, new = pair
-        # Argo CD does not sync a root chart, and Helm itself can look up the live values.
-        if not (old and old.target and new and new.target) or new.target.installation is not None:
+        fields = self._random_fields(pair.new)
+        if not (fields and pair.old and pair.old.target):
             return frozenset()
-        before, after = self._placement.revisions
-        fields = set(before.reader.output(old.target).random_fields)
-        fields.intersection_update(after.reader.output(new.target).random_fields)
-        return rotated_fields(old.manifest, fields, new.application) if fields else frozenset()
+        old_fields = self._placement.revisions[0].reader.output(pair.old.target).random_fields
+        return fields & rotated_fields(pair.old.manifest, old_fields, pair.latest.application)
+
+    def _random_fields(self, new: PlacedManifest | None) -> frozenset[KeyPath]:
+        # Argo CD does not sync a root chart, and Helm itself can look up the live values.
+        if new is None or new.target is None or new.target.installation is not None:
+            return frozenset()
+        fields = self._placement.revisions[-1].reader.output(new.target).random_fields
+        return rotated_fields(new.manifest, fields, new.application) if fields else frozenset()
 
     def wiped_objects(self, changed: Sequence[ObjectPair]) -> list[ObjectPair]:
         """Return the unchanged objects whose data the sync of these changes deletes."""
@@ -133,27 +139,18 @@ class ObjectComparison:
             verdicts.append(replace(verdict, risks=risks, causes=self._causes_of(entries)))
         return verdicts
 
-    def _changed_object(self, pair: ObjectPair, version_pairs: VersionPairs) -> _ChangedObject:
-        old, new = (None if side is None else side.manifest for side in pair)
-        rotated = self._rotated_fields(pair)
-        versions = version_pairs.compare(old and with_previous_values(old, rotated), new)
-        review = replace(
-            self._locate(pair),
-            old=versions.old,
-            new=versions.new,
-            changes=versions.changes,
-            rotated_fields=rotated,
-        )
-        return _ChangedObject(pair, review, versions.fingerprint)
-
     def _with_surroundings(self, reviews: Sequence[ObjectReview]) -> Iterator[ObjectReview]:
-        """Add the other objects of each cluster, including untouched ones, and the AppProjects' refusals."""
+        """Add the other objects of each cluster, including untouched ones, and the risks that they show."""
         self.neighbors.load(reviews, self._placement.objects[self._placement.revisions[-1]])
         untouched = list(chain.from_iterable(self.neighbors.objects.values()))
         refusals = project_risks(self._placement, reviews, untouched)
+        untouched_by_key = group_by(untouched, lambda placed: placed.key)
 
         for review in reviews:
-            risks = (*review.known_risks, *refusals.get((review.cluster, review.object), ()))
+            key = review.cluster, review.object
+            others = untouched_by_key.get(key, [])
+            shared = sharing_risks(self._old.get(key, []) + others, self._new.get(key, []) + others)
+            risks = (*review.known_risks, *refusals.get(key, ()), *shared)
             yield replace(review, region_objects=self._region_objects(review.cluster), known_risks=risks)
 
     def _causes_of(self, entries: Sequence[_ChangedObject]) -> tuple[str, ...]:
@@ -180,8 +177,11 @@ class ObjectComparison:
         sources = list(map(self._placement.revisions[-1].contents.content, placed.source_paths))
         return any(secret_level(field, placed, sources) != "ignore" for field in ("data", "stringData"))
 
-    def _locate(self, pair: ObjectPair) -> ObjectReview:
-        """Build the review of an object from its old and new location, without its content."""
+    def _changed_object(self, pair: ObjectPair, version_pairs: VersionPairs) -> _ChangedObject:
+        old, new = (None if side is None else side.manifest for side in pair)
+        rotated = self._rotated_fields(pair)
+        versions = version_pairs.compare(old and with_previous_values(old, rotated), new)
+
         placed = pair.latest
         removal = None
         risks: tuple[Risk, ...] = ()
@@ -190,12 +190,17 @@ class ObjectComparison:
         elif pair.new is None and placed.application is not None:
             removal = self._removals.outcome(placed.application, placed.manifest)
             risks = self._removals.risks(placed.application, placed.manifest)
-        return ObjectReview(
+        elif placed.identity.kind == "Secret" and self._random_fields(pair.new):
+            risks = (ROTATION_RISK,)  # Later syncs replace even a value that this change introduces.
+
+        review = ObjectReview(
             cluster=placed.cluster,
             argocd_cluster=placed.cluster,
             object=placed.identity,
-            old=None,
-            new=None,
+            old=versions.old,
+            new=versions.new,
+            changes=versions.changes,
+            rotated_fields=rotated,
             application=placed.application.name if placed.application else "",
             client_side_apply=placed.is_applied_client_side,
             removal=None if removal is ORPHANED else removal,
@@ -203,6 +208,7 @@ class ObjectComparison:
             no_longer_synced=removal is ORPHANED,
             layers=self._handover(pair.old, pair.new) if pair.old and pair.new else None,
         )
+        return _ChangedObject(pair, review, versions.fingerprint)
 
     def _objects_of(self, cluster: str) -> RegionObjects:
         objects = [*self.neighbors.objects[cluster], *self._by_cluster.get(cluster, ())]
@@ -228,7 +234,8 @@ class ObjectComparison:
         """Return both Applications if the object moves to another one, and the old one may delete it."""
         if old.application is None or new.application is None:
             return None
-        if self._placement.key(old.application) == self._placement.key(new.application):
+        owners = [each.application for each in self._new[new.key] if each.application]
+        if self._placement.key(old.application) in map(self._placement.key, owners):
             return None
         if self._removals.outcome(old.application, old.manifest).effect is not Effect.PRUNED:
             return None

@@ -36,7 +36,7 @@ from charts_py.fleet.normalize import apply_default_namespace, cluster_scoped_ki
 from charts_py.validation.checks.argocd_view import ARGO_GROUP
 
 _UNNAMED_CLUSTER: Final = "unnamed"
-_OFTEN_REPEATED: Final = ("CustomResourceDefinition", "Namespace")
+OFTEN_REPEATED: Final = ("CustomResourceDefinition", "Namespace")
 """Several apps of one cluster often define the same object of these kinds."""
 _CLUSTER_SCOPED_NAME: Final = re.compile(r"^Cluster[A-Z]|Clusterwide|Class$|^PodSecurityPolicy$")
 """The convention for cluster-scoped kinds. It applies to an object without a namespace and without a CRD."""
@@ -331,9 +331,6 @@ def _is_name_collision(namesakes: Collection[DiscoveredApplication]) -> bool:
 def _files_of_repeated_objects(objects: Iterable[PlacedManifest]) -> list[set[str]]:
     files: dict[ObjectId, set[str]] = {}
     for placed in objects:
-        if (
-            placed.manifest["kind"] not in _OFTEN_REPEATED
-            and "generateName" not in placed.manifest["metadata"]
-        ):
+        if placed.identity.kind not in OFTEN_REPEATED and "generateName" not in placed.manifest["metadata"]:
             files.setdefault(placed.identity, set()).add(placed.path)
     return [paths for paths in files.values() if len(paths) > 1]

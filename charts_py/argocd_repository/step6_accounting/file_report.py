@@ -1,26 +1,38 @@
-"""Build the part of a report that is about files."""
+"""Build a report that accounts for each changed file."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
+from charts_py.argocd_repository.revision import RepositoryRevision
+from charts_py.argocd_repository.step1_git_tree.snapshot import is_below
+from charts_py.argocd_repository.step3_applications.expansion import ARGOCD_KINDS
 from charts_py.argocd_repository.step5_objects.placement import PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Selection
 from charts_py.argocd_repository.step6_accounting import notes, suggestions
 from charts_py.argocd_repository.step6_accounting.file_states import Evidence, decide
 from charts_py.argocd_repository.waivers import waiver_of_entry
-from charts_py.review.model import NotEvaluated, OtherFile, Report
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.risks import Severity
+from charts_py.contract.waivers import utc_today
+from charts_py.review.model import NotEvaluated, OtherFile, Report, Verdict
+from charts_py.review.waivers import waive_risks
 
 
-def report_files(
-    selection: Selection, all_evidence: Iterable[Evidence], changed: Sequence[PlacedManifest], *, full: bool
+def build_report(
+    selection: Selection,
+    all_evidence: Iterable[Evidence],
+    changed: Sequence[PlacedManifest],
+    verdicts: Sequence[Verdict],
+    *,
+    full: bool,
 ) -> Report:
     """Return a report with the state of each file, the notes and the suggested settings."""
     after = selection.revisions[-1]
     files = []
     other_files = []
     not_evaluated = set()
-    suggested = []
+    suggested = [*_working_installations(selection), *_exclusions(after, changed, verdicts)]
     for evidence in all_evidence:
         decision = decide(evidence)
         if evidence.path in selection.changed_paths:
@@ -40,11 +52,12 @@ def report_files(
                 suggested.append(obstacle.suggestion)
 
     return Report(
+        verdicts=verdicts,
         files=files,
         other_files=other_files,
         not_evaluated=sorted(not_evaluated),
         notes=list(notes.change_notes(selection, changed, files, full=full)),
-        suggested_settings=suggestions.settings_text([*suggested, *_working_installations(selection)]),
+        suggested_settings=suggestions.settings_text(suggested),
         location_noun="Cluster",
     )
 
@@ -61,3 +74,26 @@ def _working_installations(selection: Selection) -> list[suggestions.Suggestion]
     charts = {installation.path for installation in wrong_guesses}
     working = notes.guessed_installations(before, before.targets) - wrong_guesses
     return [suggestions.root_chart(installation) for installation in working if installation.path in charts]
+
+
+def _exclusions(
+    revision: RepositoryRevision, changed: Sequence[PlacedManifest], verdicts: Sequence[Verdict]
+) -> Iterator[suggestions.Suggestion]:
+    """Suggest excluding the source of each danger that is only assumed to be deployed."""
+    if not revision.definitions:
+        return  # All Applications are elsewhere, so a source without one is normal.
+    dangers: set[tuple[str, ObjectId]] = set()
+    for verdict in verdicts:
+        if (
+            waive_risks(verdict, [revision.contents.settings.waivers], utc_today()).severity
+            == Severity.DANGER
+        ):
+            dangers.update((cluster, verdict.object) for cluster in verdict.clusters)
+
+    for placed in changed:
+        if placed.application or placed.key not in dangers or placed.identity.kind in ARGOCD_KINDS:
+            continue
+        source = placed.target.directory if placed.target else placed.path
+        # Excluding the files that bootstrap Argo CD would hide their Applications too.
+        if not any(is_below(definition.path, source) for definition in revision.definitions):
+            yield suggestions.exclusion(source)

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import product
 from typing import Any, Final, NamedTuple
 
 from charts_py.contract import labels, selectors
@@ -58,6 +59,16 @@ class Block(NamedTuple):
     direction: Direction
     other_end: Pods | None
     ports: Sequence[Port]
+    is_total: bool = False
+    """Whether the ports are closed to every peer."""
+
+
+class ClosedPort(NamedTuple):
+    """A port of a Service whose target port no client can reach."""
+
+    service: ObjectId
+    port: Port
+    server: ObjectId
 
 
 class Network:
@@ -104,6 +115,22 @@ class Network:
             else:
                 return []
         return blocks
+
+    def closed_ports(self) -> dict[ClosedPort, Block]:
+        closed = {}
+        for service in self._read("Service"):
+            for server, entry in product(self._servers(service), mappings(service, "spec", "ports")):
+                pods, target = self._pods_of(server), _target_port(entry, server)
+                if server.owner in self.clients and self.policies.close(pods, [target, *_TUNNEL_PORTS]):
+                    port = Port(number(entry, "port"), protocol=target.protocol)
+                    key = ClosedPort(ObjectId.of(service), port, server.owner)
+                    closed[key] = Block(pods, "Ingress", None, [target], is_total=True)
+        return closed
+
+    def _servers(self, service: Manifest) -> list[PodTemplate]:
+        selector = string_map(service, "spec", "selector")
+        namespace = text(service, "metadata", "namespace")
+        return list(self._pod_index.matching(namespace, selectors.from_labels(selector))) if selector else []
 
     def _dns(self, named: Mapping[str, Need]) -> Need:
         routes = [Route(self._unknown_pods(namespace, {}), _DNS_PORTS) for namespace in _DNS_NAMESPACES]
@@ -160,7 +187,7 @@ class Network:
         selector = string_map(service, "spec", "selector")
         if not selector:
             return None
-        servers = list(self._pod_index.matching(namespace, selectors.from_labels(selector)))
+        servers = self._servers(service)
         if any(server.owner == client.owner or server.spec.get("hostNetwork") for server in servers):
             return None
         routes = [Route(self._pods_of(each), _target_ports(service, address, each)) for each in servers]
@@ -170,25 +197,18 @@ class Network:
         return Need(destination=destination, routes=routes, is_proven=bool(servers), sources=sources)
 
     def _pods_of(self, pod: PodTemplate) -> Pods:
-        return Pods(
-            namespace=pod.namespace,
-            namespace_labels=self._namespace_labels(pod.namespace),
-            labels=Labels(pod.labels),
-        )
+        return replace(self._unknown_pods(pod.namespace, {}), labels=Labels(pod.labels))
 
     def _unknown_pods(self, namespace: str, known_labels: Mapping[str, str]) -> Pods:
+        manifest = self._get("Namespace", "", namespace)
+        namespace_labels = string_map(manifest, "metadata", "labels")
+        if namespace:  # An object that no Application syncs can lack its namespace.
+            namespace_labels[labels.NAMESPACE_NAME] = namespace
         return Pods(
             namespace=namespace,
-            namespace_labels=self._namespace_labels(namespace),
+            namespace_labels=Labels(namespace_labels, is_partial=manifest is None),
             labels=Labels(known_labels, is_partial=True),
         )
-
-    def _namespace_labels(self, name: str) -> Labels:
-        manifest = self._get("Namespace", "", name)
-        known = string_map(manifest, "metadata", "labels")
-        if name:  # An object that no Application syncs can lack its namespace.
-            known[labels.NAMESPACE_NAME] = name
-        return Labels(known, is_partial=manifest is None)
 
     def _has_token(self, pod: PodTemplate) -> bool:
         setting = pod.spec.get("automountServiceAccountToken")

@@ -106,6 +106,13 @@ class Policies:
             return False
         return not any(may_allow(policy, direction, other_end, ports) for policy in policies)
 
+    def close(self, pods: Pods, ports: Sequence[Port]) -> bool:
+        """Return whether the policies of `pods` deny all these ports to every client."""
+        for policy in self.selecting(pods, "Ingress"):
+            if any(_ports_may_match(rule, ports) for rule in mappings(policy, "spec", "ingress")):
+                return False
+        return self.block(pods, "Ingress", None, ports)
+
 
 def _selector(policy: Manifest) -> selectors.Selector:
     return mapping(policy, "spec", "podSelector")
@@ -118,10 +125,14 @@ def may_allow(policy: Manifest, direction: Direction, other_end: Pods | None, po
         peers = mappings(rule, "from" if direction == "Ingress" else "to")
         if peers and not any(_peer_may_match(peer, namespace, other_end) for peer in peers):
             continue
-        entries = mappings(rule, "ports")
-        if not entries or any(_port_may_match(entry, port) for entry in entries for port in ports):
+        if _ports_may_match(rule, ports):
             return True
     return False
+
+
+def _ports_may_match(rule: Mapping[str, Any], ports: Sequence[Port]) -> bool:
+    entries = mappings(rule, "ports")
+    return not entries or any(_port_may_match(entry, port) for entry in entries for port in ports)
 
 
 def _peer_may_match(peer: Mapping[str, Any], policy_namespace: str, pods: Pods | None) -> bool:

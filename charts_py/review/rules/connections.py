@@ -1,17 +1,17 @@
-"""Risks that NetworkPolicies cut a workload off from DNS, the API server, or a host that it names."""
+"""Risks that NetworkPolicies block a connection to or from a workload."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.addresses import own_addresses
-from charts_py.review.connections.needs import BINDINGS, Block, Need, Network
+from charts_py.review.connections.needs import BINDINGS, Block, ClosedPort, Need, Network
 from charts_py.review.connections.other_policies import UNANALYZED_KINDS, unanalyzed_policy
 from charts_py.review.connections.policies import Direction, may_allow
 from charts_py.review.model import NETWORK_POLICY, ObjectReview, Risk
@@ -34,6 +34,7 @@ _LISTED_CLIENTS: Final = 5
 class _Outage(NamedTuple):
     """The facts that several clients can share, so that the report lists those clients in one risk."""
 
+    cause: ObjectId | None
     destination: str
     direction: Direction
     namespace: str
@@ -42,11 +43,6 @@ class _Outage(NamedTuple):
     is_proven: bool
     doubt: str
     """Why a policy that was not evaluated may allow the connection."""
-
-
-class _Cut(NamedTuple):
-    client: ObjectId
-    outage: _Outage
 
 
 @on_apply
@@ -63,11 +59,8 @@ def policy_not_analyzed(review: ObjectReview) -> Iterator[Risk]:
 @on_apply
 @on_prune
 def connection_blocked(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
-    if not can_affect_connections(review):
-        return
-    cuts = cluster.index(_cuts_by_cause).get(review.object, ())
-    for outage, group in group_by(cuts, lambda cut: cut.outage).items():
-        yield _risk(outage, sorted(str(cut.client) for cut in group))
+    if can_affect_connections(review):
+        yield from cluster.index(_risks_by_cause).get(review.object, ())
 
 
 def can_affect_connections(review: ObjectReview) -> bool:
@@ -95,10 +88,10 @@ def _network_settings(identity: ObjectId, workload: Manifest | None) -> object:
     return pod.labels, pod.ports, pod.service_account, settings, configuration
 
 
-def _cuts_by_cause(cluster: ClusterChange) -> dict[ObjectId, list[_Cut]]:
+def _risks_by_cause(cluster: ClusterChange) -> dict[ObjectId | None, list[Risk]]:
     if not any(cluster.remaining(NETWORK_POLICY)):
         return {}
-    return _Comparison(cluster).cuts_by_cause()
+    return _Comparison(cluster).risks_by_cause()
 
 
 class _Comparison:
@@ -107,19 +100,27 @@ class _Comparison:
         self._before, self._after = Network(cluster.previous), Network(cluster.remaining)
         self._changed = {each.object for each in cluster.all_changed() if can_affect_connections(each)}
 
-    def cuts_by_cause(self) -> dict[ObjectId, list[_Cut]]:
-        cuts: dict[ObjectId, list[_Cut]] = {}
+    def risks_by_cause(self) -> dict[ObjectId | None, list[Risk]]:
+        clients: dict[_Outage, list[str]] = defaultdict(list)
+        reported: set[ObjectId] = set()
         for client in self._after.clients.values():
             for need in self._after.needs(client).values():
                 blocks = self._after.blocks(client, need)
-                outage = self._new_outage(client, need, blocks) if blocks else None
-                if outage is None:
-                    continue
-                suspects = self._possible_causes(client, need, blocks)
-                cause = next((each for each in suspects if each in self._changed), None)
-                if cause is not None:
-                    cuts.setdefault(cause, []).append(_Cut(client.owner, outage))
-        return cuts
+                if blocks and (outage := self._new_outage(client, need, blocks)):
+                    clients[outage].append(str(client.owner))
+                    reported.update(need.sources)
+
+        risks = defaultdict(list)
+        for outage, names in clients.items():
+            risks[outage.cause].append(_risk(outage, sorted(names)))
+
+        already_closed = self._before.closed_ports()
+        for closed, block in self._after.closed_ports().items():
+            # A rule for the Service's own port shows that the target port was meant to be open.
+            is_mistake = not self._after.policies.close(block.pods, [closed.port])
+            if is_mistake and closed not in already_closed and closed.service not in reported:
+                risks[self._cause([block], closed.service, closed.server)].append(_port_risk(closed, block))
+        return risks
 
     def _new_outage(self, client: PodTemplate, need: Need, blocks: Sequence[Block]) -> _Outage | None:
         was_open = False
@@ -131,6 +132,7 @@ class _Comparison:
         if need.is_assumed and not was_open:
             return None
         return _Outage(
+            cause=self._cause(blocks, client.owner, *need.sources),
             destination=need.destination,
             direction=blocks[0].direction,
             namespace=blocks[0].pods.namespace,
@@ -145,21 +147,29 @@ class _Comparison:
                 return f"{policy} was not analyzed"
         return "" if self._cluster.is_complete else "another Application was not rendered"
 
-    def _possible_causes(
-        self, client: PodTemplate, need: Need, blocks: Sequence[Block]
-    ) -> Iterator[ObjectId]:
-        """Yield the objects whose change can explain a block, the most likely first."""
+    def _cause(self, blocks: Sequence[Block], *participants: ObjectId) -> ObjectId | None:
+        """Return the changed object that most likely explains the blocks."""
+        suspects = []
         for block in blocks:
             for policy in self._before.policies.selecting(block.pods, block.direction):
-                if may_allow(policy, block.direction, block.other_end, block.ports):
-                    yield ObjectId.of(policy)
+                if block.is_total or may_allow(policy, block.direction, block.other_end, block.ports):
+                    suspects.append(ObjectId.of(policy))
         for block in blocks:
-            yield from map(ObjectId.of, self._after.policies.selecting(block.pods, block.direction))
-        yield client.owner
-        yield from need.sources
-        for block in blocks:
-            if block.other_end is not None:
-                yield ObjectId(group="", kind="Namespace", namespace="", name=block.other_end.namespace)
+            suspects += map(ObjectId.of, self._after.policies.selecting(block.pods, block.direction))
+        suspects += participants
+        for peer in filter(None, (block.other_end for block in blocks)):
+            suspects.append(ObjectId(group="", kind="Namespace", namespace="", name=peer.namespace))
+        return next((each for each in suspects if each in self._changed), None)
+
+
+def _port_risk(closed: ClosedPort, block: Block) -> Risk:
+    target = block.ports[0].number or block.ports[0].name
+    return Risk(
+        RiskRule.CONNECTION_BLOCKED,
+        f"no NetworkPolicy lets a client reach the target port {target} of the {closed.service}",
+        f"allow port {target} instead of {closed.port.number}, because policies match the port of the pod",
+        reduced_severity=Severity.WARNING,
+    )
 
 
 def _risk(outage: _Outage, clients: Sequence[str]) -> Risk:

@@ -161,6 +161,22 @@ def test_policy_that_a_cilium_policy_replaces_is_a_warning():
 
 
 def test_new_image_does_not_analyze_the_cluster(monkeypatch):
-    monkeypatch.delattr(connections, "_cuts_by_cause")
+    monkeypatch.delattr(connections, "_risks_by_cause")
     old, new = (workload("web", f"containers: [{{name: main, image: 'web:1.{n}'}}]") for n in (0, 1))
     assert not blocked([policy("Egress")], [old], [new])
+
+
+SERVICE_PORT = policy("Ingress", f"{{from: [{{{FROM_SHOP}}}], ports: [{{port: 80}}]}}")
+POD_PORT = policy("Ingress", f"{{from: [{{{FROM_SHOP}}}], ports: [{{port: redis}}]}}", name="pod-port")
+
+
+@pytest.mark.parametrize("before", [[], [POD_PORT], [POD_PORT, SERVICE_PORT]])
+def test_policy_that_allows_only_the_service_port_is_a_warning_without_a_known_client(before):
+    assert blocked([], before, [SERVICE_PORT]) == {"warning the target port 6379 of the Service data/cache"}
+
+
+def test_target_port_that_is_open_already_closed_or_closed_on_purpose_is_not_reported():
+    deny = policy("Ingress", name="deny")
+    assert not blocked([POD_PORT], [], [SERVICE_PORT])
+    assert not blocked([SERVICE_PORT], [], [deny])
+    assert not blocked([], [], [deny])

@@ -1,0 +1,126 @@
+"""The diff reports an object that gains a second Application, and helps with a source that has none."""
+
+import pytest
+
+from tests.argocd_repository.manifests import SHOP, application, crd, dangers, deployment, waiver
+
+pytestmark = pytest.mark.slow
+
+FIRST = {"out/apps/shop.yaml": application(), **SHOP}
+SECOND = {"out/apps/copy.yaml": application("out/copy", name="copy")}
+COPY = {**SECOND, "out/copy/web.yaml": deployment()}
+SHARED = ["danger object-shared"]
+SETTINGS = ".novacron-review.yaml"
+ROLE = {
+    "apiVersion": "rbac.authorization.k8s.io/v1",
+    "kind": "ClusterRole",
+    "metadata": {"name": "reader"},
+    "rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}],
+}
+
+
+def ownership(report):
+    ratings = []
+    for verdict in report["verdicts"]:
+        for risk in verdict["risks"]:
+            if risk["rule"] in ("object-shared", "application-changed"):
+                ratings.append(f"{risk['severity']} {risk['rule']}")
+    return ratings
+
+
+@pytest.mark.parametrize("replicas", [2, 3])
+def test_second_owner_is_a_danger_that_names_both_and_is_not_a_move(repository, replicas):
+    report = repository.diff(FIRST, {**SECOND, "out/copy/web.yaml": deployment(replicas)})
+    assert ownership(report) == SHARED
+    assert "the Applications copy and shop" in str(report)
+    assert repository.diff_exit_code() == 1
+
+    repository.write({SETTINGS: waiver("object-shared", "Deployment.apps shop/web")})
+    assert repository.diff_exit_code() == 0
+
+
+def test_copied_overlay_that_keeps_its_namespace_is_a_danger(repository, tools):
+    overlay = {"resources": ["../base"], "namespace": "production"}
+    before = {
+        "out/apps/shop.yaml": application(),
+        "out/base/kustomization.yaml": {"resources": ["web.yaml"]},
+        "out/base/web.yaml": deployment(),
+        "out/shop/kustomization.yaml": overlay,
+    }
+    assert ownership(repository.diff(before, {**SECOND, "out/copy/kustomization.yaml": overlay})) == SHARED
+
+    repository.write({"out/copy/kustomization.yaml": {**overlay, "namespace": "staging"}})
+    assert not ownership(repository.report())
+
+
+@pytest.mark.parametrize("manifest", [deployment(), ROLE])
+def test_manifest_that_repeats_an_object_of_an_unchanged_chart_is_a_danger(repository, tools, manifest):
+    before = {
+        "out/apps/shop.yaml": application(),
+        "out/shop/Chart.yaml": {"apiVersion": "v2", "name": "shop", "version": "1.0.0"},
+        "out/shop/templates/object.yaml": manifest,
+        **SECOND,
+        "out/copy/other.yaml": deployment(name="other"),
+    }
+    assert ownership(repository.diff(before, {"out/copy/object.yaml": manifest})) == SHARED
+
+
+@pytest.mark.parametrize(
+    ("manifest", "expected"),
+    [
+        (deployment(name="api"), SHARED),
+        (crd(), ["warning object-shared"]),
+        ({**deployment(), "metadata": {"generateName": "run-"}}, []),
+        ({**deployment(), "metadata": {"name": "check", "annotations": {"helm.sh/hook": "test"}}}, []),
+    ],
+)
+def test_new_object_of_two_applications_is_rated_by_its_type(repository, manifest, expected):
+    changes = {**SECOND, "out/shop/new.yaml": manifest, "out/copy/new.yaml": manifest}
+    assert ownership(repository.diff(FIRST, changes)) == expected
+
+
+def test_same_name_in_another_cluster_is_not_shared(repository):
+    changes = {**COPY, "out/apps/copy.yaml": application("out/copy", name="copy", cluster="us")}
+    assert not ownership(repository.diff(FIRST, changes))
+
+
+def test_applications_that_may_have_separate_argocd_instances_get_a_warning(repository):
+    before = {
+        "out/clusters/eu/shop.yaml": application(cluster="in-cluster"),
+        "out/shop/web.yaml": deployment(),
+    }
+    changes = {"out/clusters/us/shop.yaml": application(name="copy", cluster="in-cluster")}
+    assert ownership(repository.diff(before, changes)) == ["warning object-shared"]
+    assert not ownership(repository.report("--cluster", "us=out/clusters/us"))
+
+
+def test_object_that_its_first_owner_gives_up_moves(repository):
+    report = repository.diff(FIRST, {**COPY, "out/shop/web.yaml": None})
+    assert ownership(report) == ["warning application-changed"]
+
+
+def test_edit_of_an_object_that_was_already_shared_passes(repository):
+    assert not ownership(repository.diff({**FIRST, **COPY}, {"out/copy/web.yaml": deployment(3)}))
+
+
+@pytest.mark.parametrize(
+    "source", ["out/drafts/role.yaml", pytest.param("out/drafts", marks=pytest.mark.tools)]
+)
+def test_danger_without_an_application_prints_the_exclusion_that_removes_it(repository, request, source):
+    draft = {"out/drafts/role.yaml": ROLE}
+    if source == "out/drafts":
+        request.getfixturevalue("tools")
+        draft["out/drafts/kustomization.yaml"] = {"resources": ["role.yaml"]}
+    report = repository.diff(FIRST, {**draft, "out/harmless.yaml": deployment(name="api")})
+    assert dangers(report)
+    assert report["suggested_settings"] == f"exclude: [{source}]\n"
+
+    before = {**dict.fromkeys(draft), SETTINGS: report["suggested_settings"]}
+    assert not dangers(repository.diff(before, draft))
+
+
+@pytest.mark.parametrize("before", [FIRST, SHOP])
+def test_no_exclusion_for_a_synced_source_or_a_repository_without_applications(repository, before):
+    report = repository.diff(before, {"out/shop/role.yaml": ROLE})
+    assert dangers(report)
+    assert not report["suggested_settings"]
