@@ -269,3 +269,4 @@ def test_diff_names_the_entry_and_notes_an_image_that_skips_staging(fleet):
     write(fleet, PRODUCTION, f"web:\n  image: {WEB}:1.6.0\n")
     (untried,) = verdicts(fleet)
     assert [risk["rule"] for risk in untried["risks"]] == ["image-not-promoted"]
+    assert "If a Helm chart or your own code sets the image" in untried["risks"][0]["fix"]

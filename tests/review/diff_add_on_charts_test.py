@@ -104,7 +104,7 @@ def test_an_upgrade_shows_the_objects_of_the_chart_once_it_is_in_the_cache(fleet
 
     fleet.change(FLEET, "version: 1.21.1", "version: 1.21.2")
     fleet.set_objects()
-    assert "run novacron diff --fetch" in fleet.report(code=0)["notes"][0]
+    assert "cert-manager. To include them, run novacron diff --fetch" in fleet.report(code=0)["notes"][0]
 
     report = fleet.report("--fetch", code=1)
     inside = {each["object"]: each for each in report["verdicts"] if "Application" not in each["object"]}

@@ -40,7 +40,7 @@ from charts_py.validation.schemas.served_apis import kind_apis
 
 ADD_ON_PROJECTS: Final = [add_on.project for add_on in ADD_ONS if add_on.project and add_on.charts]
 """Charts are rendered as if the cluster served the APIs of all these add-ons."""
-_FETCH_ADVICE: Final = "Install helm, and run novacron diff --fetch."
+_FETCH_ADVICE: Final = "To include them, run novacron diff --fetch."
 
 
 class _RenderedChart(NamedTuple):

@@ -60,7 +60,8 @@ class DeployedImages:
                 yield Risk(
                     RiskRule.IMAGE_NOT_PROMOTED,
                     f"production gets {image.reference}, which no earlier environment ({environments}) has",
-                    "deploy it there first, and then promote it with novacron release --from",
+                    "deploy it there first. If a Helm chart or your own code sets the image, give each "
+                    "environment its own version. Otherwise, promote it with novacron release --from",
                 )
 
     def _is_deployed(self, image: Image, kind: str, clusters: Sequence[str]) -> bool:
