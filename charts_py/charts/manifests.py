@@ -228,7 +228,7 @@ def current_synthesis() -> object | None:
 
 
 class HelmCall(msgspec.Struct, frozen=True, rename="camel"):
-    """The arguments of a `cdk8s.Helm`."""
+    """The arguments of a `cdk8s.Helm`. They can contain credentials, so never store or print them."""
 
     construct: str
     chart: str
@@ -238,8 +238,8 @@ class HelmCall(msgspec.Struct, frozen=True, rename="camel"):
     namespace: str
     values: dict[str, Any]
     flags: tuple[str, ...]
-    directory: str
-    """Where Helm ran, which is the fleet's root during synth."""
+    kubernetes: str = ""
+    """The region's version, which synth adds."""
 
 
 class Structure(msgspec.Struct, frozen=True, rename="camel"):

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
-from charts_py.contract.repository import APP, GENERATED, HELM_RECORD_SUFFIX
+from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
 from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
 from charts_py.inputs.git import file_at, read_file, resolve_base
@@ -83,7 +82,7 @@ def build_report(
     verdicts = [apply_waivers(verdict, waivers, today) for verdict in verdicts]
 
     unused_inputs = _review_kustomizations(root, base, sources, fetch=fetch)
-    app = _review_app(root, base, comparison.paths, files, sources, fetch=fetch)
+    app_risks = _app_file_risks(root, base, comparison.paths, sources)
     freshness = _check_freshness(root, comparison.paths, synth_check, regenerated=bool(files))
     return Report(
         verdicts=sort_verdicts([*verdicts, *user_applications.verdicts]),
@@ -95,9 +94,9 @@ def build_report(
             *generated.not_evaluated,
             *freshness.not_evaluated,
         ],
-        risks=[*user_applications.risks, *unused_inputs.risks, *app.risks, *freshness.risks],
+        risks=[*user_applications.risks, *unused_inputs.risks, *app_risks, *freshness.risks],
         base=base,
-        notes=[*image_notes, *user_applications.notes, *generated.notes, *unused_inputs.notes, *app.notes],
+        notes=[*image_notes, *user_applications.notes, *generated.notes, *unused_inputs.notes],
         suggested_settings=user_applications.suggested_settings,
     )
 
@@ -182,36 +181,16 @@ def _review_kustomizations(root: Path, base: str, sources: Sources, *, fetch: bo
     return review_kustomizations(kustomizations, root, base, cache, _all_waivers(sources))
 
 
-def _review_app(
-    root: Path,
-    base: str,
-    paths: Sequence[str],
-    files: Sequence[ChangedFile],
-    sources: Sources,
-    *,
-    fetch: bool,
-) -> Report:
-    """Check the app's YAML files and Helm releases. An app that has neither does not load a renderer."""
-    if not paths or not (root / APP).is_file():
-        return Report()
-
-    report = Report()
-    record_files = (root / GENERATED).rglob(f"*{HELM_RECORD_SUFFIX}")
-    if records := {file.relative_to(root).as_posix(): read_file(file) for file in record_files}:
-        from charts_py.review.fleet.app_charts import distinct_releases, review_app_charts
-
-        cache = fetch_option.cache(fetch=fetch)
-        report = review_app_charts(
-            distinct_releases(records, files), root, base, cache, _all_waivers(sources)
-        )
-
+def _app_file_risks(root: Path, base: str, paths: Sequence[str], sources: Sources) -> list[Risk]:
+    """Check the app's changed YAML files. Any other change does not load a renderer."""
     in_app = [path for path in paths if path.startswith("fleet/app/") and "/templates/" not in path]
-    if yaml_paths := [path for path in in_app if path.endswith((".yaml", ".yml"))]:
-        from charts_py.review.fleet.app_files import repeated_key_risks
+    yaml_paths = [path for path in in_app if path.endswith((".yaml", ".yml"))]
+    if not yaml_paths or not (root / APP).is_file():
+        return []
 
-        risks = repeated_key_risks(yaml_paths, root, base, _all_waivers(sources))
-        report = replace(report, risks=[*report.risks, *risks])
-    return report
+    from charts_py.review.fleet.app_files import repeated_key_risks
+
+    return list(repeated_key_risks(yaml_paths, root, base, _all_waivers(sources)))
 
 
 def _all_waivers(sources: Sources) -> list[Waiver]:

@@ -18,6 +18,8 @@ from charts_py.synth.run import run as run_synth
 from charts_py.synth.streams import print_json, print_output
 
 if TYPE_CHECKING:
+    from charts_py.charts.manifests import HelmCall
+    from charts_py.contract.settings.environment import Waiver
     from charts_py.output.write_plan import WritePlan
 
 HELP = "generate and validate the manifests in generated/ and argocd/ from fleet/"
@@ -96,7 +98,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 def synth(request: Request, *, as_json: bool) -> int:
     with stderr_progress(as_json=as_json) as progress:
-        outcome = run_synth(request, progress, reviewer=_change_warnings)
+        outcome = run_synth(request, progress, reviewer=_change_warnings, helm_reviewer=_helm_warnings)
     if as_json:
         print_json(synth_output.to_json(outcome))
     else:
@@ -109,3 +111,9 @@ def _change_warnings(root: Path, plans: Sequence[WritePlan]) -> list[str]:
     from charts_py.argocd_repository.synth_warnings import synth_warnings
 
     return synth_warnings(root, plans)
+
+
+def _helm_warnings(root: Path, calls: Sequence[HelmCall], waivers: Sequence[Waiver]) -> list[str]:
+    from charts_py.review.fleet.app_charts import helm_warnings
+
+    return helm_warnings(root, calls, waivers)

@@ -51,7 +51,7 @@ missing.
 """
 
 HELM_RECORD_SUFFIX: Final = ".helm"
-"""Neither Argo CD nor kubectl reads a file with this suffix."""
+"""Only 3.5.0 wrote these files. They can contain credentials, so no report shows them."""
 
 SOURCE_MAP_FILE: Final = "app.sources"
 """Releases 3.1 to 3.3 wrote the lines of the user's app to such files in the directory of each region."""

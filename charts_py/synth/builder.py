@@ -8,9 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from msgspec import structs
+
 from charts_py.causes.app_sources import AppSource, source_of
 from charts_py.causes.attribution import PlacedObject, app_sources, charts_of, with_app_cause
-from charts_py.charts.manifests import synthesize
+from charts_py.charts.manifests import HelmCall, synthesize
 from charts_py.charts.region import ArgoCdChart, RegionApp, empty_app, rules_of
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -24,7 +26,6 @@ from charts_py.resources.argocd import argocd
 from charts_py.resources.argocd.install import installer_settings
 from charts_py.synth.config_checksums import with_config_checksums
 from charts_py.synth.determinism import AppObjects, app_objects
-from charts_py.synth.helm_records import helm_record_files
 from charts_py.synth.placement import (
     InvalidObjectError,
     place_objects,
@@ -59,6 +60,7 @@ class BuildResult:
     charts: Mapping[ObjectId, str] = field(default_factory=dict)
     """The value of `Finding.chart` for each object that has one."""
     unpinned_releases: Sequence[str] = ()
+    helm_calls: Sequence[HelmCall] = ()
     ignored_dependencies: Sequence[Problem] = ()
     application_dependencies: frozenset[tuple[str, str]] = frozenset()
     """Each Application that depends on another one, with that Application."""
@@ -131,13 +133,14 @@ class Builder:
         files = {
             path: self._document(each.manifest, _header(each, environment)) for path, each in placed.items()
         }
-        files |= helm_record_files(output.app.region, output.structure.helm_calls, placed, files)
+        kubernetes = output.app.region.kubernetes
         built = BuildResult(
             files=files,
             objects={path: (each.manifest,) for path, each in placed.items()},
             omitted=omitted,
             charts=charts_of(objects, output.structure.releases),
             unpinned_releases=output.structure.unpinned,
+            helm_calls=[structs.replace(call, kubernetes=kubernetes) for call in output.structure.helm_calls],
             ignored_dependencies=ordering.problems,
             application_dependencies=ordering.application_dependencies,
             created=frozenset(ObjectId.of(each.manifest) for each in objects if each.original is None),

@@ -40,6 +40,7 @@ from charts_py.validation.checks import synced_objects, waivers
 from charts_py.validation.finding import Finding
 
 if TYPE_CHECKING:
+    from charts_py.charts.manifests import HelmCall
     from charts_py.synth.builder import BuildResult
 
 
@@ -59,6 +60,8 @@ class Tree:
     """The final objects, by region."""
     unpinned_releases: Collection[str] = ()
     """The construct paths of the remote Helm charts without an exact version."""
+    helm_calls: Sequence[HelmCall] = ()
+    """The distinct `cdk8s.Helm` calls of all regions."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -130,12 +133,14 @@ def build_tree(
     progress.advance(ARGOCD)
 
     unwaived = waivers.unwaived_findings(environments, findings_by_cluster, today)
+    helm_calls = {repr(call): call for build in builds.values() for call in build.helm_calls}
     return Tree(
         units=session.units,
         findings=[finding for finding in unwaived if finding.severity == "error"],
         warnings=[finding for finding in unwaived if finding.severity == "warning"],
         objects={path: build.manifests for path, build in builds.items()},
         unpinned_releases={path for build in builds.values() for path in build.unpinned_releases},
+        helm_calls=list(helm_calls.values()),
         charts={path: set(build.charts.values()) for path, build in builds.items()},
     )
 

@@ -11,12 +11,16 @@ from typing import TYPE_CHECKING
 from charts_py.contract.waivers import utc_today
 
 if TYPE_CHECKING:
+    from charts_py.charts.manifests import HelmCall
+    from charts_py.contract.settings.environment import Waiver
     from charts_py.fleet.problem import Problem
     from charts_py.output.write_plan import Difference, WritePlan
     from charts_py.validation.finding import Finding
 
 PlanReviewer = Callable[[Path, Sequence["WritePlan"]], list[str]]
 """Returns warnings about the files that a run is about to write in a repository."""
+HelmReviewer = Callable[[Path, Sequence["HelmCall"], Sequence["Waiver"]], list[str]]
+"""Returns warnings about the values of the app's Helm releases."""
 
 
 @dataclass(frozen=True, kw_only=True)

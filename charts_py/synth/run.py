@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import STATE
 from charts_py.output.run_lock import run_lock
-from charts_py.synth.model import PlanReviewer, Request, SynthResult
+from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import may_build_in_workers
 from charts_py.synth.progress import Progress
 
@@ -23,6 +23,7 @@ def run(
     session: BuildSession | None = None,
     *,
     reviewer: PlanReviewer | None = None,
+    helm_reviewer: HelmReviewer | None = None,
 ) -> SynthResult:
     """Generate, validate and write the manifests, while holding the repository's lock.
 
@@ -44,7 +45,7 @@ def run(
         from charts_py.synth.synthesis import run_pipeline
 
         try:
-            return run_pipeline(request, progress, wait_for_cdk8s, session, reviewer)
+            return run_pipeline(request, progress, wait_for_cdk8s, session, reviewer, helm_reviewer)
         except UserError as error:
             # The pinned commit might know the key or the construct that this one rejects.
             if (mismatch := commit_mismatch(request.root)) and mismatch not in str(error):

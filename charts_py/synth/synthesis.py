@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, GENERATED
+from charts_py.contract.repository import ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import FleetError, Problem
@@ -37,7 +37,7 @@ from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
-from charts_py.synth.model import PlanReviewer, Request, SynthResult
+from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.pins import pin_warnings, refuse_deletions_by_another_commit
 from charts_py.synth.progress import Progress
@@ -57,6 +57,7 @@ def run_pipeline(
     wait_for_cdk8s: Callable[[], None],
     session: BuildSession | None,
     reviewer: PlanReviewer | None,
+    helm_reviewer: HelmReviewer | None,
 ) -> SynthResult:
     """Run all steps. The caller holds the repository's lock, and may have started cdk8s."""
     # First, because the fleet files might use keys that only the newer version knows.
@@ -99,7 +100,10 @@ def run_pipeline(
     if not outcome.blocked:
         if _write_tree(request, progress, tree, outcome, warnings, reviewer):
             record_up_to_date(request.root)
-        warnings.fleet = _fleet_warnings(request, sources, tree)
+        if helm_reviewer and tree.helm_calls:
+            waivers = [waiver for environment in environments for waiver in environment.waivers]
+            warnings.fleet = helm_reviewer(request.root, tree.helm_calls, waivers)
+        warnings.fleet += _fleet_warnings(request, sources, tree)
         images = find_images(_selected_files(tree, request.environment))
         warnings.images = image_warnings(images, [each.source.file for each in sources])
 
@@ -161,6 +165,8 @@ def _write_tree(
         if reviewer is not None:
             warnings.changes = reviewer(request.root, list(plans.values()))
         _apply(request.root, plans)
+        if any(path.endswith(HELM_RECORD_SUFFIX) for path in outcome.deleted):
+            warnings.skipped_steps.insert(0, _HELM_RECORDS_DELETED)
 
     if ignored := find_ignored(request.root, plans.values()):
         warnings.skipped_steps.insert(0, ignored_warning(request.root, ignored))
@@ -247,6 +253,10 @@ def _selected_files(tree: Tree, environment: str | None) -> Iterator[bytes]:
     return (text for unit in units for text in tree.units[unit].values())
 
 
+_HELM_RECORDS_DELETED: Final = (
+    "synth deleted the .helm files in which NovaCron 3.5.0 recorded your Helm values. The Git history may "
+    "hold credentials from them. To find and rotate those, see NovaCron's upgrade notes for 3.6."
+)
 ARGOCD_NOT_UPDATED: Final = (
     "argocd/ was not updated, because it is generated from all environments and another one is invalid or "
     "out of date. If this change adds a region or a kind, Argo CD syncs it only after you run novacron "

@@ -1,5 +1,6 @@
 """An edit of a chart gets the same risks in a fleet's app as under a hand-written Application."""
 
+import re
 from typing import NamedTuple
 
 import pytest
@@ -7,7 +8,8 @@ import pytest
 from charts_py.renderers.conftest import cache_directory, tools
 from tests.argocd_repository.manifests import ManifestRepository, application
 from tests.fakes.source_server import serve_sources
-from tests.review.small_fleet import SmallFleet, all_risks
+from tests.in_process_cli import novacron_output
+from tests.review.small_fleet import FLEET, SmallFleet, all_risks
 
 __all__ = ["cache_directory", "tools"]
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("tools")]
@@ -116,6 +118,13 @@ CASES = {
     "list key": Case({}, {"groups": ["a", "a"]}, "danger object-refused spec.groups"),
     "conflict": Case({}, {"security": CONFLICT}, "danger object-refused allowPrivilegeEscalation"),
 }
+# Synth does not know the previous values, so it repeats old faults and cannot judge an edit.
+IN_FLEET = {
+    "old misspelled value": "warning value-unused logLevl",
+    "old repeated key": "warning key-repeated env",
+    "wrong condition": "",
+    "unrelated switch": "",
+}
 
 
 def fleet_with_chart(root, **arguments):
@@ -127,8 +136,11 @@ def fleet_with_chart(root, **arguments):
 
 
 def synthesize(fleet, **arguments):
+    """Return the warnings about the release, in the form of `serious_risks`."""
     fleet.write({"fleet/app/main.py": APP.format({"chart": "charts/web", **arguments})})
-    fleet.set_objects()
+    output = novacron_output(fleet, "synth", "--all-warnings")
+    warnings = re.findall(r"(.*) \[(value-unused|key-repeated)\]", output)
+    return {f"warning {rule}": message for message, rule in warnings}
 
 
 def fleet_report(fleet, *options):
@@ -140,22 +152,23 @@ def serious_risks(report):
     return {f"{risk['severity']} {risk['rule']}": risk["consequence"] for risk in risks}
 
 
-@pytest.mark.parametrize("case", CASES.values(), ids=CASES)
-def test_edit_has_the_same_risks_in_a_fleet_and_in_a_directory(tmp_path_factory, case):
+@pytest.mark.parametrize("name", CASES)
+def test_edit_has_the_same_risks_in_a_fleet_and_in_a_directory(tmp_path_factory, name):
+    case = CASES[name]
     after = case.before | case.edit
     fleet = fleet_with_chart(tmp_path_factory.mktemp("fleet"), values=case.before)
     fleet.write({TEMPLATE_FILE: case.template})
-    synthesize(fleet, values=after)
-    in_fleet = serious_risks(fleet_report(fleet))
+    in_fleet = synthesize(fleet, values=after) | serious_risks(fleet_report(fleet))
 
     old, new = (application("charts/web", helm={"valuesObject": values}) for values in (case.before, after))
     repository = ManifestRepository(tmp_path_factory.mktemp("directory"))
     edits = {"shop.yaml": new, TEMPLATE_FILE: case.template}
     in_directory = serious_risks(repository.diff({**CHART, "shop.yaml": old}, edits, "--directory", "."))
 
-    assert in_fleet.keys() == in_directory.keys()
-    rating, _, word = case.risk.rpartition(" ")
-    for risks in (in_fleet, in_directory):
+    if name not in IN_FLEET:
+        assert in_fleet.keys() == in_directory.keys()
+    for risks, expected in ((in_fleet, IN_FLEET.get(name, case.risk)), (in_directory, case.risk)):
+        rating, _, word = expected.rpartition(" ")
         if rating:
             assert word in risks[rating]
             assert rating.startswith("danger") or len(risks) == 1
@@ -166,19 +179,17 @@ def test_edit_has_the_same_risks_in_a_fleet_and_in_a_directory(tmp_path_factory,
 def test_values_file_of_a_release_is_checked(tmp_path):
     fleet = fleet_with_chart(tmp_path, helm_flags=["-f", "live.yaml"])
     fleet.write({"live.yaml": "logLevl: debug"})
-    assert "live.yaml: the chart does not read logLevl" in str(serious_risks(fleet_report(fleet)))
+    assert "live.yaml: the chart does not read logLevl" in novacron_output(fleet, "synth", "--check")
 
 
-def test_record_has_no_secrets_or_local_paths_and_is_removed_with_its_release(tmp_path):
-    values = {"password": "correct horse", "license": "k8Zp2vQx91LmTw"}
-    fleet = fleet_with_chart(tmp_path, chart=str(tmp_path / "charts/web"), values=values)
-    record = min(tmp_path.glob("generated/**/*.helm")).read_text()
-    assert '"chart": "charts/web"' in record
-    assert not any(secret in record for secret in values.values())
+def test_unread_value_is_reported_until_it_is_waived(tmp_path):
+    fleet = fleet_with_chart(tmp_path)
+    arguments = {"chart": str(tmp_path / "charts/web"), "values": {"logLevl": "debug"}}
+    assert "the nearest key is logLevel" in synthesize(fleet, **arguments)["warning value-unused"]
 
-    fleet.write({"fleet/app/main.py": APP.replace("cdk8s.Helm", "# ")})
-    fleet.set_objects()
-    assert not list(tmp_path.glob("generated/**/*.helm"))
+    waiver = "{rule: value-unused, object: cdk8s.Helm shop/web, reason: planned, expires: '2999-01-01'}"
+    fleet.change(FLEET, "defaults:\n", f"waivers: [{waiver}]\ndefaults:\n")
+    assert not synthesize(fleet, **arguments)
 
 
 def test_repeated_key_in_a_yaml_file_of_the_app_is_reported(tmp_path):
@@ -187,14 +198,12 @@ def test_repeated_key_in_a_yaml_file_of_the_app_is_reported(tmp_path):
     assert "repeats the key name" in serious_risks(fleet_report(fleet))["warning key-repeated"]
 
 
-def test_remote_chart_of_a_release_is_checked_once_it_is_fetched(tmp_path_factory, monkeypatch):
+def test_remote_chart_of_a_release_is_checked_without_fetch(tmp_path_factory, monkeypatch):
     for name in ("HELM_CACHE_HOME", "HELM_CONFIG_HOME"):
         monkeypatch.setenv(name, str(tmp_path_factory.mktemp("helm")))
     with serve_sources(tmp_path_factory.mktemp("server")) as server:
         server.add_chart({path.removeprefix("charts/"): content for path, content in CHART.items()})
         remote = {"chart": "web", "repo": f"{server.url}/charts", "version": "1.0.0"}
         fleet = fleet_with_chart(tmp_path_factory.mktemp("fleet"), **remote)
-        synthesize(fleet, **remote, values={"logLevl": "debug"})
-
-        assert "cdk8s.Helm shop/web were not checked" in str(fleet_report(fleet)["notes"])
-        assert "logLevl" in str(serious_risks(fleet_report(fleet, "--fetch")))
+        assert "logLevl" in str(synthesize(fleet, **remote, values={"logLevl": "debug"}))
+        assert not fleet_report(fleet)["notes"]

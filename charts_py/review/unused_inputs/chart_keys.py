@@ -75,6 +75,11 @@ class ChartKeys:
                 return True
         return False
 
+    def without_data(self, key: Key) -> Key:
+        """Replace the last name with `*` if it is in a map for which the chart defines no keys."""
+        parents = {each[:-1] for each in self.known.union(all_keys(self.own_defaults))}
+        return key if len(key) == 1 or key[:-1] in parents else (*key[:-1], "*")
+
     def nearest(self, key: Key) -> Key | None:
         """Return a sibling with a similar name, or else the same name at another level."""
         candidates = sorted(self.known.union(all_keys(self.own_defaults)) - {key})

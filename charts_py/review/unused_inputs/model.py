@@ -71,6 +71,8 @@ class SourceChange:
     """The file that defines the Application."""
     is_generated: bool = False
     """Whether a template creates the Application, and can give the same settings to others."""
+    is_confidential: bool = False
+    """Whether the values are not in Git, so that the keys of a free-form map must not be shown."""
     inputs: frozenset[str] = frozenset()
     changed_paths: frozenset[str] = frozenset()
     old_objects: Sequence[Manifest] = ()

@@ -86,10 +86,12 @@ class UnreadValues:
                 or _is_empty(value_at(layer.values, *key))
             ):
                 continue
+            chart = self._chart_keys(new)
+            shown = chart.without_data(key) if change.is_confidential else key
             yield Suspect(
                 file=layer.file,
-                subject=".".join(key),
-                risk=_risk(key, self._chart_keys(new).nearest(key), is_dropped=key in dropped),
+                subject=".".join(shown),
+                risk=_risk(shown, chart.nearest(shown), is_dropped=key in dropped),
                 is_independent=key in dropped,
                 confirm=partial(_has_no_effect, layer, key, baseline),
             )

@@ -89,16 +89,28 @@ export function helmCalls(app: IConstruct): object[] {
       namespace: namespaceOf(release, props),
       values: props.values ?? {},
       flags: props.helmFlags ?? [],
-      directory: workingDirectory(),
     };
   });
 }
 
-/** Node.js does not follow Python's working directory, so it can be in one that a test has deleted. */
-function workingDirectory(): string {
-  try {
-    return require('process').cwd();
-  } catch {
-    return '/';
+/** Hiding a shorter word, such as `true`, would make an error unreadable. */
+const MIN_HIDDEN_LENGTH = 6;
+
+/** Helm's errors quote URLs and values, any of which can be a credential. */
+export function withoutValues(message: string, props: HelmProps): string {
+  const flags = (props.helmFlags ?? []).join('\0');
+  const assignments = [...flags.matchAll(/--(?:set[\w-]*|password)[=\0]([^\0]*)/g)].flatMap((flag) => flag[1].split(','));
+  const values = scalars([props.values, assignments.map((assignment) => assignment.replace(/^[^=]*=/, ''))]);
+  const spellings = values.flatMap((value) => [JSON.stringify(value).slice(1, -1), ...value.split('\n')]);
+
+  for (const spelling of spellings.sort((a, b) => b.length - a.length)) {
+    if (spelling.length >= MIN_HIDDEN_LENGTH) {
+      message = message.split(spelling).join('(hidden)');
+    }
   }
+  return message.replace(/:\/\/\S*@/g, '://').replace(/(:\/\/[^\s?]*)\?[^\s"]*/g, '$1');
+}
+
+function scalars(value: unknown): string[] {
+  return typeof value === 'object' ? Object.values(value ?? {}).flatMap(scalars) : [String(value ?? '')];
 }

@@ -1,7 +1,7 @@
 /** How `Include` and `Helm` read their input: without changing values, and once per run. */
 import { Yaml } from 'cdk8s';
 import { IConstruct } from 'constructs';
-import { HELM_PROPS, withDefaults, withoutPullReport } from './helm';
+import { HELM_PROPS, withDefaults, withoutPullReport, withoutValues } from './helm';
 import { isAnyAppExtended, isInExtendedApp } from './scope';
 import { ESCAPE } from './values';
 
@@ -76,6 +76,8 @@ function intercept(module: string, name: string, withProps: (scope: IConstruct, 
           HELM_PROPS.set(construct, props);
         }
         return construct;
+      } catch (error: any) {
+        throw name === 'Helm' && isExtendedInput ? new Error(withoutValues(error.message, props)) : error;
       } finally {
         isExtendedInput = previous;
       }
