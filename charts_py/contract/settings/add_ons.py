@@ -1,9 +1,11 @@
 """Settings of the cluster add-ons, such as cert-manager and Istio, that Argo CD installs."""
+# ruff: noqa: RUF009 (`_add_on` returns a dataclass field)
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
 from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
@@ -39,67 +41,55 @@ class AddOnSettings:
     )
 
 
+_add_on: Final = partial(setting, default_factory=AddOnSettings)
+
+
 @dataclass(frozen=True, kw_only=True)
 class AddOns:
     """Add-ons that Argo CD installs when the region's other settings need them."""
 
-    metrics_server: AddOnSettings = setting(
-        "metrics-server, which the API's autoscaler needs. Chart: `metrics-server`.",
-        default_factory=AddOnSettings,
+    metrics_server: AddOnSettings = _add_on(
+        "metrics-server, which the API's autoscaler needs. Chart: `metrics-server`."
     )
-    cert_manager: AddOnSettings = setting(
-        "cert-manager, which issues TLS certificates. Chart: `cert-manager`.", default_factory=AddOnSettings
+    cert_manager: AddOnSettings = _add_on(
+        "cert-manager, which issues TLS certificates. Chart: `cert-manager`."
     )
-    external_secrets: AddOnSettings = setting(
-        "External Secrets Operator, needed by `secrets`. Chart: `external-secrets`.",
-        default_factory=AddOnSettings,
+    external_secrets: AddOnSettings = _add_on(
+        "External Secrets Operator, needed by `secrets`. Chart: `external-secrets`."
     )
-    istio: AddOnSettings = setting(
-        "Istio, needed by `serviceMesh.enabled`. Charts: `base`, `cni`, `istiod` and `gateway`.",
-        default_factory=AddOnSettings,
+    istio: AddOnSettings = _add_on(
+        "Istio, needed by `serviceMesh.enabled`. Charts: `base`, `cni`, `istiod` and `gateway`."
     )
-    external_dns: AddOnSettings = setting(
-        "external-dns, needed by `dns`. Chart: `external-dns`.", default_factory=AddOnSettings
-    )
-    prometheus: AddOnSettings = setting(
+    external_dns: AddOnSettings = _add_on("external-dns, needed by `dns`. Chart: `external-dns`.")
+    prometheus: AddOnSettings = _add_on(
         "Prometheus, Alertmanager and Grafana, needed by `monitoring.prometheus`. Chart: "
-        "`kube-prometheus-stack`.",
-        default_factory=AddOnSettings,
+        "`kube-prometheus-stack`."
     )
-    prometheus_adapter: AddOnSettings = setting(
-        "Prometheus Adapter, needed by `api.requestsPerSecond`. Chart: `prometheus-adapter`.",
-        default_factory=AddOnSettings,
+    prometheus_adapter: AddOnSettings = _add_on(
+        "Prometheus Adapter, needed by `api.requestsPerSecond`. Chart: `prometheus-adapter`."
     )
-    open_telemetry: AddOnSettings = setting(
-        "OpenTelemetry Operator, which runs Jaeger for `traces`. Chart: `opentelemetry-operator`.",
-        default_factory=AddOnSettings,
+    open_telemetry: AddOnSettings = _add_on(
+        "OpenTelemetry Operator, which runs Jaeger for `traces`. Chart: `opentelemetry-operator`."
     )
-    argo_rollouts: AddOnSettings = setting(
-        "Argo Rollouts, needed by the `canary` and `blueGreen` strategies. Chart: `argo-rollouts`.",
-        default_factory=AddOnSettings,
+    argo_rollouts: AddOnSettings = _add_on(
+        "Argo Rollouts, needed by the `canary` and `blueGreen` strategies. Chart: `argo-rollouts`."
     )
-    snapshot_controller: AddOnSettings = setting(
-        "CSI snapshot controller, needed for volume backups and by `vms`. Chart: `snapshot-controller`.",
-        default_factory=AddOnSettings,
+    snapshot_controller: AddOnSettings = _add_on(
+        "CSI snapshot controller, needed for volume backups and by `vms`. Chart: `snapshot-controller`."
     )
-    velero: AddOnSettings = setting(
-        "Velero, needed by `backup.enabled`. Chart: `velero`.", default_factory=AddOnSettings
+    velero: AddOnSettings = _add_on("Velero, needed by `backup.enabled`. Chart: `velero`.")
+    vertical_pod_autoscaler: AddOnSettings = _add_on(
+        "Vertical Pod Autoscaler, needed by `api.recommender`. Chart: `vertical-pod-autoscaler`."
     )
-    vertical_pod_autoscaler: AddOnSettings = setting(
-        "Vertical Pod Autoscaler, needed by `api.recommender`. Chart: `vertical-pod-autoscaler`.",
-        default_factory=AddOnSettings,
+    cloud_native_pg: AddOnSettings = _add_on(
+        "CloudNativePG operator, needed by `postgresql`. Chart: `cloudnative-pg`."
     )
-    cloud_native_pg: AddOnSettings = setting(
-        "CloudNativePG operator, needed by `postgresql`. Chart: `cloudnative-pg`.",
-        default_factory=AddOnSettings,
-    )
-    barman_cloud: AddOnSettings = setting(
+    barman_cloud: AddOnSettings = _add_on(
         "Barman Cloud plugin for CloudNativePG, which archives PostgreSQL to `backup.bucket`. Chart: "
-        "`plugin-barman-cloud`.",
-        default_factory=AddOnSettings,
+        "`plugin-barman-cloud`."
     )
-    redis_operator: AddOnSettings = setting(
-        "Opstree Redis operator, needed by `redis`. Chart: `redis-operator`.", default_factory=AddOnSettings
+    redis_operator: AddOnSettings = _add_on(
+        "Opstree Redis operator, needed by `redis`. Chart: `redis-operator`."
     )
 
 

@@ -64,9 +64,13 @@ class HelmRelease:
     values: dict[str, Any]
 
 
-def installed_add_ons(region: Region) -> list[str]:
-    """Return the keys of the add-ons that the region's own Applications install."""
-    return [add_on.key for add_on, settings in _configured_add_ons(region) if add_on.key and settings.managed]
+def installed_add_ons(region: Region) -> dict[str, str]:
+    """Return the chart version of each add-on that the region's own Applications install, by its key."""
+    versions = {}
+    for add_on, settings in _configured_add_ons(region):
+        if add_on.key and settings.managed:
+            versions[add_on.key] = settings.version or add_on.default_version
+    return versions
 
 
 def _configured_add_ons(region: Region) -> Iterator[tuple[AddOn, Any]]:
@@ -109,7 +113,7 @@ def helm_releases(region: Region) -> Iterator[HelmRelease]:
                 )
             yield HelmRelease(
                 chart=_from_repository(chart, settings.repository),
-                version=chart.version if settings.version is None else f"{prefix}{settings.version}",
+                version=prefix + (settings.version or add_on.default_version),
                 values=values,
             )
 
@@ -146,11 +150,8 @@ def removed_charts(region: Region, destination: Destination, deployed: Deployed)
     for add_on in ADD_ONS:
         for chart in add_on.charts:
             application = deployed.add_ons.get(_application_name(region, chart))
-            if (
-                application
-                and application.destination == destination
-                and not add_on.is_required_in_cluster(region)
-            ):
+            is_installed = application is not None and application.destination == destination
+            if is_installed and not add_on.is_required_in_cluster(region):
                 charts.append(chart)
     return charts
 
@@ -246,11 +247,8 @@ def allowed_kinds() -> set[tuple[str, str]]:
 
 
 def _whitelist(*, cluster_scoped: bool) -> list[dict[str, str]]:
-    return [
-        {"group": group, "kind": kind}
-        for group, kind in sorted(allowed_kinds())
-        if ((group, kind) in CLUSTER_SCOPED) == cluster_scoped
-    ]
+    kinds = sorted(each for each in allowed_kinds() if (each in CLUSTER_SCOPED) == cluster_scoped)
+    return [{"group": group, "kind": kind} for group, kind in kinds]
 
 
 def _application_name(region: Region, chart: Chart) -> str:

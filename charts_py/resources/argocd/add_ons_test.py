@@ -167,7 +167,7 @@ def test_barman_cloud_plugin_leaves_a_lost_node_early_because_failover_waits_for
     assert seconds == {"node.kubernetes.io/not-ready": 15, "node.kubernetes.io/unreachable": 15}
 
 
-def test_barman_cloud_image_matches_the_lock_file_unless_a_version_is_set():
+def test_barman_cloud_image_matches_the_lock_file_unless_another_chart_is_chosen():
     backup = Backup(enabled=True, bucket=Bucket(name="backups", region="x"))
     region = replace(REGION, backup=backup, postgresql=Postgresql())
     lock = yaml.safe_load((TEST_DIR.parents[2] / "schemas" / "lock.yaml").read_text())
@@ -175,8 +175,14 @@ def test_barman_cloud_image_matches_the_lock_file_unless_a_version_is_set():
     tag = {"tag": f"v{release}"}
     pinned = values(region, "plugin-barman-cloud")
     assert (pinned["image"], pinned["sidecarImage"]) == (tag, tag)
-    newer = replace(region, add_ons=AddOns(barman_cloud=AddOnSettings(version="0.8.0")))
-    assert not {"image", "sidecarImage"} & values(newer, "plugin-barman-cloud").keys()
+
+    def with_chart(version):
+        add_ons = AddOns(barman_cloud=AddOnSettings(version=version))
+        return values(replace(region, add_ons=add_ons), "plugin-barman-cloud")
+
+    assert with_chart("0.7.0")["sidecarImage"] == {"tag": "v0.14.0"}, "`release --pin` of 3.5.0 wrote 0.7.0"
+    for version in ("0.6.0", "0.7.1", "0.8.0"):
+        assert not {"image", "sidecarImage"} & with_chart(version).keys()
 
 
 @pytest.mark.parametrize("provider", ["aws", "gcp"])

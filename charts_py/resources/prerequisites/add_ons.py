@@ -60,6 +60,10 @@ class AddOn:
         """The add-on's key under `addOns` in a fleet file."""
         return None if self.field is None else dict(setting_keys(AddOns))[self.field]
 
+    @property
+    def default_version(self) -> str:
+        return self.charts[0].version.removeprefix("v")
+
     def is_required(self, region: Region) -> bool:
         """Return whether the region's runtime needs the add-on, or a region without the runtime lists it."""
         if region.runtime:
@@ -377,7 +381,7 @@ ADD_ONS: Final = (
                 names.VELERO_NAMESPACE,
                 depends_on=("kube-prometheus-stack", "snapshot-controller"),
                 values=helm.velero,
-                has_privileged_pods=helm.runs_node_agent,
+                has_privileged_pods=lambda values: bool(values.get("deployNodeAgent")),
                 extra_kinds=("PodMonitor.monitoring.coreos.com", "ServiceMonitor.monitoring.coreos.com"),
             ),
         ),

@@ -89,13 +89,10 @@ istiod would keep reverting each other's value.
 """
 
 
-_ISTIO_HUB: Final = "docker.io/istio"
-"""The 1.30 charts default to registry.istio.io, which Istio retires in December 2026."""
-
-
 def istio_images(region: Region) -> Values:
     """Return the global values for the charts that name images. The gateway gets its image from istiod."""
-    return {"global": {"hub": _ISTIO_HUB, **platform(region).get("global", {})}}
+    # The 1.30 charts default to registry.istio.io, which Istio retires in December 2026.
+    return {"global": {"hub": "docker.io/istio", **platform(region).get("global", {})}}
 
 
 def istio_cni(region: Region) -> Values:
@@ -265,17 +262,12 @@ def _node_agent_tolerations(region: Region) -> list[Values]:
     return result
 
 
-def runs_node_agent(values: Values) -> bool:
-    return bool(values.get("deployNodeAgent"))
-
-
-_BARMAN_CLOUD_VERSION: Final = "v0.14.0"
-"""The first version that reads the archive of a lost region to its end. No chart includes it yet, but its
-manifests are the same as those of 0.13, which the chart has.
-"""
-
-
 def barman_cloud(region: Region) -> Values:
-    if region.add_ons is not None and region.add_ons.barman_cloud.version is not None:
+    """Run 0.14, the first version that reads the archive of a lost region to its end.
+
+    Chart 0.7.0 has 0.13, whose manifests are the same. Later charts have at least 0.14, and earlier ones have
+    another CRD.
+    """
+    if region.add_ons is not None and region.add_ons.barman_cloud.version not in (None, "0.7.0"):
         return {}
-    return {"image": {"tag": _BARMAN_CLOUD_VERSION}, "sidecarImage": {"tag": _BARMAN_CLOUD_VERSION}}
+    return {image: {"tag": "v0.14.0"} for image in ("image", "sidecarImage")}

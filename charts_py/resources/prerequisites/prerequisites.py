@@ -83,11 +83,8 @@ def required_paths(region: Region) -> tuple[str, ...]:
     """Return the API paths whose responses `check_prerequisites` needs."""
     add_on_paths = [path for each in ADD_ONS if each.is_required(region) for path in each.paths(region)]
     objects = [api_path(each) for each in required_externals(region)]
-    return tuple(
-        dict.fromkeys(
-            (*cluster_traits.PATHS, CILIUM_PATH, API_SERVERS_PATH, REGIONS_PATH, *add_on_paths, *objects)
-        )
-    )
+    paths = (*cluster_traits.PATHS, CILIUM_PATH, API_SERVERS_PATH, REGIONS_PATH, *add_on_paths, *objects)
+    return tuple(dict.fromkeys(paths))
 
 
 def check_prerequisites(
@@ -134,10 +131,8 @@ def _check_externals(
     charts = [chart for add_on in ADD_ONS if add_on.key in upcoming for chart in add_on.charts]
     chart_namespaces = {chart.namespace for chart in charts} - {names.KUBE_NAMESPACE}
     for item in required_externals(region):
-        if (item.namespace, item.name) == (
-            names.DNS_NAMESPACE,
-            "coredns",
-        ) and cluster_traits.is_eks_auto_mode(responses):
+        is_coredns = (item.namespace, item.name) == (names.DNS_NAMESPACE, "coredns")
+        if is_coredns and cluster_traits.is_eks_auto_mode(responses):
             continue
         display_name = f"{item.namespace}/{item.name}" if item.namespace else item.name
         advice = "create it before you deploy the region"
