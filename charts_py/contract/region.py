@@ -174,6 +174,7 @@ class RegionSettings:
         "entries select a VM, the first one applies.",
         "none",
         max_items=100,
+        implied=(),
     )
 
     @property

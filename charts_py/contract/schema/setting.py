@@ -38,6 +38,8 @@ class SettingInfo:
     """The key in files, if it is not the camelCase form of the field name."""
     default_text: str | None = None
     """A description of the default, if the default is derived from other settings."""
+    implied: Any = None
+    """The value that means the same as None. The manifests omit it, so writing it down changes nothing."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,13 +119,17 @@ def matches(pattern: str, text: str) -> bool:
 def to_plain_data(value: Any) -> Any:
     """Convert settings to JSON-compatible data with the keys used in files.
 
-    Fields stay in declaration order, and those that are None are omitted.
+    Fields stay in declaration order, and those that are None or have their `implied` value are omitted.
     """
     if value is None or isinstance(value, str | int | float):
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        entries = ((key, getattr(value, name)) for name, key in setting_keys(type(value)))
-        return {key: to_plain_data(entry) for key, entry in entries if entry is not None}
+        data = {}
+        for declared in dataclasses.fields(value):
+            entry = getattr(value, declared.name)
+            if entry is not None and entry != setting_info(declared).implied:
+                data[setting_key(declared)] = to_plain_data(entry)
+        return data
     if isinstance(value, Mapping):
         return {key: to_plain_data(entry) for key, entry in value.items()}
     if isinstance(value, tuple | list):

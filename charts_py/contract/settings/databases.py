@@ -74,6 +74,7 @@ class Postgresql:
         "derives from the memory request, and apply to the primary and its replicas.",
         "none",
         pattern=SINGLE_LINE,
+        implied={},
     )
     volume: DatabaseVolume = setting(
         "Data volume of each PostgreSQL instance.", default_factory=DatabaseVolume
@@ -149,10 +150,12 @@ class Redis:
         "Lets your apps create their own Redis users with `add_user`. It requires `secrets`, and changing it "
         "restarts the Redis pods.",
         "false",
+        implied=False,
     )
     configuration: Mapping[str, str] | None = optional(
         "Directives of `redis.conf`, such as `maxmemory-policy: volatile-lru`. They override NovaCron's "
         "values and apply to masters and replicas. A change restarts the Redis pods.",
         "none",
         pattern=SINGLE_LINE,
+        implied={},
     )

@@ -337,5 +337,5 @@ class AgentConfig:
     )
     quotas: tuple[HostQuota, ...] | None = optional("Limits on the disk space of host groups.")
     history: History | None = optional("Retention policy for every VM, regardless of what its host requests.")
-    scrub: Scrub | None = optional("Background verification of the stored recovery points.")
+    scrub: Scrub | None = optional("Background verification of the stored recovery points.", implied=Scrub())
     recovery: Recovery | None = optional("Order in which VMs start during a failover.")

@@ -103,6 +103,7 @@ class ServiceMesh:
         "When the ingress gateway of the Istio add-on gets a load balancer. With `withHost`, it has one only "
         "while `api.host` is set, so choose `always` if your own apps use the gateway.",
         "`always`",
+        implied="always",
     )
 
 
@@ -188,6 +189,7 @@ class Backup:
         "Workload identities that access the buckets without stored keys. Each is the ARN of an IAM role or "
         "`podIdentity` on EKS, a service account's email address on GKE, or a client ID on AKS.",
         "none",
+        implied=BackupIdentity(),
     )
     namespaces: tuple[str, ...] | None = optional(
         "Your teams' namespaces to back up with their volumes, in addition to NovaCron's namespaces.",
@@ -245,6 +247,7 @@ class Network:
         "Whether NetworkPolicies allow port 53 to every destination instead of `dnsCidrs`. Cilium needs this "
         "if a resolver runs on the node itself, as LocalDNS does on AKS.",
         "`false`",
+        implied=False,
     )
     api_cidrs: tuple[str, ...] = setting(
         "External networks from which clients or your load balancer may connect to the API pods. Only for "

@@ -15,7 +15,7 @@ class VmSelector:
 
     namespace: str = setting("Namespace of the VMs to replicate.", pattern=DNS_LABEL, max_length=63)
     labels: Mapping[str, str] | None = optional(
-        "Labels that a VM must have to be replicated.", "all VMs in the namespace", max_length=63
+        "Labels that a VM must have to be replicated.", "all VMs in the namespace", max_length=63, implied={}
     )
 
     def selects(self, namespace: str, labels: Mapping[str, str]) -> bool:

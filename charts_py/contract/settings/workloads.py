@@ -93,6 +93,7 @@ class Api:
         "requests to the new version, and `blueGreen` switches all requests at once. With those two, Argo "
         "Rollouts rolls back a version whose error rate or latency is too high.",
         "rolling",
+        implied="rolling",
     )
 
     @property
@@ -262,6 +263,7 @@ class Store:
         "Limits on the disk space of host groups, so that one group cannot fill the volume for the others.",
         "none: every host may fill the volume",
         max_items=200,
+        implied=(),
     )
     history: History = setting(
         "Retention policy for every VM, in addition to its most recent recovery points. Hosts cannot "
@@ -272,6 +274,7 @@ class Store:
     scrub: Scrub | None = optional(
         "Background verification of the stored recovery points, which detects bit rot.",
         "enabled, with the default budget and interval",
+        implied=Scrub(),
     )
     recovery: Recovery = setting(
         "Failover plan for the VMs replicated to this region: their start order, and how often a test "
