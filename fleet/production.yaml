@@ -11,7 +11,7 @@ argocd:
   revision: main
 
 defaults:
-  kubernetes: "1.37"
+  kubernetes: "1.36"
   provider: aws
   nodes:
     autoscaler: cluster-autoscaler

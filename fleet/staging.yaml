@@ -12,7 +12,7 @@ argocd:
 regions:
   - name: us-east-1
     cluster: staging-us-east-1
-    kubernetes: "1.37"
+    kubernetes: "1.36"
     provider: aws
     api:
       minReplicas: 3

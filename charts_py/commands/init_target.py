@@ -14,7 +14,7 @@ from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import GIT_URL, KUBERNETES
 from charts_py.contract.schema.setting import matches
-from charts_py.contract.third_party import DEFAULT_KUBERNETES, KUBERNETES_VERSIONS
+from charts_py.contract.third_party import KUBERNETES_VERSIONS, NEW_FLEET_KUBERNETES
 from charts_py.contract.version_order import version_numbers
 from charts_py.hub import controller
 from charts_py.inputs.git import find_git_root, run_git
@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--kubernetes",
         metavar="VERSION",
-        help=f"Kubernetes minor version (default: from --context, otherwise {DEFAULT_KUBERNETES})",
+        help=f"Kubernetes minor version (default: from --context, otherwise {NEW_FLEET_KUBERNETES})",
     )
     parser.add_argument(
         "--repo-url",
@@ -65,7 +65,7 @@ def find_target(arguments: argparse.Namespace) -> Target | None:
 
     kubectl = Kubectl(root, arguments.context) if arguments.context else None
     responses = kubectl.get_many(cluster_defaults.PATHS) if kubectl else {}
-    version = arguments.kubernetes or text(responses.get(VERSION_PATH), "gitVersion") or DEFAULT_KUBERNETES
+    version = arguments.kubernetes or text(responses.get(VERSION_PATH), "gitVersion") or NEW_FLEET_KUBERNETES
     target = Target(
         provider=arguments.provider or (detect_provider(responses) if responses else "none"),
         kubernetes=_minor_version(version),

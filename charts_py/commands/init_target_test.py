@@ -1,9 +1,15 @@
+from dataclasses import replace
+
 import pytest
 
 from charts_py.commands.init_target import detect_provider
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
+from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.read import read_fleet
+from charts_py.resources.argocd.install import with_shared_settings
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH
+from charts_py.resources.versions import DEFAULT_CHART_VERSIONS, unsupported_charts
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, git
 
@@ -66,6 +72,29 @@ def test_repository_url_is_the_remote_without_its_credentials(tmp_path, remote, 
 def test_invalid_option_creates_no_file(tmp_path, option):
     assert novacron(Repository(root=tmp_path), "init", option).returncode == 2
     assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("runtime", [(), ("--no-runtime",)])
+def test_new_fleet_gets_the_newest_kubernetes_that_all_add_ons_support(tmp_path, runtime):
+    environment = init(tmp_path, *runtime, f"--repo-url={URL}")
+    dns = AddOnSettings(values={"external-dns": {"provider": {"name": "aws"}}})
+    region = replace(
+        environment.regions[0],
+        runtime=False,
+        add_ons=AddOns(external_dns=dns),
+        listed_add_ons=tuple(DEFAULT_CHART_VERSIONS),
+    )
+    supported = [
+        each for each in KUBERNETES_VERSIONS if not any(unsupported_charts(replace(region, kubernetes=each)))
+    ]
+    assert region.kubernetes == supported[-1]
+    assert with_shared_settings([environment])[0].argocd.has_mutating_policies
+
+
+def test_existing_fleet_without_a_version_keeps_kubernetes_1_37(tmp_path):
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/lab.yaml").write_text("environment: lab\nversion: 3.5.0\nregions: [{name: one}]\n")
+    assert init(tmp_path).regions[0].kubernetes == "1.37"
 
 
 def test_option_is_not_ignored_silently_in_an_existing_fleet(tmp_path):

@@ -51,6 +51,9 @@ KUBERNETES_VERSIONS: Final = tuple(CLUSTER_AUTOSCALER)
 DEFAULT_KUBERNETES: Final = "1.37"
 """Raising it changes the manifests of every region that does not set `kubernetes`."""
 
+NEW_FLEET_KUBERNETES: Final = "1.36"
+"""The newest version that the default charts of all add-ons support. `novacron init` writes it."""
+
 MIN_ARGOCD_VERSION: Final = (3, 2)
 """Older versions of Argo CD reject `retry.refresh`."""
 

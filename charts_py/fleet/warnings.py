@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 
 from charts_py.contract.accessors import mapping
+from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
 from charts_py.contract.settings.images import IMAGES
@@ -37,14 +38,11 @@ def unpinned_warnings(
         reported: set[str] = set()
         for position, region in enumerate(data["regions"]):
             version = region.get("version") or data["version"]
-            if (
-                version in (pinned, *reported)
-                or not (pins & {*IMAGES.values()}) - (region.get("images") or {}).keys()
-            ):
+            inherited_pins = (pins & {*IMAGES.values()}) - (region.get("images") or {}).keys()
+            if version in (pinned, *reported) or not inherited_pins:
                 continue
-            if not any(
-                image.endswith(f":{version}") for image in images_of(file.environment.regions[position])
-            ):
+            images = images_of(file.environment.regions[position])
+            if not any(image.endswith(f":{version}") for image in images):
                 continue
             reported.add(version)
             path = ("regions", position, "version") if region.get("version") else ("version",)
@@ -66,11 +64,8 @@ def trust_warnings(
     for file in sources:
         regions = file.environment.regions
         peer_names = {peer.region for region in regions for peer in region.peers}
-        self_signed = [
-            region
-            for region in regions
-            if (region.peers or region.name in peer_names) and is_self_signed(region)
-        ]
+        connected = [region for region in regions if region.peers or region.name in peer_names]
+        self_signed = [region for region in connected if is_self_signed(region)]
         if self_signed:
             message = (
                 f"self-signed gives each region its own CA, so the agents in {_names(self_signed)} and those "
@@ -175,13 +170,20 @@ def unknown_chart_warnings(
                 yield _at_setting(file, region, (CHECKS, "charts", name), message)
 
 
-def newer_kubernetes_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """Yield one warning for each version in a file that is newer than NovaCron's schemas."""
+def kubernetes_warnings(
+    sources: Iterable[FleetSource], unsupported_charts: Callable[[Region], Iterable[str]]
+) -> Iterator[Problem]:
+    """Yield warnings for each version in a file that NovaCron's schemas or the add-ons do not support."""
     for file in sources:
-        regions = {region.kubernetes: region for region in file.environment.regions}
-        for version, region in regions.items():
+        for version, regions in group_by(file.environment.regions, lambda region: region.kubernetes).items():
             if message := newer_kubernetes_message(version):
-                yield _at_setting(file, region, ("kubernetes",), message)
+                yield _at_setting(file, regions[-1], ("kubernetes",), message)
+            if charts := sorted({chart for region in regions for chart in unsupported_charts(region)}):
+                message = (
+                    f"some add-ons do not support Kubernetes {version}: {', '.join(charts)}. Set kubernetes "
+                    "to your cluster's version, and addOns.NAME.version to a chart that supports it"
+                )
+                yield _at_setting(file, regions[0], ("kubernetes",), message)
 
 
 def newer_kubernetes_message(version: str) -> str:

@@ -13,7 +13,7 @@ import yaml
 from charts_py.contract import names
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.third_party import DEFAULT_KUBERNETES, MIN_ARGOCD_VERSION
+from charts_py.contract.third_party import MIN_ARGOCD_VERSION, NEW_FLEET_KUBERNETES
 from charts_py.starter.cluster_defaults import cluster_settings
 
 SOAK: Final = "10m"
@@ -24,7 +24,7 @@ _EXAMPLE_URL: Final = "https://git.example.com/platform/fleet.git"
 @dataclass(frozen=True, kw_only=True)
 class Target:
     provider: str = "none"
-    kubernetes: str = DEFAULT_KUBERNETES
+    kubernetes: str = NEW_FLEET_KUBERNETES
     repo_url: str = ""
     argocd_namespace: str = ""
     """The namespace of Argo CD, if it runs in the first region's cluster."""

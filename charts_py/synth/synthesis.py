@@ -13,23 +13,16 @@ from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
+from charts_py.fleet import warnings as fleet_warnings
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
-from charts_py.fleet.warnings import (
-    gitlab_url_warnings,
-    min_age_warnings,
-    newer_kubernetes_warnings,
-    prometheus_volume_warnings,
-    trust_warnings,
-    unknown_chart_warnings,
-    unpinned_warnings,
-)
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.output import generator_version
 from charts_py.output.index import is_index
 from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
+from charts_py.resources.versions import unsupported_charts
 from charts_py.synth.app_error import AppError
 from charts_py.synth.cache import record_up_to_date, record_written_files, written_files
 from charts_py.synth.cdk8s_config import skipped_validation_warnings
@@ -232,13 +225,13 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         return tree.units.get(f"{GENERATED}/{region.path}", {})
 
     problems = [
-        *newer_kubernetes_warnings(sources),
-        *unpinned_warnings(sources, lambda region: find_images(files(region).values())),
-        *trust_warnings(sources, lambda region: has_self_signed_agents(files(region))),
-        *min_age_warnings(sources, lambda region: store_facts(files(region))),
-        *prometheus_volume_warnings(sources),
-        *unknown_chart_warnings(sources, tree.charts),
-        *gitlab_url_warnings(sources),
+        *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),
+        *fleet_warnings.unpinned_warnings(sources, lambda region: find_images(files(region).values())),
+        *fleet_warnings.trust_warnings(sources, lambda region: has_self_signed_agents(files(region))),
+        *fleet_warnings.min_age_warnings(sources, lambda region: store_facts(files(region))),
+        *fleet_warnings.prometheus_volume_warnings(sources),
+        *fleet_warnings.unknown_chart_warnings(sources, tree.charts),
+        *fleet_warnings.gitlab_url_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
     lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)

@@ -79,7 +79,7 @@ class FakeCluster(ThreadingHTTPServer):
         if (object_path := path.partition("?")[0]) in self.objects:
             return 200, self.pod(object_path.rpartition("/")[2])
         if path.partition("?")[0] == VERSION_PATH:
-            return 200, {"major": "1", "minor": "37", "gitVersion": "v1.37.0"}
+            return 200, {"major": "1", "minor": "36", "gitVersion": "v1.36.0"}
         for fragment, error in self.failures.items():
             if fragment in path:
                 return failure(*error)

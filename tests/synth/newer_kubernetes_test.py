@@ -1,4 +1,4 @@
-"""A cluster can be newer than NovaCron's schemas."""
+"""A cluster can be newer than NovaCron's schemas, or unsupported by its add-ons."""
 
 import pytest
 
@@ -31,3 +31,34 @@ def test_newer_version_synthesizes_and_validates_with_a_warning(tmp_path):
         result = novacron(Repository(root=tmp_path), *command)
         assert result.returncode == 0, result.stdout + result.stderr
         assert f"Kubernetes 1.90 and uses those of {KUBERNETES_VERSIONS[-1]}" in result.stdout + result.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("kubernetes", "add_on", "expected"),
+    [
+        ("1.37", "version: 1.21.1", "1.37: certManager 1.21 needs 1.33 to 1.36."),
+        ("1.36", "version: 1.20.0", "1.36: certManager 1.20 needs 1.32 to 1.35."),
+        ("1.90", "", "1.90: certManager"),
+        ("1.36", "version: 1.21.1", None),
+        ("1.37", "version: 1.99.0", None),
+        ("1.37", "managed: false", None),
+    ],
+)
+def test_synth_warns_once_about_add_ons_that_do_not_support_the_version(
+    tmp_path, kubernetes, add_on, expected
+):
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/lab.yaml").write_text(
+        "environment: lab\nruntime: false\nregions: [{name: one}, {name: two}]\n"
+        f"defaults: {{kubernetes: '{kubernetes}', addOns: {{certManager: {{{add_on}}}}}}}\n"
+        "argocd: {mode: hub, repoURL: 'https://git.example.com/fleet.git'}\n"
+    )
+    result = novacron(Repository(root=tmp_path), "synth")
+    output = " ".join((result.stdout + result.stderr).split())
+    assert result.returncode == 0, output
+    assert output.count("add-ons do not support") == (1 if expected else 0)
+    if expected:
+        assert (
+            f"lab.yaml:4:24: defaults.kubernetes: some add-ons do not support Kubernetes {expected}" in output
+        )

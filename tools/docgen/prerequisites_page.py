@@ -13,7 +13,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import Quantity, parse
 from charts_py.contract.settings.platform import Backup, Bucket, Issuer, Monitoring, Security, ServiceMesh
 from charts_py.contract.settings.workloads import Agent, AgentVolume, Api, Consensus, Volume
-from charts_py.contract.third_party import KUBERNETES_VERSIONS
+from charts_py.contract.third_party import KUBERNETES_VERSIONS, NEW_FLEET_KUBERNETES
 from charts_py.fleet.check import FleetSource, check_document
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.resources.prerequisites.add_ons import ADD_ONS, PROVIDER
@@ -75,8 +75,11 @@ For the requirements of Argo CD itself, see [the Argo CD guide](../guides/argocd
 
 _VERSIONS: Final = f"""## Kubernetes version
 
-NovaCron supports Kubernetes {KUBERNETES_VERSIONS[0]} to {KUBERNETES_VERSIONS[-1]}. If your cluster does not
-run {Region.kubernetes}, name its version in the fleet file, as in `kubernetes: "{KUBERNETES_VERSIONS[0]}"`.
+NovaCron supports Kubernetes {KUBERNETES_VERSIONS[0]} to {KUBERNETES_VERSIONS[-1]}. Name your cluster's
+version in the fleet file, as in `kubernetes: "{KUBERNETES_VERSIONS[0]}"`. A file without this key means
+{Region.kubernetes}. Unless you pass `--context` or `--kubernetes`, `novacron init` writes
+{NEW_FLEET_KUBERNETES}, the newest version that
+[all add-ons support](../guides/add-ons.md#match-the-kubernetes-version).
 """
 
 _NETWORK_POLICIES: Final = f"""## Network policies

@@ -10,11 +10,11 @@ metadata:
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
     pod-security.kubernetes.io/enforce: privileged
-    pod-security.kubernetes.io/enforce-version: v1.37
+    pod-security.kubernetes.io/enforce-version: v1.36
     pod-security.kubernetes.io/audit: baseline
-    pod-security.kubernetes.io/audit-version: v1.37
+    pod-security.kubernetes.io/audit-version: v1.36
     pod-security.kubernetes.io/warn: baseline
-    pod-security.kubernetes.io/warn-version: v1.37
+    pod-security.kubernetes.io/warn-version: v1.36
   annotations:
     argocd.argoproj.io/sync-wave: "-10"
     argocd.argoproj.io/sync-options: Prune=confirm,Delete=confirm,PruneLast=true

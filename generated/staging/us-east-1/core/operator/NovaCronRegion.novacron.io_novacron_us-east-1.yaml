@@ -14,7 +14,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-wave: "0"
 spec:
-  kubernetes: "1.37"
+  kubernetes: "1.36"
   provider: aws
   api:
     minReplicas: 3
