@@ -17,7 +17,6 @@ from charts_py.contract.manifest import qualified_kind
 from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.review.change import Change
 from charts_py.review.model import CRD, WORKLOADS, ObjectReview
-from charts_py.review.postgresql import is_rebuilt, major_change
 from charts_py.review.server_defaults import alters_stored_object
 
 _SELECTOR: Final = ("spec.selector",)
@@ -107,7 +106,7 @@ class _Refusal(NamedTuple):
 
 def refusal(review: ObjectReview) -> str:
     """Return why the API server refuses the update and what to do, or nothing if it accepts the update."""
-    refused = _immutable_fields(review) or _postgresql_downgrade(review) or next(_conflicts(review), None)
+    refused = _immutable_fields(review) or next(_conflicts(review), None)
     if refused is None:
         return ""
     # With server-side diff, the refusal already fails the comparison, so no sync starts.
@@ -149,16 +148,6 @@ def _immutable_fields(review: ObjectReview) -> _Refusal | None:
     if review.is_a("Job.batch"):
         remedy += ", make the Job an Argo CD hook"
     return _Refusal(cause, f"{remedy}, or delete the object first: {_delete_command(review)}")
-
-
-def _postgresql_downgrade(review: ObjectReview) -> _Refusal | None:
-    change = major_change(review)
-    if change is None or not change.is_downgrade or is_rebuilt(review):
-        return None
-    return _Refusal(
-        f"CloudNativePG refuses a downgrade from PostgreSQL {change.old} to {change.new}",
-        f"unless the upgrade failed, restore a backup of version {change.new} into a new Cluster",
-    )
 
 
 def _may_be_assigned(change: Change) -> bool:

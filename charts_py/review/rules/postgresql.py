@@ -1,4 +1,4 @@
-"""Risks of changing the major version of a CloudNativePG Cluster. `review/updates.py` refuses a downgrade."""
+"""Risks of changing the major version of a CloudNativePG Cluster."""
 
 from __future__ import annotations
 
@@ -34,6 +34,13 @@ def postgresql_major_version_changed(review: ObjectReview) -> Iterator[Risk]:
             RiskRule.DATA_DELETED,
             f"the archive of PostgreSQL {change.new} lacks every transaction since the upgrade",
             "export the newer data before you delete the Cluster",
+        )
+    else:
+        # Git does not show whether pg_upgrade failed, in which case the cluster accepts the revert.
+        yield Risk(
+            RiskRule.UPGRADE_UNSUPPORTED,
+            f"CloudNativePG refuses a downgrade from PostgreSQL {change.old} to {change.new}",
+            f"waive this if the upgrade failed; otherwise restore a backup of version {change.new}",
         )
 
 

@@ -50,10 +50,10 @@ def test_upgrade_of_a_standby_asks_for_its_replacement():
     assert "delete the Cluster" in risk.fix
 
 
-@pytest.mark.parametrize(("new", "refused"), [("17.6", True), ("17.6, rebuilds: 1", False)])
-def test_downgrade_is_refused_unless_the_database_is_restored(new, refused):
-    effects = {verdict.effect for verdict in verdicts(generated(UPGRADED), generated(new))}
-    assert (Effect.REFUSED in effects) == refused
+def test_revert_of_an_upgrade_is_a_danger_and_not_a_refusal_so_that_it_can_be_waived():
+    before, after = generated(UPGRADED), generated("17.6")
+    assert ratings(before, after) == {"danger upgrade-unsupported"}
+    assert Effect.REFUSED not in {verdict.effect for verdict in verdicts(before, after)}
 
 
 def test_cluster_with_a_catalog_and_the_built_in_archiver_needs_a_new_server_name():
