@@ -97,19 +97,20 @@ class TutorialUser:
         """Merge a YAML block into the fleet file."""
         file = self.directory / FLEET_FILE
         changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
-        file.write_text(yaml.safe_dump(_merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
+        file.write_text(yaml.safe_dump(merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
 
     def synth_and_push(self, message: str) -> None:
         """Synthesize, commit and push, as the tutorial requires after every change."""
         self.run(f"novacron synth && git add . && git commit --quiet -m '{message}' && git push --quiet")
 
 
-def _merged(current: Any, changes: Any) -> Any:
+def merged(current: Any, changes: Any) -> Any:
+    """Merge an excerpt into fleet settings, as a reader would. List entries are matched by name."""
     if isinstance(current, dict) and isinstance(changes, dict):
-        return current | {key: _merged(current.get(key), value) for key, value in changes.items()}
-    if isinstance(current, list) and isinstance(changes, list):
+        return current | {key: merged(current.get(key), value) for key, value in changes.items()}
+    if isinstance(current, list) and isinstance(changes, list) and all("name" in each for each in changes):
         named = {each["name"]: each for each in current}
         return [
-            *(named | {each["name"]: _merged(named.get(each["name"]), each) for each in changes}).values()
+            *(named | {each["name"]: merged(named.get(each["name"]), each) for each in changes}).values()
         ]
     return changes
