@@ -22,7 +22,7 @@ from charts_py.resources.prerequisites.prerequisites import AccessDenied
 from charts_py.synth.streams import print_output
 
 HELP = "print an enrollment bundle (certificate and endpoint) for a hypervisor host"
-EXAMPLE = "novacron host kvm-1.example | ssh root@kvm-1.example dwcp join"
+EXAMPLE = "novacron host kvm-1.example --context us-east-1 | ssh root@kvm-1.example dwcp join"
 EXIT_CODES = (exit_codes.failed_if("the cluster does not have the host's certificate yet"),)
 
 

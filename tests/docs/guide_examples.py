@@ -14,7 +14,7 @@ RUN_BY: Final = {
     "argocd app get": "tests/e2e/history/team_fleets.py",
     "--field-manager=handover": "tests/e2e/history/administrator.py",
     "tree=generated/example/local": "tests/e2e/region_scenario.py",
-    "kubectl delete namespace": "tests/e2e/region_scenario.py",
+    "delete namespace": "tests/e2e/region_scenario.py",
     "custom.metrics.k8s.io": "tests/e2e/guide_scenario.py",
     "kubectl rollout status deployment/novacron-api": "tests/e2e/guide_scenario.py",
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
@@ -36,8 +36,8 @@ RUN_BY: Final = {
 
 NEEDS_A_CLOUD: Final = {
     "--name NAME": "the name of a kubeconfig context",
-    "helm install": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
-    "kubectl delete applicationset": ("running pods; tests/pods/tutorial_scenario.py runs it"),
+    "install novacron chart": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
+    "delete applicationset": ("running pods; tests/pods/tutorial_scenario.py runs it"),
     "delete -R -f": "running pods; tests/pods/tutorial_scenario.py runs it",
 }
 """What each untested example requires, by a substring of the example."""

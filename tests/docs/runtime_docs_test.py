@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from dwcp_runtime.api.auth.tokens import authenticate, parse_record
+from tests import worker
 from tests.docs.doc_examples import Example, every_example, examples, run_examples
 from tests.repository import ROOT
 
@@ -21,10 +22,10 @@ PAGES: Final = (
 )
 
 NEEDS: Final = {
-    "kubectl port-forward": "a cluster",
-    "kubectl exec": "a cluster",
-    "kubectl scale": "a cluster",
-    "kubectl patch": "a cluster",
+    "$CLUSTER port-forward": "a cluster",
+    "$CLUSTER exec": "a cluster",
+    "$CLUSTER scale": "a cluster",
+    "$CLUSTER patch": "a cluster",
     "--from-file=tokens": "a cluster; a test below runs it without one",
     "consensus recover": "a cluster that has lost its quorum: dwcp_runtime/consensus/agent_recovery_test.py",
     "dwcp receive /srv/copies": "certificates of two hosts",
@@ -68,7 +69,12 @@ def test_first_token_example_creates_a_secret_that_authenticates_the_token(tmp_p
     """The real `kubectl` runs with `--dry-run=client`, so no cluster is needed."""
     (script,) = examples("docs/reference/regional-api.md", "--from-file=tokens")
     kubectl = f'kubectl() {{ "{KUBECTL}" "$@" --dry-run=client --output=yaml > secret; }}\n'
-    run_examples([Example(text=kubectl + script)], tmp_path)
+    context = (
+        "export KUBECONFIG=$PWD/kubeconfig CLUSTER=lab\n"
+        f'"{KUBECTL}" config set-cluster lab --server=http://127.0.0.1:{worker.port()}\n'
+        f'"{KUBECTL}" config set-context lab --cluster=lab\n'
+    )
+    run_examples([Example(text=context + kubectl + script)], tmp_path)
     lines = yaml.safe_load((tmp_path / "secret").read_text())["data"]
     known = {name: parse_record(base64.b64decode(line).decode()) for name, line in lines.items()}
     authenticated = authenticate((tmp_path / "me").read_text().removeprefix("Authorization: ").strip(), known)

@@ -19,6 +19,8 @@ from tests.repository import GIT_ENVIRONMENT, ROOT
 FLEET_FILE: Final = "fleet/production.yaml"
 ORIGIN: Final = "https://git.example.com/platform/fleet.git"
 REGISTRY: Final = "registry.example.com/team"
+WAIVER_EXPIRY: Final = "2999-01-01"
+"""The manual tells readers to choose their own date."""
 FIRST_PAGE: Final = "docs/getting-started/first-deployment.md"
 SECOND_PAGE: Final = "docs/getting-started/next-steps.md"
 
@@ -97,6 +99,8 @@ class TutorialUser:
         """Merge a YAML block into the fleet file."""
         file = self.directory / FLEET_FILE
         changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
+        for waiver in changes.get("waivers", ()):
+            waiver["expires"] = WAIVER_EXPIRY
         file.write_text(yaml.safe_dump(merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
 
     def synth_and_push(self, message: str) -> None:
@@ -110,7 +114,5 @@ def merged(current: Any, changes: Any) -> Any:
         return current | {key: merged(current.get(key), value) for key, value in changes.items()}
     if isinstance(current, list) and isinstance(changes, list) and all("name" in each for each in changes):
         named = {each["name"]: each for each in current}
-        return [
-            *(named | {each["name"]: merged(named.get(each["name"]), each) for each in changes}).values()
-        ]
+        return [*(named | {each["name"]: merged(named.get(each["name"]), each) for each in changes}).values()]
     return changes

@@ -32,6 +32,7 @@ def test_second_page_extends_the_first_region_without_recreating_it(tmp_path):
         if block.language == "yaml":
             user.write(block)
             user.synth_and_push(block.step)
+            user.run("novacron diff HEAD^ --synth-check success --fail-on danger")
     summary = user.run("novacron diff $(git rev-list --max-parents=0 HEAD)")
     (effects,) = re.findall(r"^production/eu-west-1: (.+)", summary, re.MULTILINE)
     assert set(re.findall(r"\d+ ([^,;]+)", effects)) <= {"created", "patched in place", "rolling restart"}

@@ -175,7 +175,7 @@ def _apply_region(kubectl: Kubectl, tree: RegionTree) -> None:
 
 
 def _uninstall(kubectl: Kubectl) -> None:
-    kubectl.shell(example("kubectl delete namespace"))
+    kubectl.shell(example("delete namespace"))
     if kubectl.find("namespace", names.NAMESPACE) is not None:
         raise CheckError("the namespace still exists")
 

@@ -85,12 +85,12 @@ class Kubectl:
     def shell(self, command: str, *, seconds: float = TIMEOUT_SECONDS) -> str:
         """Run a command line from the docs in bash, including its pipes and quotes.
 
-        Also sets `$CLUSTER`, which runbooks use for the cluster name and which the alert text normally
-        provides.
+        Also sets `$CLUSTER` and `$HUB`, with which the manual names contexts, to this cluster's context.
         """
         path = f"{BINARIES}{os.pathsep}{os.environ.get('PATH', '')}"
+        contexts = "CLUSTER=$(kubectl config current-context)\nHUB=$CLUSTER"
         return run(
-            ["bash", "-euo", "pipefail", "-c", f"CLUSTER=$(kubectl config current-context)\n{command}"],
+            ["bash", "-euo", "pipefail", "-c", f"{contexts}\n{command}"],
             environment={**self.environment, "PATH": path},
             seconds=seconds,
         )

@@ -50,7 +50,7 @@ def run_certificates(platform: Platform, report: Report) -> None:
 
 
 def _check_issued(platform: Platform) -> None:
-    platform.kubectl.shell(guides.command("certificates", "kubectl wait"))
+    platform.kubectl.shell(guides.command("certificates", "wait --for=condition=Ready"))
     for secret in _USERS:
         certificate = _certificate(platform, secret)
         certificate.verify_directly_issued_by(_ca(platform))

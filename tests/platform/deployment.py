@@ -93,7 +93,7 @@ def _deploy(platform: Platform) -> None:
     platform.fleet.reset()
     revision = platform.fleet.synth_and_push("Describe the production fleet")
     register(platform, REGION, kubectl)
-    connect = guides.command("argocd", "kubectl apply -f argocd/novacron-dwcp.yaml")
+    connect = guides.command("argocd", "apply -f argocd/novacron-dwcp.yaml")
     in_repository = f"cd {shlex.quote(str(platform.fleet.root))}"
     kubectl.shell(f"{in_repository}\n{connect}\nkubectl apply -f argocd/novacron-app.yaml")
     create_secrets(kubectl, names.POSTGRESQL_ARCHIVE)

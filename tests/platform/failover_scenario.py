@@ -46,7 +46,7 @@ def _switch_over(kubectl: Kubectl, report: Report) -> None:
     old_primary, node = database.primary(kubectl), database.primary_node(kubectl)
     with database.writing(client) as writes:
         try:
-            database.run_guide(kubectl, "kubectl cordon")
+            database.run_guide(kubectl, "cordon")
             _wait_for_new_primary(kubectl, old_primary, writes)
         finally:
             kubectl("uncordon", node)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import shlex
 import time
 import urllib.request
 from collections.abc import Callable
@@ -135,7 +134,10 @@ def _install(platform: Platform, webhook: Webhook, installation: ExitStack) -> N
 
 def _check_targets(platform: Platform) -> None:
     forwarded = Prometheus("http://localhost:9090")
-    _, *arguments = shlex.split(guides.command(GUIDE, "port-forward"))
+    # The shell expands the variables, and the supervisor runs the command in the background.
+    _, *arguments = platform.kubectl.shell(
+        f"printf '%s\\n' {guides.command(GUIDE, 'port-forward')}"
+    ).splitlines()
     with platform.supervisor.scope():
         process = platform.supervisor.start(
             "port-forward", [BINARIES / "kubectl", *arguments], environment=platform.kubectl.environment

@@ -75,7 +75,7 @@ def _follow_guide(platform: Platform, target: str) -> str:
         f"cd {shlex.quote(str(platform.fleet.root))}\n{wait}", seconds=TIMEOUT_SECONDS
     )
     database.run_guide(kubectl, "ownerReferences")
-    database.run_guide(kubectl, "kubectl delete cluster")
+    database.run_guide(kubectl, "delete cluster")
     database.run_guide(kubectl, "--for=create")
     if database.completed_backups(kubectl):
         raise CheckError(

@@ -86,7 +86,7 @@ def check_follows(platform: Platform, standby: Kubectl) -> None:
     wait_for(
         "the standby has the rows", lambda: database.stored_rows(standby, database.primary(standby)) == rows
     )
-    database.run_guide(_with_contexts(platform, standby), f"--context={STANDBY}")
+    database.run_guide(_with_contexts(platform, standby), f"--context {STANDBY}")
     reader = Client(kubectl=standby, pod=standby.items("pods", "-n", TEAM_NAMESPACE)[0]["metadata"]["name"])
     url = database.shared_user_url(standby, "ro")
     check_contains("read-only transaction", reader.error("CREATE TABLE notes ()", url))

@@ -185,7 +185,7 @@ class _Lab:
         self._sync(namespace, settings)
 
     def _run_guide(self, substring: str) -> None:
-        self.kubectl.shell(guides.command(_GUIDE, substring), seconds=TIMEOUT_SECONDS)
+        self.kubectl.shell(f"PRIMARY=$CLUSTER\n{guides.command(_GUIDE, substring)}", seconds=TIMEOUT_SECONDS)
 
     def _query(self, namespace: str, sql: str) -> str:
         in_pod = ("exec", f"{names.POSTGRESQL}-1", "-n", namespace, "-c", "postgres", "--")

@@ -79,7 +79,7 @@ class TutorialRun:
                 interval=3,
             )
         call = blocks(FIRST_PAGE)[-1]
-        request = partial(self.user.run, call.text[call.text.index("kubectl exec") :])
+        request = partial(self.user.run, call.text[call.text.index(f"kubectl --context {REGION} exec") :])
         wait_until(
             "the API reports no problems",
             lambda: call.matches_output(request()),
@@ -90,7 +90,7 @@ class TutorialRun:
         check_equal("PersistentVolumeClaims", before, self._volume_ids())
 
     def uninstall(self) -> None:
-        for substring in ("kubectl delete applicationset", "delete -R -f"):
+        for substring in ("delete applicationset", "delete -R -f"):
             (script,) = examples("docs/guides/uninstall.md", substring)
             self.user.run(script)
         wait_until("no pod is left", lambda: not self._pods(), seconds=TIMEOUT_SECONDS)
@@ -148,7 +148,7 @@ def run_tutorial(cluster: Cluster, crds: CrdSet, report: Report) -> None:
         report.step(f"tutorial: {heading}", action, needs=previous_step)
         previous_step = f"tutorial: {heading}"
         if "Push" in heading:
-            doctor = partial(tutorial.user.run, "novacron doctor --cluster")
+            doctor = partial(tutorial.user.run, f"novacron doctor --cluster --context {REGION}")
             report.step_with_result("tutorial: the optional doctor passes before the first sync", doctor)
         elif "API" in heading:
             report.step("tutorial: the probes of doctor pass", tutorial.probe, needs=previous_step)
@@ -178,6 +178,8 @@ def _set_up(cluster: Cluster, crds: CrdSet) -> TutorialRun:
     path = (str(directory / "bin"), str(BINARIES), activated_environment()["PATH"])
     environment = {
         "KUBECONFIG": str(kubeconfig),
+        "CLUSTER": REGION,
+        "HUB": REGION,
         "PATH": os.pathsep.join(path),
         # The sandbox has no network access, and all packages are available locally.
         "UV_OFFLINE": "1",

@@ -53,7 +53,7 @@ _HEAD: Final = f"""# Prerequisites
 To check whether the cluster in your current kubeconfig context can run a region, run:
 
 ```bash
-novacron doctor --cluster production/us-east-1
+novacron doctor --cluster production/us-east-1 --context us-east-1
 ```
 
 Run `novacron synth` first. The command prints the region's total requests, and a fix for each problem:
@@ -94,7 +94,7 @@ members and the operator cannot reach the Kubernetes API.
 Test enforcement and DNS before you go to production, and after each change to the plugin:
 
 ```bash
-novacron doctor --cluster production/us-east-1 {OPTION}
+novacron doctor --cluster production/us-east-1 --context us-east-1 {OPTION}
 ```
 
 The test runs three pods with the region's API image in the namespace `{NAMESPACE}` for about a minute. You

@@ -45,7 +45,7 @@ def add(commands: argparse._SubParsersAction[CommandParser]) -> None:
         description="Enroll this host in a region. Read the enrollment bundle from `novacron host` on "
         "standard input, install the host's certificate, and check that the region accepts it. "
         "From then on, `dwcp protect` renews the certificate.",
-        example="novacron host kvm-1.example | ssh root@kvm-1.example dwcp join",
+        example="novacron host kvm-1.example --context us-east-1 | ssh root@kvm-1.example dwcp join",
         exit_codes=_EXIT_CODES,
     )
     parser.add_argument(

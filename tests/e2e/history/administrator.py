@@ -68,7 +68,6 @@ class Administrator:
         plane = self.clusters.planes[cluster]
         live = plane.kubectl.get(workload.kind, workload.name, "--namespace", workload.namespace)
         placeholders = {
-            "CLUSTER": plane.name,
             "Deployment": workload.kind,
             "name: web, namespace: shop": f"name: {workload.name}, namespace: {workload.namespace}",
             "replicas: 4": f"replicas: {live['spec']['replicas']}",

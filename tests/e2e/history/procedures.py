@@ -128,9 +128,7 @@ def _outdated_region(testbed: Testbed) -> None:
 def _is_reported_as_outdated(deployment: Deployment, region: Region) -> bool:
     plane = deployment.clusters.planes[region.cluster]
     command = guides.command("upgrade-notes", "diff --server-side")
-    command = command.replace("CLUSTER", plane.name).replace(
-        "ENVIRONMENT/REGION", f"{ENVIRONMENT}/{region.name}"
-    )
+    command = command.replace("ENVIRONMENT/REGION", f"{ENVIRONMENT}/{region.name}")
     try:
         plane.kubectl.shell(f"cd {shlex.quote(str(deployment.repository.root))}\n{command}")
     except CommandError as error:

@@ -165,7 +165,7 @@ def _start(supervisor: Supervisor, stack: ExitStack) -> _Scenario:
 def _check_enabling(scenario: _Scenario) -> None:
     with scenario.no_pod_restarts():
         scenario.push(replace(scenario.fleet, members=MEMBERS))
-        scenario.federation.shell(guides.command(_GUIDE, "kubectl apply -f argocd/"))
+        scenario.federation.shell(guides.command(_GUIDE, "apply -f argocd/"))
         scenario.federation.sync(scenario.problems)
     scenario.wait_for_replicas(_MIN_PODS)
 
@@ -197,7 +197,7 @@ def _check_leaving(scenario: _Scenario) -> None:
 
 
 def _release_fields(scenario: _Scenario, cluster: str) -> None:
-    scenario.federation.shell(guides.command(_GUIDE, "managedFields").replace("CLUSTER", cluster))
+    scenario.federation.shell(f"CLUSTER={cluster}\n{guides.command(_GUIDE, 'managedFields')}")
 
 
 def _check_disabling(scenario: _Scenario) -> None:
@@ -223,7 +223,7 @@ def _clean_up_after_pruning(scenario: _Scenario) -> None:
     federation = scenario.federation
     federation.shell(guides.command("remove-objects", "--forget-removed"))
     federation.clusters.git.push("forget the federation")
-    delete = guides.command("remove-objects", "kubectl delete applicationset")
+    delete = guides.command("remove-objects", "delete applicationset")
     federation.shell(delete.replace("dwcp", names.FEDERATION))
     federation.sync(scenario.problems)
     left = [name for name in federation.argo.applications() if names.FEDERATION in name]

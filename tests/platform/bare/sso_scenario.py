@@ -203,6 +203,6 @@ def _check_changes(console: _Console) -> None:
 
 def _check_revocation(console: _Console) -> None:
     session = console.sign_in("on-call")
-    console.kubectl.shell(guides.command(_GUIDE, "kubectl delete namespace sso"))
+    console.kubectl.shell(guides.command(_GUIDE, "delete namespace sso"))
     _mount_secret(console.kubectl, names.NAMESPACE, names.API_TOKENS, console.tokens)
     wait_until("the API refuses", lambda: console.read(session).status == HTTPStatus.UNAUTHORIZED, seconds=60)

@@ -63,6 +63,7 @@ class Lab:
         self._environment = {
             "PATH": os.pathsep.join([str(Path(sys.executable).parent), str(BINARIES), os.environ["PATH"]]),
             "HOME": str(directory),
+            "CLUSTER": REGION,
             "KUBECONFIG": f"{self._kubeconfig}{os.pathsep}{hub.kubeconfig}",
             "ARGOCD_OPTS": f"--server {self.argo.server} --plaintext",
         }

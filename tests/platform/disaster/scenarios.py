@@ -140,7 +140,7 @@ def _delete_namespace(lab: Lab) -> None:
     uid = kubectl.get(*database.CLUSTER)["metadata"]["uid"]
     kubectl("delete", "namespace", names.NAMESPACE, "--wait=false")
     wait_for("the pods are gone", lambda: not kubectl.items("pods", "-n", names.NAMESPACE))
-    database.run_guide(kubectl, "kubectl annotate namespace")
+    database.run_guide(kubectl, "annotate namespace")
 
     def is_recreated() -> bool:
         cluster = kubectl.find(*database.CLUSTER) or {}
