@@ -37,7 +37,7 @@ def constraints(requirements: Iterable[str]) -> str:
 
 def _python_marker(installed: metadata.Distribution) -> str:
     """Let pip choose another version on a supported Python (3.11 or later) that cannot install this one."""
-    oldest = re.search(r"[>~]=\s*(3\.(\d+)[.\d]*)", installed.metadata.get("Requires-Python", ""))
+    oldest = re.search(r"[>~]=\s*(3\.(\d+)[.\d]*)", str(installed.metadata.json.get("requires_python")))
     return f'; python_full_version >= "{oldest[1]}"' if oldest and int(oldest[2]) >= 11 else ""
 
 
