@@ -1,6 +1,8 @@
 """A Helm value that reaches no manifest appears in no file, report or error."""
 
 import json
+import subprocess
+import sys
 
 import pytest
 
@@ -124,6 +126,22 @@ def test_error_of_helm_shows_its_cause_without_values_or_passwords(fleet, server
         monkeypatch.setenv("RELEASE", json.dumps(release))
         assert cause in output_without_marker(fleet, "synth", code=2)
         assert cause in output_without_marker(fleet, "synth", "--json", code=2)
+
+
+@pytest.mark.parametrize(("key", "code"), [("settings", 0), ("invalid", 2)])
+def test_synth_leaves_no_value_in_the_temporary_directory(fleet, tmp_path_factory, monkeypatch, key, code):
+    temporary = tmp_path_factory.mktemp("temporary")
+    monkeypatch.setenv("TMPDIR", str(temporary))
+    monkeypatch.setenv("RELEASE", json.dumps({"values": {key: {"pass": MARKER}}}))
+
+    # A Node.js process that is already running would not see TMPDIR.
+    command = [sys.executable, "-m", "charts_py", "synth"]
+    result = subprocess.run(command, cwd=fleet.root, capture_output=True, text=True, check=False)
+
+    assert result.returncode == code, result.stderr
+    assert not list(temporary.glob("cdk8s-helm-*"))
+    for path in temporary.rglob("*"):
+        assert not path.is_file() or MARKER.encode() not in path.read_bytes(), path
 
 
 def test_records_of_3_5_0_are_deleted_with_one_notice_and_never_shown(fleet, monkeypatch):

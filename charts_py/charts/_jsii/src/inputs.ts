@@ -63,6 +63,25 @@ function cached<T>(cache: Map<string, T> | undefined, key: string, compute: () =
 /** While an `Include` or a `Helm` is being constructed: whether its app uses NovaCron's constructs. */
 let isExtendedInput: boolean | undefined;
 
+/** cdk8s never deletes the temporary directory that holds the values and the output of a Helm release. */
+function withoutTemporaryFiles(create: () => object): object {
+  const { mkdtempSync } = fs;
+  let directory: string | undefined;
+  fs.mkdtempSync = (prefix: string) => {
+    fs.mkdtempSync = mkdtempSync;
+    directory = mkdtempSync(prefix);
+    return directory;
+  };
+  try {
+    return create();
+  } finally {
+    fs.mkdtempSync = mkdtempSync;
+    if (directory !== undefined) {
+      fs.rmSync(directory, { recursive: true, force: true });
+    }
+  }
+}
+
 /** Replaces a class for all of its users, including construct libraries that never pass through Python. */
 function intercept(module: string, name: string, withProps: (scope: IConstruct, props: any) => any): void {
   const exported = requireFromCdk8s(module);
@@ -71,7 +90,8 @@ function intercept(module: string, name: string, withProps: (scope: IConstruct, 
       const previous = isExtendedInput;
       isExtendedInput = isInExtendedApp(scope);
       try {
-        const construct: object = Reflect.construct(target, [scope, id, isExtendedInput ? withProps(scope, props) : props], newTarget);
+        const create = (): object => Reflect.construct(target, [scope, id, isExtendedInput ? withProps(scope, props) : props], newTarget);
+        const construct = name === 'Helm' && isExtendedInput ? withoutTemporaryFiles(create) : create();
         if (name === 'Helm') {
           HELM_PROPS.set(construct, props);
         }
