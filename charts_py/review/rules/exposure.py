@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
@@ -44,7 +45,10 @@ def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPoi
     findings = []
     if new.is_external and old.type not in (new.type, "LoadBalancer"):
         consequence = f"a Service of type {new.type}{where} is reachable from outside the cluster"
-        findings.append((consequence, "restrict the clients, for example with loadBalancerSourceRanges"))
+        setting = "loadBalancerSourceRanges"
+        if review.built_in and review.object.name == names.DWCP_GATEWAY:
+            setting = "network.dwcpCIDRs in every other region and the cidrs of every host"
+        findings.append((consequence, f"restrict the clients, for example with {setting}"))
     if new.is_enabled and not old.is_enabled and _ROUTE_VALUES.search(path):
         findings.append((f"the chart accepts requests from outside the cluster{where}", AUTHENTICATE_ADVICE))
     if new.external_ips - old.external_ips:

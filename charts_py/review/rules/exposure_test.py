@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from tests.fakes.reviewed_change import manifest, ratings
+from tests.fakes.reviewed_change import manifest, ratings, risks
 
 AWS = "service.beta.kubernetes.io/aws-load-balancer"
 BALANCER = {"type": "LoadBalancer"}
@@ -195,3 +195,11 @@ def test_new_ingress_class_is_a_risk_only_if_it_is_not_internal(new_class, is_ri
         for name in ("nginx-internal", new_class)
     )
     assert any("service-open-to-all" in rating for rating in ratings(before, after)) is is_risky
+
+
+@pytest.mark.parametrize(
+    ("layer", "setting"), [("dwcp", "network.dwcpCIDRs"), ("app", "loadBalancerSourceRanges")]
+)
+def test_advice_names_the_fleet_setting_only_for_the_built_in_gateway(layer, setting):
+    [risk] = risks([], {f"production/east/{layer}": [service(BALANCER, "novacron-dwcp-gateway")]})
+    assert setting in risk.fix
