@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
@@ -172,8 +173,15 @@ def data_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]
             "to use the data again, clear the volume's claimRef and name the volume in the new claim",
             reduced_severity=Severity.WARNING,
         )
-    elif loss := _data_loss(review):
+    elif (loss := _data_loss(review)) and not _ends_federation(review, cluster):
         yield loss
+
+
+def _ends_federation(review: ObjectReview, cluster: ClusterChange) -> bool:
+    """Return whether NovaCron's Namespace in Karmada, which has no volumes, is pruned with its policy."""
+    component = text(review.old, "metadata", "labels", "app.kubernetes.io/component")
+    is_in_karmada = review.built_in and review.is_a("Namespace") and component == names.FEDERATION
+    return is_in_karmada and any(cluster.deleted("PropagationPolicy.policy.karmada.io"))
 
 
 def _retained_volume(review: ObjectReview, cluster: ClusterChange) -> str:
@@ -206,7 +214,7 @@ def add_on_emptied(review: ObjectReview) -> Iterator[Risk]:
 
 @on_prune
 def namespace_deleted_with_contents(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
-    if not review.is_a("Namespace"):
+    if not review.is_a("Namespace") or _ends_federation(review, cluster):
         return
     remaining = map(ObjectId.of, cluster.all_remaining())
     contents = sorted(str(identity) for identity in remaining if identity.namespace == review.object.name)

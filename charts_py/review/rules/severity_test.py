@@ -48,3 +48,15 @@ def test_workload_with_a_claim_is_not_told_to_use_rolling_updates():
     (risk,) = risks([database("1.0")], [database("1.1")])
     assert "keep Recreate" in risk.fix
     assert "RollingUpdate" not in risk.fix
+
+
+@pytest.mark.parametrize(
+    ("layer", "keeps_policy", "is_danger"),
+    [("federation", False, False), ("federation", True, True), ("core", False, True)],
+)
+def test_only_the_namespace_of_an_ended_federation_holds_no_data(layer, keeps_policy, is_danger):
+    namespace = manifest("Namespace", "novacron", namespace="", labels={"app.kubernetes.io/component": layer})
+    policy = manifest("PropagationPolicy.policy.karmada.io", "novacron-api", namespace="novacron")
+    directory = f"production/east/{layer}"
+    found = ratings({directory: [namespace, policy]}, {directory: [policy] if keeps_policy else []})
+    assert ("danger data-deleted" in found) is is_danger
