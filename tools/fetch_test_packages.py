@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import platform
 import shutil
@@ -15,7 +14,6 @@ from typing import Final
 
 from charts_py.charts.nodejs import npm_command
 from images import lock_file
-from tools import build
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
 NPM_PROJECTS: Final = ("bench/synth/cdk8s-ts", "charts_py/charts/_jsii", "tools/cdk8s-cli")
@@ -54,13 +52,6 @@ def fetch_dockerfile_inputs(scratch: Path) -> None:
         partial.replace(base)
 
 
-def fetch_istio_source() -> Path:
-    """Return the directory of Istio's Go module, which has the bootstrap template of its proxies."""
-    command = [next(build.go_candidates()), "mod", "download", "-json", "istio.io/istio"]
-    module = subprocess.check_output(command, cwd=build.MODULES / "istio", env=build.go_environment())
-    return Path(json.loads(module)["Dir"])
-
-
 def main() -> int:
     try:
         for project in NPM_PROJECTS:
@@ -70,9 +61,6 @@ def main() -> int:
         print("Downloading the Python packages of a new installation", flush=True)
         with tempfile.TemporaryDirectory() as scratch:
             fetch_python_packages(Path(scratch))
-        if shutil.which("envoy"):
-            print("Downloading the source of Istio", flush=True)
-            fetch_istio_source()
         if os.geteuid() == 0 and shutil.which("buildah") and shutil.which("mmdebstrap"):
             print("Downloading a base image and the Python packages for the Dockerfile", flush=True)
             with tempfile.TemporaryDirectory() as scratch:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import importlib.util
+import json
+import subprocess
 import sys
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -43,6 +45,15 @@ def find_toolchain(*groups: str, unused: Collection[str] = ()) -> Toolchain:
         for tool in tools
     }
     return Toolchain(go=next(iter(build.go_candidates()), None), versions=versions)
+
+
+def tool_source(name: str) -> Path:
+    """Return the directory of the Go module that a tool is built from. Download it if necessary."""
+    build = _load_build_script()
+    tool = build.TOOLS_BY_NAME[name]
+    command = [next(build.go_candidates()), "mod", "download", "-json", tool.pinned]
+    module = subprocess.check_output(command, cwd=build.MODULES / tool.module, env=build.go_environment())
+    return Path(json.loads(module)["Dir"])
 
 
 def _load_build_script() -> ModuleType:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ctypes
 import json
-import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -14,10 +13,10 @@ from typing import Final
 
 from tests.harness.kubectl import Object, run
 from tests.harness.processes import Process, Supervisor
-from tests.harness.toolchain import BINARIES
+from tests.harness.toolchain import BINARIES, tool_source
 from tests.harness.wait import is_listening, responds_ok
+from tests.istio.envoy import ENVOY
 from tests.istio.mesh import SUBNET, Mesh, containers_of, named_ports
-from tools.fetch_test_packages import fetch_istio_source
 
 BRIDGE_ADDRESS: Final = f"{SUBNET}.1"
 
@@ -27,7 +26,7 @@ UPSTREAM_ENVOY: Final = {"PILOT_ENABLE_METADATA_EXCHANGE": "false", "PILOT_ENABL
 _PROXY_GROUP = "1337"
 """Istio's iptables rules do not redirect the connections of this group."""
 
-_BOOTSTRAP_TEMPLATE = "tools/packaging/common/envoy_bootstrap.json"
+BOOTSTRAP_TEMPLATE = "tools/packaging/common/envoy_bootstrap.json"
 _HTTP_PORTS = ("http", "http-admin", "metrics")
 _CLONE_NEWNET = 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
@@ -39,7 +38,7 @@ def _check(result: int) -> None:
 
 
 @contextmanager
-def _network_namespace(pid: int | None) -> Iterator[None]:
+def network_namespace(pid: int | None) -> Iterator[None]:
     """Move this thread into the network namespace of a process, or into a new one."""
     with Path("/proc/thread-self/ns/net").open("rb") as original:
         if pid is None:
@@ -60,7 +59,7 @@ def _ip(*commands: str) -> None:
 @contextmanager
 def private_network() -> Iterator[None]:
     """Run the block, and the processes that it starts, in a network that has no route to the outside."""
-    with _network_namespace(None):
+    with network_namespace(None):
         _ip("link set lo up", "link add pods up type bridge", f"address add {BRIDGE_ADDRESS}/24 dev pods")
         yield
 
@@ -72,7 +71,7 @@ class RunningPod:
 
     def network(self) -> AbstractContextManager[None]:
         """A context in which new sockets and processes belong to the pod."""
-        return _network_namespace(self.server.handle.pid)
+        return network_namespace(self.server.handle.pid)
 
 
 def start_pod(supervisor: Supervisor, mesh: Mesh, pod: Object) -> RunningPod:
@@ -81,7 +80,7 @@ def start_pod(supervisor: Supervisor, mesh: Mesh, pod: Object) -> RunningPod:
     number = address.rpartition(".")[2]
     containers = containers_of(pod)
     served = [str(port) for label, port in named_ports(pod).items() if label in _HTTP_PORTS]
-    with _network_namespace(None):
+    with network_namespace(None):
         _ip("link set lo up")
         server = supervisor.start(name, [sys.executable, Path(__file__).with_name("echo_server.py"), *served])
         supervisor.wait_ready(server, lambda: all(is_listening(int(port)) for port in served))
@@ -122,8 +121,8 @@ def _start_proxy(
         (directory / path).write_text(content)
     (directory / "etc/istio/proxy").mkdir()
     proxy_config = {
-        "binaryPath": shutil.which("envoy"),
-        "proxyBootstrapTemplatePath": str(fetch_istio_source() / _BOOTSTRAP_TEMPLATE),
+        "binaryPath": str(ENVOY),
+        "proxyBootstrapTemplatePath": str(tool_source("pilot-agent") / BOOTSTRAP_TEMPLATE),
         "discoveryAddress": mesh.xds_address,
         "concurrency": 1,
         "terminationDrainDuration": "0s",

@@ -1,7 +1,6 @@
 """Requests through real proxies, with certificates from istiod and the generated policies."""
 
 import http.client
-import shutil
 import socket
 import ssl
 from contextlib import closing, contextmanager
@@ -17,6 +16,7 @@ from dwcp_runtime.api.region.status_collector import ComponentAddresses
 from dwcp_runtime.operator.pod_client import pod_address
 from tests.acp.network import unsupported_reason
 from tests.harness.processes import Supervisor
+from tests.istio import envoy
 from tests.istio.mesh import GATEWAY, Mesh, find, generated_objects, regions, start_mesh
 from tests.istio.proxies import BRIDGE_ADDRESS, UPSTREAM_ENVOY, RunningPod, private_network, start_pod
 
@@ -24,7 +24,7 @@ pytestmark = [
     pytest.mark.long(seconds=40),
     pytest.mark.needs("iptables"),
     # Not `needs`, which would suggest a Debian package that does not exist.
-    pytest.mark.skipif(shutil.which("envoy") is None, reason="needs envoy on PATH: see tests/README.md"),
+    pytest.mark.skipif(not envoy.is_downloaded(), reason="needs Envoy: run `python -m tests.istio.envoy`"),
 ]
 
 REGION = regions()["production/us-east-1"]
