@@ -119,12 +119,7 @@ def _parser() -> argparse.ArgumentParser:
         help="run only this scenario; repeatable",
     )
     parser.add_argument("--keep", action="store_true", help="keep the logs and volumes")
-    held = parser.add_mutually_exclusive_group()
-    held.add_argument("--hold", action="store_true", help="deploy the region and keep it running")
-    held.add_argument("--attach", action="store_true", help="run the scenarios on the cluster of --hold")
-    held.add_argument(
-        "--exec", nargs=argparse.REMAINDER, help="run a command, such as kubectl, in the cluster of --hold"
-    )
+    held_cluster.add_arguments(parser)
     return parser
 
 

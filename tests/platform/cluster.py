@@ -66,11 +66,11 @@ def add_zones_and_volumes(kubectl: Kubectl, nodes: Sequence[Node], directory: Pa
     for node in nodes:
         kubectl("label", "node", node.name, f"{labels.ZONE}=zone-{node.number}")
         for number in range(_VOLUMES_PER_NODE):
-            objects.append(_local_volume(directory / f"{node.name}-{number}", node))
+            objects.append(local_volume(directory / f"{node.name}-{number}", node))
     kubectl.apply(objects)
 
 
-def _local_volume(path: Path, node: Node) -> Object:
+def local_volume(path: Path, node: Node, *, storage_class: str = "local") -> Object:
     path.mkdir(parents=True)
     on_node = {"matchExpressions": [{"key": labels.HOSTNAME, "operator": "In", "values": [node.name]}]}
     return {
@@ -80,7 +80,7 @@ def _local_volume(path: Path, node: Node) -> Object:
         "spec": {
             "capacity": {"storage": "5Gi"},
             "accessModes": ["ReadWriteOnce"],
-            "storageClassName": "local",
+            "storageClassName": storage_class,
             "local": {"path": str(path)},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}},
         },

@@ -43,6 +43,10 @@ def install_add_ons(
 ) -> None:
     """Install the add-ons, and create the ClusterIssuer for the CA that all regions share."""
     add_ons.install(kubectl, platform.crds.in_groups(crd_groups))
+    create_cluster_issuer(platform, kubectl)
+
+
+def create_cluster_issuer(platform: Platform, kubectl: Kubectl) -> None:
     if not kubectl.find("clusterissuer", "novacron-ca"):
         in_directory = f"cd {shlex.quote(str(platform.ca_directory))}\n"
         if not (platform.ca_directory / "ca.crt").exists():
@@ -88,14 +92,20 @@ def create_archive_secret(kubectl: Kubectl, name: str) -> None:
         kubectl.shell(create.replace(names.POSTGRESQL_ARCHIVE, name))
 
 
+def connect(platform: Platform) -> None:
+    """Register the region, and apply the root Applications."""
+    kubectl = platform.kubectl
+    register(platform, REGION, kubectl)
+    commands = guides.command("argocd", "apply -f argocd/novacron-dwcp.yaml")
+    in_repository = f"cd {shlex.quote(str(platform.fleet.root))}"
+    kubectl.shell(f"{in_repository}\n{commands}\nkubectl apply -f argocd/novacron-app.yaml")
+
+
 def _deploy(platform: Platform) -> None:
     kubectl = platform.kubectl
     platform.fleet.reset()
     revision = platform.fleet.synth_and_push("Describe the production fleet")
-    register(platform, REGION, kubectl)
-    connect = guides.command("argocd", "apply -f argocd/novacron-dwcp.yaml")
-    in_repository = f"cd {shlex.quote(str(platform.fleet.root))}"
-    kubectl.shell(f"{in_repository}\n{connect}\nkubectl apply -f argocd/novacron-app.yaml")
+    connect(platform)
     create_secrets(kubectl, names.POSTGRESQL_ARCHIVE)
     platform.wait_until_synced(revision)
     wait_for_pods(kubectl)

@@ -95,4 +95,7 @@ class Fleet:
         git(self.root, "add", "--all")
         git(self.root, "commit", "--quiet", "--allow-empty", "-m", message)
         git(self.root, "push", "--quiet", "origin", BRANCH)
+        return self.head()
+
+    def head(self) -> str:
         return git(self.root, "rev-parse", "HEAD").strip()

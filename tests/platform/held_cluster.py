@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import signal
@@ -27,14 +28,24 @@ STATE_VARIABLE: Final = "NOVACRON_HELD_CLUSTER"
 _STATE_FILE: Final = "held.json"
 
 
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    held = parser.add_mutually_exclusive_group()
+    held.add_argument("--hold", action="store_true", help="deploy the region and keep it running")
+    held.add_argument("--attach", action="store_true", help="run the scenarios on the cluster of --hold")
+    held.add_argument(
+        "--exec", nargs=argparse.REMAINDER, help="run a command, such as kubectl, in the cluster of --hold"
+    )
+
+
 def publish(platform: Platform) -> None:
     """Describe the cluster in a state file, so that other processes can attach to it."""
     state = {
         "kubectl": dict(platform.kubectl.environment),
         "nodes": [vars(node) for node in platform.nodes],
-        "argo": {"server": platform.argo.server, "environment": platform.argo.environment},
+        "argo": {key: value for key, value in vars(platform.argo).items() if key != "kubectl"},
         "fleet": platform.fleet.root,
         "run_name": platform.run_name,
+        "runs_external_secrets": platform.runs_external_secrets,
     }
     Path(tempfile.gettempdir(), _STATE_FILE).write_text(json.dumps(state, default=str))
 
@@ -52,7 +63,7 @@ def enter(command: Sequence[str]) -> int:
         if Path("/proc", owner).exists():
             break
     else:
-        raise LookupError("no cluster is held; start one with `make e2e-platform E2E_OPTIONS=--hold`")
+        raise LookupError("no cluster is held; start the suite with `E2E_OPTIONS=--hold` first")
     environment = {
         **os.environ,
         **json.loads(state_file.read_text())["kubectl"],
@@ -78,6 +89,7 @@ def attach(supervisor: Supervisor, crds: CrdSet) -> Platform:
         run_name=state["run_name"],
         supervisor=supervisor,
         crds=crds,
+        runs_external_secrets=state["runs_external_secrets"],
     )
 
 

@@ -39,7 +39,9 @@ _DOWNLOADED: Final = ("debian", "postgresql", "old-postgresql", "barman", "alert
 _POSTGRES_USER, _PGBOUNCER_USER, _NONROOT_USER = 26, 998, 65532
 _ENVIRONMENT: Final = {
     "PATH": "/opt/pg/bin:/usr/local/bin:/usr/bin:/usr/sbin",
+    # Otherwise the AWS SDK and Istio would query the metadata services of clouds.
     "AWS_EC2_METADATA_DISABLED": "true",
+    "CLOUD_PLATFORM": "none",
 }
 
 

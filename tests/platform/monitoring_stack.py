@@ -31,27 +31,33 @@ _ALERTMANAGER_VERSION: Final = "v0.28.1"
 """Debian's version. Alertmanager's Go module cannot be built, because it lacks the compiled web UI."""
 
 
-def write_images(directory: Path) -> list[Path]:
+def write_prometheus_images(directory: Path) -> list[Path]:
     reloader = images.program_layer("prometheus-config-reloader", "bin/prometheus-config-reloader")
     operator = images.program_layer("prometheus-operator", "operator")
     prometheus = images.program_layer("prometheus-kubernetes", "bin/prometheus")
-    state_metrics = images.program_layer("kube-state-metrics", "kube-state-metrics")
-    alertmanager = [images.downloaded_layer("debian"), images.downloaded_layer("alertmanager")]
     return [
         images.write_image(directory, _OPERATOR_IMAGE, [operator, reloader], "/operator"),
         images.write_image(directory, _PROMETHEUS_IMAGE, [prometheus], "/bin/prometheus"),
+    ]
+
+
+def write_images(directory: Path) -> list[Path]:
+    state_metrics = images.program_layer("kube-state-metrics", "kube-state-metrics")
+    alertmanager = [images.downloaded_layer("debian"), images.downloaded_layer("alertmanager")]
+    return [
+        *write_prometheus_images(directory),
         images.write_image(directory, _STATE_METRICS_IMAGE, [state_metrics], "/kube-state-metrics"),
         images.write_image(directory, _ALERTMANAGER_IMAGE, alertmanager, "prometheus-alertmanager"),
     ]
 
 
-def find_application(repository: Path, environment: str, region: str) -> Object:
-    """Return the generated Argo CD Application that installs the chart in a region."""
+def find_application(repository: Path, environment: str, region: str, release: str = CHART) -> Object:
+    """Return the generated Argo CD Application that installs a Helm release in a region."""
     for path in sorted((repository / "argocd").rglob("*.yaml")):
         for manifest in yaml.safe_load_all(path.read_text()):
-            if manifest["metadata"]["name"] == f"novacron-{environment}-{region}-{CHART}":
+            if manifest["metadata"]["name"] == f"novacron-{environment}-{region}-{release}":
                 return dict(manifest)
-    raise LookupError(f"no Application in {repository}/argocd installs {CHART} in {environment}/{region}")
+    raise LookupError(f"no Application in {repository}/argocd installs {release} in {environment}/{region}")
 
 
 class Stack:
@@ -66,12 +72,14 @@ class Stack:
     def objects(self, pagerduty_url: str) -> list[Object]:
         """Return all objects. Alertmanager sends PagerDuty's events to `pagerduty_url`."""
         return [
-            *self._operator(),
-            *self._prometheus(),
+            *self.prometheus_objects(),
             *self._alertmanager(pagerduty_url),
             *self._state_metrics(),
             self._kubelet_monitor(),
         ]
+
+    def prometheus_objects(self) -> list[Object]:
+        return [*self._operator(), *self._prometheus()]
 
     def _operator(self) -> list[Object]:
         args = [

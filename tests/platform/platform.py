@@ -36,6 +36,7 @@ class Platform:
         run_name: The name of the cgroup that contains the nodes.
         supervisor: Owns the processes and temporary files of the scenarios.
         crds: The third-party CRDs of `CRD_GROUPS` in `__main__.py`.
+        runs_external_secrets: Whether the real operator creates the Secrets, instead of the suite.
     """
 
     kubectl: Kubectl
@@ -45,6 +46,7 @@ class Platform:
     run_name: str
     supervisor: Supervisor
     crds: CrdSet
+    runs_external_secrets: bool = False
 
     @property
     def ca_directory(self) -> Path:
@@ -72,7 +74,8 @@ class Platform:
         names = [f"novacron-{ENVIRONMENT}-{region}-{layer}" for layer in self.fleet.layers(region)]
 
         def synced() -> bool:
-            external_secrets.reconcile(kubectl)
+            if not self.runs_external_secrets:
+                external_secrets.reconcile(kubectl)
             applications = self.argo.applications()
             return all(is_settled(applications.get(name, {}), revision) for name in names)
 

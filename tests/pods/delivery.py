@@ -84,20 +84,6 @@ class DeployedRegion:
         self.kubectl("patch", "pv", volume, "--type=merge", "-p", '{"metadata": {"finalizers": null}}')
         self.kubectl("delete", "pod", member, "-n", names.NAMESPACE)
 
-    def simulate_load_balancer(self) -> None:
-        """Assign an address to the gateway Service, as a cloud controller would."""
-        gateway = ("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
-
-        def is_load_balancer() -> bool:
-            service = self.kubectl.find(*gateway)
-            return bool(service and service["spec"]["type"] == "LoadBalancer")
-
-        wait_until(
-            f"{names.DWCP_GATEWAY} asks for a load balancer", is_load_balancer, seconds=SYNC_TIMEOUT_SECONDS
-        )
-        status = '{"status": {"loadBalancer": {"ingress": [{"ip": "10.77.0.100"}]}}}'
-        self.kubectl("patch", *gateway, "--subresource=status", "--type=merge", "-p", status)
-
     def wait_for_pods(self, *, seconds: float = SYNC_TIMEOUT_SECONDS) -> None:
         """Wait until both namespaces have pods, and all of them are Running, Ready and not terminating."""
 
@@ -110,6 +96,21 @@ class DeployedRegion:
             return "\n".join(filter(None, map(pod_problem, self.pods()))) or "a namespace has no pods"
 
         wait_until("every pod Running and Ready", ready, seconds=seconds, details=details, interval=1)
+
+
+def simulate_load_balancer(kubectl: Kubectl) -> None:
+    """Assign an address to the gateway Service, as a cloud controller would."""
+    gateway = ("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
+
+    def is_load_balancer() -> bool:
+        service = kubectl.find(*gateway)
+        return bool(service and service["spec"]["type"] == "LoadBalancer")
+
+    wait_until(
+        f"{names.DWCP_GATEWAY} asks for a load balancer", is_load_balancer, seconds=SYNC_TIMEOUT_SECONDS
+    )
+    status = '{"status": {"loadBalancer": {"ingress": [{"ip": "10.77.0.100"}]}}}'
+    kubectl("patch", *gateway, "--subresource=status", "--type=merge", "-p", status)
 
 
 DEPLOY_STEP = "fleet/example.yaml is Synced and Healthy, and all pods are Ready under the restricted policy"
@@ -148,7 +149,7 @@ def deploy(region: DeployedRegion, revision: str, *, load_balancer: bool) -> Non
     for root in region.fleet.root_applications:
         region.kubectl("apply", "-f", root)
     if load_balancer:
-        region.simulate_load_balancer()
+        simulate_load_balancer(region.kubectl)
     region.wait_for_revision(revision, seconds=2 * SYNC_TIMEOUT_SECONDS)
     for namespace in NAMESPACES:
         labels = region.kubectl.get("namespace", namespace)["metadata"]["labels"]

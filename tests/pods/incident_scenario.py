@@ -13,7 +13,7 @@ from tests.harness.report import CheckError, Report
 from tests.harness.wait import wait_until
 from tests.pods import consensus, network
 from tests.pods.consensus import ensure_three_members, status, wait_for_voters
-from tests.pods.delivery import DeployedRegion
+from tests.pods.delivery import DeployedRegion, simulate_load_balancer
 from tests.pods.images import UNBUILT_VERSION
 
 DETECTION_TIMEOUT_SECONDS = 120
@@ -122,7 +122,7 @@ def _delete_namespace(region: DeployedRegion) -> None:
 
     wait_until(f"namespace {names.NAMESPACE} is recreated", is_recreated, seconds=RECOVERY_TIMEOUT_SECONDS)
     if gateway is not None and gateway["spec"]["type"] == "LoadBalancer":
-        region.simulate_load_balancer()
+        simulate_load_balancer(region.kubectl)
     region.wait_for_revision(region.fleet.git.head, seconds=RECOVERY_TIMEOUT_SECONDS)
     region.log(f"all pods were Ready {time.monotonic() - started:.0f} s after the deletion")
     region.wait_for_reason(reason="FoundedAnew", seconds=DETECTION_TIMEOUT_SECONDS)

@@ -24,6 +24,7 @@ from tests.pods.prerequisites import find_cni_dir
 
 DISK: Final = "100Gi"
 PAUSE: Final = "docker.io/novacron/pause:1"
+CNI_CONFIG: Final = "cni/10-pods.conflist"
 
 _PRIVATE_MOUNTS_SCRIPT = """
 mount --make-rprivate /
@@ -79,7 +80,7 @@ def start_node(supervisor: Supervisor, run_name: str, number: int) -> Node:
     cgroups.create(f"{run_name}/{name}")
     node = Node(name=name, number=number, enter=enter, socket=directory / "containerd.sock")
     (directory / "cni").mkdir()
-    (directory / "cni" / "10-pods.conflist").write_text(_cni_config(number))
+    (directory / CNI_CONFIG).write_text(_cni_config(number))
     (directory / "containerd.toml").write_text(_containerd_config(node, directory))
     containerd = supervisor.start(
         f"{name}-containerd",
@@ -180,7 +181,7 @@ state = "/run/containerd"
   # Where root lacks CAP_SYS_RESOURCE, as in many containers, no pod would start without it.
   restrict_oom_score_adj = true
   [plugins."io.containerd.cri.v1.runtime".cni]
-    bin_dirs = ["{find_cni_dir()}"]
+    bin_dirs = ["{find_cni_dir()}", "{BINARIES}"]
     conf_dir = "{directory / "cni"}"
   [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc]
     runtime_type = "io.containerd.runc.v2"

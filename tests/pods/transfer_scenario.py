@@ -28,10 +28,10 @@ from charts_py.contract.access.certificates import LIFETIME, RENEW_BEFORE, agent
 from charts_py.contract.processes import commands
 from dwcp_runtime.operator import certificate_issuer
 from tests.harness.kubectl import CommandError, Kubectl, Object
-from tests.harness.processes import Process
+from tests.harness.processes import Process, Supervisor
 from tests.harness.report import CheckError, Report, check_equal
 from tests.harness.wait import responds_ok, wait_until
-from tests.pods.delivery import DeployedRegion
+from tests.pods.delivery import DeployedRegion, simulate_load_balancer
 from tests.pods.fleet import ENVIRONMENT, REGION
 from tests.pods.network import BRIDGE_ADDRESS
 
@@ -85,9 +85,10 @@ def _join(region: DeployedRegion) -> RemoteAgent:
     region.fleet.append(REMOTE_REGION_ENTRY)
     region.fleet.open_gateway()
     revision = region.fleet.synth_and_push("Add a second region")
-    region.simulate_load_balancer()
+    simulate_load_balancer(region.kubectl)
     region.wait_for_revision(revision)
-    remote = RemoteAgent(region)
+    manifests = region.fleet.repository.root / "generated" / ENVIRONMENT / REMOTE_REGION
+    remote = RemoteAgent(region.cluster.supervisor, manifests, read_ca(region.kubectl))
     remote.start()
     for agent in (_store(region), *_agents(region)):
         wait_until(
@@ -167,22 +168,20 @@ def _send_back(region: DeployedRegion, remote: RemoteAgent) -> dict[str, Any]:
 class RemoteAgent:
     """The DWCP agent of the second region, running as a local process."""
 
-    def __init__(self, region: DeployedRegion) -> None:
-        self._supervisor = region.cluster.supervisor
-        directory = self._supervisor.directory / REMOTE_REGION
+    def __init__(self, supervisor: Supervisor, manifests: Path, ca: certificate_issuer.KeyPair) -> None:
+        """`manifests` is the directory `generated/ENVIRONMENT/REGION` of the agent's region."""
+        self._supervisor = supervisor
+        directory = supervisor.directory / manifests.name
         self.data = directory / "data"
         self._config = directory / names.DWCP_CONFIG_FILE
         self._tls = directory / "tls"
         self._process: Process | None = None
         self.data.mkdir(parents=True)
         self._tls.mkdir()
-        (config_map,) = (region.fleet.repository.root / "generated" / ENVIRONMENT / REMOTE_REGION).rglob(
-            f"ConfigMap*{names.DWCP_CONFIG}.yaml"
-        )
+        (config_map,) = manifests.rglob(f"ConfigMap*{names.DWCP_CONFIG}.yaml")
         self._config.write_text(yaml.safe_load(config_map.read_text())["data"][names.DWCP_CONFIG_FILE])
-        ca = read_ca(region.kubectl)
         certificate = certificate_issuer.issue_certificate(
-            ca, [agent_name(ENVIRONMENT, REMOTE_REGION)], time.time()
+            ca, [agent_name(manifests.parent.name, manifests.name)], time.time()
         )
         files = {"tls.crt": certificate.certificate, "tls.key": certificate.key, "ca.crt": ca.certificate}
         for file, content in files.items():
@@ -195,7 +194,7 @@ class RemoteAgent:
     def start(self) -> None:
         """Start the agent and wait until it is ready."""
         self._process = self._supervisor.start_runtime(
-            f"{REMOTE_REGION}-agent",
+            "remote-agent",
             *(*commands.role_arguments("network"), "--config", self._config, "--tls", self._tls),
             *("--data", self.data, "--listen", f"{BRIDGE_ADDRESS}:{ports.DWCP_TRANSPORT.number}"),
             *("--admin", self.admin.removeprefix("http://")),
