@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"net"
 	"os"
 	"time"
 
@@ -77,9 +78,19 @@ func runControllers(ctx context.Context, flags *pflag.FlagSet) {
 		check(err)
 		go func() { check(instance.Run(2, ctx)) }()
 	}
+	serveMetrics(shared)
 	shared.SharedInformerFactory.Start(ctx.Done())
 	shared.KubeSharedInformerFactory.Start(ctx.Done())
 	<-ctx.Done()
+}
+
+// serveMetrics exports the Certificates' metrics on the port that the Helm chart names http-metrics.
+func serveMetrics(shared *controller.Context) {
+	shared.Metrics.SetupCertificateCollector(shared.SharedInformerFactory.Certmanager().V1().Certificates().Lister())
+	listener, err := net.Listen("tcp", ":9402")
+	check(err)
+	server := shared.Metrics.NewServer(listener)
+	go func() { check(server.Serve(listener)) }()
 }
 
 func check(err error) {
