@@ -44,7 +44,7 @@ def commit(root, procedure, number, capsys):
     git(root, "commit", "--quiet", "--message=Follow the manual")
 
 
-@pytest.mark.slow
+@pytest.mark.long(seconds=3)
 @pytest.mark.parametrize("procedure", PROCEDURES.values(), ids=PROCEDURES)
 def test_documented_edit_passes_the_review_with_the_documented_waivers(
     procedure, tmp_path, monkeypatch, capsys
