@@ -33,7 +33,7 @@ from charts_py.inputs.yaml_loader import load_value
 
 _MAX_APPLICATIONS: Final = 20_000
 """Nested matrix generators multiply their results, so a short file could otherwise exhaust the memory."""
-_MAIN_BRANCHES: Final = ("", "HEAD", "main", "master")
+MAIN_BRANCHES: Final = ("", "HEAD", "main", "master")
 _PATCH_DIRECTIVE: Final = re.compile(r"\$(patch|retainKeys|setElementOrder|deleteFromPrimitiveList)")
 _LOCATION_FIELDS: Final = (
     "repoURL|path|directory|plugin helm.valueFiles|fileParameters kustomize.components "
@@ -386,7 +386,7 @@ class _Generators:
 
         # The generator reads the files of this revision, whichever revision it names.
         revision = str(settings.get("revision") or "")
-        if revision not in _MAIN_BRANCHES:
+        if revision not in MAIN_BRANCHES:
             self.assumptions.record(
                 f"a Git generator starts or stops reading the revision {revision}", revision
             )

@@ -9,8 +9,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from charts_py.causes.app_sources import Action, AppSource, Line, is_from_app, overlaps, read_sources
-from charts_py.causes.attribution import changed_fields, pointer_to_path
+from charts_py.causes.app_sources import AppSource, Line, is_from_app, overlaps, read_sources
+from charts_py.causes.attribution import changed_fields, pointer_to_path, source_at
 from charts_py.causes.line_edits import SourceText
 from charts_py.contract.accessors import value_at_field
 from charts_py.contract.manifest import Manifest, ObjectId
@@ -64,7 +64,7 @@ class AppPatches:
     def _removal(self, identity: ObjectId) -> list[AppSource]:
         for line, text in self._code.items():
             if _REMOVAL in text:
-                return [_source(identity, "removed", "", line)]
+                return [source_at(identity, "removed", "", line)]
         return []
 
     def _patches(self, original: Manifest, generated: Manifest) -> list[AppSource]:
@@ -75,8 +75,8 @@ class AppPatches:
         named = []
         for field in fields:
             if line := self._line_that_names(field, generated):
-                named.append(_source(identity, "patched", field, line))
-        return named or [_source(identity, "patched", field, Line(APP, 1)) for field in fields]
+                named.append(source_at(identity, "patched", field, line))
+        return named or [source_at(identity, "patched", field, Line(APP, 1)) for field in fields]
 
     def _line_that_names(self, field: str, manifest: Manifest) -> Line | None:
         """Return a line with the field's JSON pointer or metadata key. Prefer one that has its value too."""
@@ -118,7 +118,3 @@ def _built_in_objects(region: Region) -> dict[str, Manifest]:
                 if component != USER_COMPONENT and not is_omitted(region, component, manifest):
                     objects[f"{layer}/{component}/{file_name(ObjectId.of(manifest))}"] = manifest
     return objects
-
-
-def _source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
-    return AppSource(object=identity, action=action, field=field, file=line.file, line=line.number)

@@ -7,7 +7,6 @@ those files in a repository that has them.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Literal, NamedTuple, get_args
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.repository import APP, SOURCE_MAP_FILE
+from charts_py.inputs.documents import parse_json
 from charts_py.inputs.git import read_file
 from charts_py.validation.finding import Cause
 
@@ -59,11 +59,7 @@ def parse_sources(content: bytes | None) -> list[AppSource]:
     """
     sources = []
     for text in (content or b"").splitlines():
-        try:
-            row = json.loads(text)
-        except (ValueError, RecursionError):
-            continue
-        match row:
+        match parse_json(text):
             case [action, str(name), str(field), str(file), int(line), *_] if action in get_args(Action):
                 if (identity := ObjectId.read(name)) is not None:
                     sources.append(

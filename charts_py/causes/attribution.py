@@ -133,7 +133,7 @@ def app_sources(
     sources = []
     for path, identity in removed.items():
         removed_at = line_of_construct(_calls_above(by_path, path), path, "removed")
-        sources.append(_source(identity, "removed", "", removed_at))
+        sources.append(source_at(identity, "removed", "", removed_at))
 
     for placed in objects:
         if placed.original is placed.manifest:
@@ -174,11 +174,11 @@ def _sources_of_created(
     manifest: Manifest, created_at: Line, patches: Sequence[_Patch]
 ) -> Iterator[AppSource]:
     identity = ObjectId.of(manifest)
-    yield _source(identity, "created", "", created_at)
+    yield source_at(identity, "created", "", created_at)
 
     last_lines = {patch.field: patch.line for patch in patches if patch.field}
     for field, line in last_lines.items():
-        yield _source(identity, "patched", field, line)
+        yield source_at(identity, "patched", field, line)
 
 
 def _sources_of_modified(
@@ -186,12 +186,12 @@ def _sources_of_modified(
 ) -> Iterator[AppSource]:
     identity = ObjectId.of(manifest)
     for field in changed_fields(original, manifest):
-        yield _source(identity, "patched", field, _line_of_change(field, created_at, patches))
+        yield source_at(identity, "patched", field, _line_of_change(field, created_at, patches))
 
     # A patch that renames the object removes the object with the old name.
     old_identity = ObjectId.of(original)
     if old_identity != identity and patches:
-        yield _source(old_identity, "removed", "", patches[-1].line)
+        yield source_at(old_identity, "removed", "", patches[-1].line)
 
 
 def _line_of_change(field: str, created_at: Line, patches: Sequence[_Patch]) -> Line:
@@ -202,7 +202,7 @@ def _line_of_change(field: str, created_at: Line, patches: Sequence[_Patch]) -> 
     return patches[-1].line if patches else created_at
 
 
-def _source(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
+def source_at(identity: ObjectId, action: Action, field: str, line: Line) -> AppSource:
     return AppSource(
         object=identity, action=action, field=field, file=line.file, line=line.number, callers=line.callers
     )

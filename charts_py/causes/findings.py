@@ -17,9 +17,9 @@ from charts_py.contract.settings.checks import CHECKS
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.inputs.credential_patterns import has_credential
-from charts_py.inputs.positions import KeyPath, Mark
+from charts_py.inputs.positions import KeyPath
 from charts_py.validation.checks.rules.argocd import ARGOCD_CREDENTIAL
-from charts_py.validation.finding import Cause, Finding
+from charts_py.validation.finding import Cause, Finding, cause_at
 
 if TYPE_CHECKING:
     from charts_py.fleet.check import FleetSource
@@ -99,7 +99,7 @@ def setting_for_field(identity: ObjectId, field: str) -> KeyPath:
 
 def _setting_cause(file: FleetSource, region: Region, setting: KeyPath) -> Cause:
     path = setting_path(file.root, region.position, setting)
-    return _make_cause(file, path, file.root.mark_of(path))
+    return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
 
 
 def _find_cause(finding: Finding, fleet: Sequence[FleetSource]) -> Cause | None:
@@ -146,8 +146,4 @@ def _waiver_cause(file: FleetSource, finding: Finding) -> Cause:
 
 def _cause_at(file: FleetSource, path: KeyPath) -> Cause:
     entry = file.root.find(path)
-    return _make_cause(file, path, file.root.mark if entry is None else entry.mark)
-
-
-def _make_cause(file: FleetSource, path: KeyPath, mark: Mark) -> Cause:
-    return Cause(file=file.source.file, line=mark.line, column=mark.column, path=format_path(path))
+    return cause_at(file.source.file, file.root.mark if entry is None else entry.mark, format_path(path))

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.accessors import value_at_field
+from charts_py.contract.accessors import descendants, value_at_field
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import PATCHES, patch_keys
@@ -17,8 +17,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import ImageFile, read_image_files
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
-from charts_py.inputs.positions import KeyPath
-from charts_py.validation.finding import Cause, Finding
+from charts_py.validation.finding import Cause, Finding, cause_at
 
 _LIST_INDEX: Final = re.compile(r"\[\d+\]")
 
@@ -57,11 +56,10 @@ class FleetOverrides:
         # A patch merges list entries by name, so their indexes differ from those in the object.
         field = _LIST_INDEX.sub("", finding.field)
         for key in reversed(patch_keys(region.patches, finding.object)):
-            for steps in _paths_of(value, region.patches[key], ()):
-                if ".".join(step for step in steps if isinstance(step, str)) == field:
+            for steps, patched in descendants(region.patches[key]):
+                if patched == value and ".".join(step for step in steps if isinstance(step, str)) == field:
                     path = setting_path(file.root, region.position, (PATCHES, key, *steps))
-                    line, column = file.root.mark_of(path)
-                    return Cause(file=file.source.file, line=line, column=column, path=format_path(path))
+                    return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
         return None
 
     def _image_cause(self, finding: Finding, region: Region, value: object) -> Cause | None:
@@ -72,25 +70,10 @@ class FleetOverrides:
                 continue
             for entry in file.entries_in(region.name).values():
                 if entry.reference == value:
-                    line, column = entry.mark
-                    return Cause(
-                        file=file.path.as_posix(), line=line, column=column, path=format_path(entry.path)
-                    )
+                    return cause_at(file.path.as_posix(), entry.mark, format_path(entry.path))
         return None
 
     @cached_property
     def _image_files(self) -> list[ImageFile]:
         files, _problems = read_image_files(self._directory)
         return files
-
-
-def _paths_of(value: object, patch: object, path: KeyPath) -> Iterator[KeyPath]:
-    """Yield each path at which a patch has `value`."""
-    if patch == value:
-        yield path
-    elif isinstance(patch, Mapping):
-        for key, child in patch.items():
-            yield from _paths_of(value, child, (*path, key))
-    elif isinstance(patch, list):
-        for index, child in enumerate(patch):
-            yield from _paths_of(value, child, (*path, index))

@@ -13,7 +13,7 @@ from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.raw_file import RawFleetFile
 from charts_py.inputs.positions import Mark, Node
-from charts_py.validation.finding import Cause
+from charts_py.validation.finding import Cause, cause_at
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,4 +64,4 @@ class FleetVersions:
             # Regions that share a value through a YAML anchor have different paths to the same line.
             edit = self._edits_by_mark[edit.mark][0]
         path = format_path(edit.path) + (" (removed)" if edit.new is ABSENT else "")
-        return Cause(file=self.name, line=edit.mark.line, column=edit.mark.column, path=path)
+        return cause_at(self.name, edit.mark, path)

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
+from charts_py.contract.accessors import descendants
+
 _WORD: Final = re.compile(r"\w(?:[\w.+-]*\w)?")
 _QUANTITY: Final = re.compile(r"(\d+)[a-z]+")
 _MAX_BYTES: Final = 1024 * 1024
@@ -132,10 +134,6 @@ def _split(value: Any) -> Iterator[str]:
 
 def scalars(value: Any) -> Iterator[str]:
     """Yield the text of each single value, at any depth."""
-    if isinstance(value, dict):
-        yield from scalars(list(value.values()))
-    elif isinstance(value, list):
-        for entry in value:
-            yield from scalars(entry)
-    elif value is not None:
-        yield str(value)
+    for _, entry in descendants(value):
+        if not isinstance(entry, dict | list | None):
+            yield str(entry)

@@ -12,12 +12,12 @@ from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.fleet.image_files import parse_image_file
 from charts_py.fleet.problem import format_path
-from charts_py.inputs.positions import Mark, Node
+from charts_py.inputs.positions import Node
 from charts_py.inputs.yaml_loader import Document, load_manifests
 from charts_py.review.change import Change, changes
 from charts_py.review.images import image_changes
 from charts_py.review.model import Verdict, configuration
-from charts_py.validation.finding import Cause
+from charts_py.validation.finding import Cause, cause_at
 
 DocumentKey = tuple[str, str | None]
 """The kind and name of a document. One with `generateName` has no name."""
@@ -32,7 +32,7 @@ def edited_lines(file: str, old: bytes | None, new: bytes | None, identity: Obje
     before, after = _find_document(old, identity), _find_document(new, identity)
     if before is None or after is None:
         if document := after or before:
-            return [_cause(file, document.positions().mark, "" if after else "removed")]
+            return [cause_at(file, document.positions().mark, "" if after else "removed")]
         return []
     return [_locate_change(file, after.positions(), change) for change in changes(before.value, after.value)]
 
@@ -45,10 +45,10 @@ def edited_images(file: str, old: bytes | None, new: bytes | None, verdict: Verd
     for key, entry in after.items():
         is_edited = key not in before or before[key].reference != entry.reference
         if is_edited and Image.parse(entry.reference) in gained:
-            yield _cause(file, entry.mark, format_path(entry.path))
+            yield cause_at(file, entry.mark, format_path(entry.path))
     for key, entry in before.items():
         if key not in after and Image.parse(entry.reference) in lost:
-            yield _cause(file, entry.mark, f"{format_path(key[:-1])} (removed)")
+            yield cause_at(file, entry.mark, f"{format_path(key[:-1])} (removed)")
 
 
 def _locate_change(file: str, node: Node, change: Change) -> Cause:
@@ -62,11 +62,7 @@ def _locate_change(file: str, node: Node, change: Change) -> Cause:
         pairs = enumerate(zip(change.old.split("\n"), change.new.split("\n"), strict=False))
         offset = next((index for index, (old_line, new_line) in pairs if old_line != new_line), 0)
         return Cause(file=file, line=node.mark.line + 1 + offset, column=1, path=change.path)
-    return _cause(file, mark, change.path)
-
-
-def _cause(file: str, mark: Mark, path: str) -> Cause:
-    return Cause(file=file, line=mark.line, column=mark.column, path=path)
+    return cause_at(file, mark, change.path)
 
 
 def _find_document(content: bytes | None, identity: ObjectId) -> Document | None:

@@ -248,3 +248,11 @@ def _collect_mappings(value: Any, path: str, mappings: list[tuple[str, dict[str,
     elif isinstance(value, list) and any(isinstance(entry, _COLLECTIONS) for entry in value):
         for name, entry in named_entries(value):
             _collect_mappings(entry, f"{path}[{name}]", mappings)
+
+
+def descendants(value: Any, *path: str | int) -> Iterator[tuple[tuple[str | int, ...], Any]]:
+    """Yield a value and everything inside it, each after its path of keys and list indexes."""
+    yield path, value
+    if isinstance(value, dict | list):
+        for step, child in value.items() if isinstance(value, dict) else enumerate(value):
+            yield from descendants(child, *path, step)

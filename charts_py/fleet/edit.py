@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from charts_py.contract.merge_patch import with_value
 from charts_py.fleet.problem import FleetError, Problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
@@ -159,22 +160,11 @@ def _block_style(value: dict[str, Any]) -> Iterable[str]:
             yield f"{key}: {format_scalar(child)}"
 
 
-def _with_value(data: Any, path: KeyPath, value: str) -> Any:
-    """Return a copy of `data` that has `value` at `path`."""
-    if not path:
-        return value
-    key, rest = path[0], path[1:]
-    if isinstance(key, int):
-        return [*data[:key], _with_value(data[key], rest, value), *data[key + 1 :]]
-    mapping = data or {}
-    return {**mapping, key: _with_value(mapping.get(key), rest, value)}
-
-
 def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, str]) -> None:
     """Raise FleetError unless the edited file equals the original data with `values` applied."""
     expected = before.value
     for path, value in values.items():
-        expected = _with_value(expected, path, value)
+        expected = with_value(expected, path, value)
     after = read_yaml(data, file)
     if after.problems or after.mapping != expected:
         assignments = ", ".join(f"{format_path(path)}: {value}" for path, value in values.items())

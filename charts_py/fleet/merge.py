@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any
 
 from charts_py.contract.accessors import mapping
+from charts_py.contract.merge_patch import merge_patch
 from charts_py.contract.region import FleetSettings, Region
 from charts_py.contract.repository import APP_VALUES
 from charts_py.contract.schema.load import load
@@ -55,23 +56,10 @@ def merged_settings(*layers: Mapping[str, Any]) -> dict[str, Any]:
     """Return the built-in defaults with each layer merged on top. Later layers take precedence."""
     result = _built_in_defaults()
     for layer in layers:
-        values = _merge_values(result[APP_VALUES], layer.get(APP_VALUES, {}))
+        # Unlike in `deep_merge`, no key of the app's values has a special meaning.
+        values = merge_patch(result[APP_VALUES], layer.get(APP_VALUES, {}))
         settings = {key: value for key, value in layer.items() if key not in REGION_ONLY_KEYS}
         result = deep_merge(result, settings) | {APP_VALUES: values or {}}
-    return result
-
-
-def _merge_values(base: Any, override: Any) -> Any:
-    """Merge the app's values like other settings. Unlike in `deep_merge`, no key has a special meaning."""
-    if not isinstance(override, Mapping):
-        return override
-
-    result = dict(base) if isinstance(base, Mapping) else {}
-    for key, value in override.items():
-        if value is None:
-            result.pop(key, None)
-        else:
-            result[key] = _merge_values(result.get(key), value)
     return result
 
 

@@ -7,7 +7,6 @@ import ipaddress
 import re
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
-from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from charts_py.contract import labels, names
@@ -19,7 +18,7 @@ from charts_py.contract.region import FleetSettings, RegionSettings
 from charts_py.contract.schema.load import rule_violations
 from charts_py.contract.schema.patterns import CIDR, ENDPOINT, QUANTITY
 from charts_py.contract.schema.quantity import parse
-from charts_py.contract.schema.setting import SettingInfo, setting_info, setting_key
+from charts_py.contract.schema.setting import SettingInfo, declared_settings
 from charts_py.contract.settings import database_parameters
 from charts_py.contract.settings.additions import PATCHES, Additions, PodAdditions
 from charts_py.contract.settings.compute import Resources
@@ -438,7 +437,7 @@ def _check_endpoint(path: KeyPath, value: str) -> Iterator[BrokenRule]:
 
 def _walk_values(settings: DataclassInstance, path: KeyPath) -> Iterator[tuple[KeyPath, SettingInfo, Any]]:
     """Yield every value of `settings` and of its nested settings. List items are yielded individually."""
-    for name, key, info in _declared_fields(type(settings)):
+    for name, key, info in declared_settings(type(settings)):
         value, child_path = getattr(settings, name), (*path, key)
         if isinstance(value, tuple):
             yield from (((*child_path, position), info, item) for position, item in enumerate(value))
@@ -446,8 +445,3 @@ def _walk_values(settings: DataclassInstance, path: KeyPath) -> Iterator[tuple[K
         yield child_path, info, value
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             yield from _walk_values(value, child_path)
-
-
-@cache
-def _declared_fields(cls: type[DataclassInstance]) -> tuple[tuple[str, str, SettingInfo], ...]:
-    return tuple((field.name, setting_key(field), setting_info(field)) for field in dataclasses.fields(cls))

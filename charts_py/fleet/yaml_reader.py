@@ -17,9 +17,10 @@ import yaml
 from charts_py.contract import accessors
 from charts_py.contract.schema.yaml_scalar import resolve_scalar
 from charts_py.fleet.problem import Problem, SourceFile, quoted
+from charts_py.inputs.complete_yaml import merged_entries
 from charts_py.inputs.positions import Entry, KeyPath, Mark, Node
 from charts_py.inputs.text import decode_text
-from charts_py.inputs.yaml_errors import explain_syntax_error
+from charts_py.inputs.yaml_errors import YamlError, explain_syntax_error
 
 MAX_FILE_BYTES: Final = 1024 * 1024
 """Maximum file size. It fits about 700 regions of 30 lines each."""
@@ -179,7 +180,10 @@ class _Reader:
             is_valid_key = self._check_key(key, path, written)
             child, child_height = self._read_node(self.parser.get_event(), (*path, key.value))
             if is_valid_key and key.value == _MERGE_KEY:
-                merged = self._merged_entries(child, path) | merged
+                try:
+                    merged = merged_entries(child) | merged
+                except YamlError as error:
+                    self._report(error.mark or mark, path, error.message)
                 height = max(height, child_height)
                 continue
             if is_valid_key:
@@ -205,18 +209,6 @@ class _Reader:
         if first := written.get(event.value):
             self._report(mark, path, f"duplicate key; it first appears on line {first.mark.line}")
         return first is None
-
-    def _merged_entries(self, node: Node, path: KeyPath) -> dict[str | int, Entry]:
-        """Return the entries that a merge key supplies. In a list of mappings, the first one wins."""
-        nodes = [entry.node for entry in node.entries.values()] if isinstance(node.value, list) else [node]
-        entries: dict[str | int, Entry] = {}
-        for mapping in nodes:
-            if not isinstance(mapping.value, dict):
-                message = "`<<` takes a mapping or a list of mappings, as in `<<: *shared`"
-                self._report(mapping.mark, path, message)
-                break
-            entries = {**mapping.entries, **entries}
-        return entries
 
     def _read_alias(self, event: Any, path: KeyPath) -> tuple[Node, int]:
         mark, anchor = _mark(event), self.anchors.get(event.anchor)

@@ -129,7 +129,7 @@ class CompleteReader:
         while not isinstance(event := self.next_event(), yaml.MappingEndEvent):
             mark = self._mark(event)
             if _is_merge_key(event):
-                supplied = _merged_entries(self._read_node(self.next_event(), depth), mark)
+                supplied = merged_entries(self._read_node(self.next_event(), depth), mark)
                 for key in [key for key in supplied if key in written]:
                     message = "kubectl lets the `<<` below override this key; move the `<<` above the key"
                     self.ambiguities.append(YamlError(message, written.pop(key).mark))
@@ -164,12 +164,13 @@ def _is_merge_key(event: Any) -> bool:
     return is_candidate and (event.implicit[0] or event.tag == f"{TAG}merge")
 
 
-def _merged_entries(node: Node, mark: Mark) -> dict[str | int, Entry]:
+def merged_entries(node: Node, mark: Mark | None = None) -> dict[str | int, Entry]:
     """Return the entries that a merge key supplies. In a list of mappings, the first one wins."""
     sources = [entry.node for entry in node.entries.values()] if isinstance(node.value, list) else [node]
     entries: dict[str | int, Entry] = {}
-    for source in reversed(sources):
+    for source in sources:
         if not isinstance(source.value, dict):
-            raise YamlError("`<<` takes a mapping or a list of mappings, as in `<<: *shared`", mark)
-        entries |= source.entries
+            message = "`<<` takes a mapping or a list of mappings, as in `<<: *shared`"
+            raise YamlError(message, mark or source.mark)
+        entries = {**source.entries, **entries}
     return entries

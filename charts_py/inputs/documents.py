@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from functools import cache
-from typing import Final
+from typing import Any, Final
 
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.inputs.yaml_loader import load_documents
@@ -38,3 +39,10 @@ def _identity(manifest: Manifest) -> ObjectId:
     if not all(isinstance(each, str) for each in (identity.kind, identity.namespace, identity.name)):
         raise TypeError("kind, namespace and name must be strings")
     return identity
+
+
+def parse_json(content: str | bytes) -> Any:
+    try:
+        return json.loads(content)
+    except (ValueError, RecursionError):
+        return None

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import MAX_DEPTH
+from charts_py.contract.merge_patch import with_value
 from charts_py.inputs.yaml_errors import YamlError
 from charts_py.inputs.yaml_loader import load_value
 
@@ -36,22 +38,23 @@ def inline_values(helm: Any) -> Any:
     """Merge the fields as Argo CD does: `valuesObject` replaces `values`, and `parameters` override it."""
     values = helm.get("valuesObject")
     if not isinstance(values, dict):
-        values = _parse(text(helm, "values"))
+        # The template actions of an ApplicationSet become plain text.
+        plain = _TEMPLATE_ACTION.sub("TEMPLATE", _TEMPLATE_LINE.sub("", text(helm, "values")))
+        values = parse_mapping(plain)
     for parameter in mappings(helm, "parameters"):
         steps = list(_steps(text(parameter, "name")))
         if steps:
-            values = _with_value(values, steps, _parameter_value(parameter))
+            values = with_value(values, steps, _parameter_value(parameter))
     return values
 
 
-def _parse(content: str) -> Any:
-    """Parse values as YAML. The template actions of an ApplicationSet become plain text."""
-    plain = _TEMPLATE_ACTION.sub("TEMPLATE", _TEMPLATE_LINE.sub("", content))
+@lru_cache(maxsize=2048)
+def parse_mapping(content: bytes | str | None) -> Mapping[str, Any]:
+    """Parse a YAML file. Rendering reports an invalid one, so it is empty here."""
     try:
-        values = load_value(plain)
+        return mapping(load_value(content or b""))
     except YamlError:
-        return {}  # Helm rejects these values too, so nothing is deployed
-    return values if isinstance(values, dict) else {}
+        return {}
 
 
 def _steps(name: str) -> Iterator[str | int]:
@@ -69,16 +72,3 @@ def _parameter_value(parameter: Any) -> Any:
     if parameter.get("forceString"):
         return value
     return int(value) if re.fullmatch(r"0|[1-9][0-9]{0,17}", value) else _LITERALS.get(value.lower(), value)
-
-
-def _with_value(container: Any, steps: list[str | int], value: Any) -> Any:
-    if not steps:
-        return value
-    step, *rest = steps
-    if isinstance(step, int):
-        entries = list(container) if isinstance(container, list) else []
-        entries += [None] * (step + 1 - len(entries))
-        entries[step] = _with_value(entries[step], rest, value)
-        return entries
-    fields = container if isinstance(container, dict) else {}
-    return {**fields, step: _with_value(fields.get(step), rest, value)}

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterator, Sequence
+from typing import Final
 
+from charts_py.contract.accessors import descendants
 from charts_py.contract.manifest import ObjectId
 from charts_py.review.model import Verdict
 
@@ -74,18 +75,12 @@ def name_without_hash(identity: ObjectId) -> str:
 
 def _values(verdict: Verdict) -> _Values:
     """Return the values outside `metadata`. A value that repeats the object's name survives a rename."""
-    manifest: Mapping[str, Any] = verdict.new or verdict.old or {}
-    pending = [
-        (key, value) for key, value in manifest.items() if key not in ("apiVersion", "kind", "metadata")
-    ]
     values = set()
-    while pending:
-        path, value = pending.pop()
-        if isinstance(value, dict):
-            pending += ((f"{path}.{key}", entry) for key, entry in value.items())
-        elif isinstance(value, list):
-            pending += ((path, entry) for entry in value)
-        elif value == verdict.object.name and path.endswith(("name", "Name", "app")):
+    for steps, value in descendants(verdict.new or verdict.old or {}):
+        if isinstance(value, dict | list) or steps[0] in ("apiVersion", "kind", "metadata"):
+            continue
+        path = ".".join(step for step in steps if isinstance(step, str))
+        if value == verdict.object.name and path.endswith(("name", "Name", "app")):
             values.add((path, _OWN_NAME))
         else:
             values |= {(path, line) for line in str(value).split("\n")}

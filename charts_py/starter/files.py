@@ -62,8 +62,5 @@ def app_files(*, runtime: bool = True) -> dict[str, str]:
 
 
 def _render(template: str, values: Mapping[str, str]) -> str:
-    return Template(_read(template)).substitute(values)
-
-
-def _read(template: str) -> str:
-    return Path(__file__).with_name(template).read_text("utf-8")
+    text = Path(__file__).with_name(template).read_text("utf-8")
+    return Template(text).substitute(values)

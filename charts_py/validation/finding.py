@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.checks import Level
+from charts_py.inputs.positions import Mark
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
@@ -31,6 +32,10 @@ class Cause:
     def __str__(self) -> str:
         location = f"{self.file}:{self.line}:{self.column}: {self.path}".removesuffix(": ")
         return location + called_from(self.callers)
+
+
+def cause_at(file: str, mark: Mark, path: str) -> Cause:
+    return Cause(file=file, line=mark.line, column=mark.column, path=path)
 
 
 def called_from(callers: Sequence[str]) -> str:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import Final
 
+from charts_py.application_sets.generators import MAIN_BRANCHES
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.validation.application_checks import ApplicationFinding, check_applications
 from charts_py.contract.accessors import text
@@ -18,7 +19,6 @@ from charts_py.validation.checks.refusals import REFUSAL_RULES
 
 _Key = tuple[str, ObjectId]
 """A cluster and an object in it."""
-_DEFAULT_BRANCHES: Final = ("", "HEAD", "main", "master")
 _ALLOWED_REPOSITORIES: Final = re.compile(r" allows .*, not ")
 
 
@@ -73,7 +73,7 @@ def _is_proven(result: ApplicationFinding, culprit: ObjectReview) -> bool:
     if result.application.definition.parent is None and not culprit.is_a(*APPLICATIONS):
         return False
     sources = [source for source in result.application.sources if source.get("path")]
-    return all(text(source, "targetRevision") in _DEFAULT_BRANCHES for source in sources)
+    return all(text(source, "targetRevision") in MAIN_BRANCHES for source in sources)
 
 
 def _identity(result: ApplicationFinding) -> Hashable:

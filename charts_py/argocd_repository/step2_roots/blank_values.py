@@ -8,13 +8,15 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Set
-from typing import Any, Final
+from collections.abc import Set
+from typing import Final
 
 from charts_py.argocd_repository.revision import RepositoryRevision
 from charts_py.argocd_repository.settings import RootChart
 from charts_py.argocd_repository.step1_git_tree.contents import Contents
 from charts_py.argocd_repository.step3_applications.path_patterns import paths_of
+from charts_py.contract.accessors import value_at
+from charts_py.review.unused_inputs.chart_keys import all_keys
 
 _MARKER: Final = "blankvalue"
 _MAX_TRIED: Final = 8
@@ -62,16 +64,7 @@ def _paths_read(revision: RepositoryRevision, installation: RootChart) -> set[st
 def _blank_keys_in_use(contents: Contents, chart: str) -> list[str]:
     """Return the blank values that the templates name, the most frequent first."""
     templates = b"".join(map(contents.content, filter(contents.is_chart_template, contents.below(chart))))
-    counts = {
-        key: templates.count(f".Values.{key}".encode())
-        for key in _blank_keys(contents.mapping(f"{chart}/values.yaml"))
-    }
+    values = contents.mapping(f"{chart}/values.yaml")
+    blank = [".".join(key) for key in all_keys(values) if value_at(values, *key) in (None, "")]
+    counts = {key: templates.count(f".Values.{key}".encode()) for key in blank}
     return sorted(filter(counts.get, counts), key=lambda key: -counts[key])
-
-
-def _blank_keys(values: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
-    for key, value in values.items():
-        if value in (None, ""):
-            yield f"{prefix}{key}"
-        elif isinstance(value, dict):
-            yield from _blank_keys(value, f"{prefix}{key}.")

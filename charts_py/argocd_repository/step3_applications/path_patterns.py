@@ -9,7 +9,7 @@ from fnmatch import fnmatchcase
 from typing import Any, Final
 
 from charts_py.argocd_repository.step1_git_tree.snapshot import ancestors
-from charts_py.contract.accessors import mapping, mappings, text, texts, walk_mappings
+from charts_py.contract.accessors import descendants, mapping, mappings, text, texts, walk_mappings
 from charts_py.contract.manifest import Manifest
 
 _EXPRESSION: Final = re.compile(r"\{\{.*?\}\}|\$\{.*?\}")
@@ -85,13 +85,9 @@ def paths_in_text(content: str) -> list[str]:
 
 def paths_in_value(value: Any, directories: Sequence[str]) -> Iterator[str]:
     """Yield each string in a value as a path, relative to the root and to each of the directories."""
-    if isinstance(value, dict):
-        yield from paths_in_value(list(value.values()), directories)
-    elif isinstance(value, list):
-        for child in value:
-            yield from paths_in_value(child, directories)
-    elif isinstance(value, str) and value:
-        yield from _values_paths(value, [".", *directories])
+    for _, entry in descendants(value):
+        if isinstance(entry, str) and entry:
+            yield from _values_paths(entry, [".", *directories])
 
 
 def _source_paths(spec: Mapping[str, Any], is_local: Callable[[str], bool]) -> Iterator[str]:

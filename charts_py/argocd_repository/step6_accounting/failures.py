@@ -6,7 +6,7 @@ from collections.abc import Iterator, Set
 from itertools import chain
 from typing import Final, NamedTuple
 
-from charts_py.application_sets.generators import UnknownClustersError
+from charts_py.application_sets.generators import MAIN_BRANCHES, UnknownClustersError
 from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository import settings
 from charts_py.argocd_repository.revision import RepositoryRevision
@@ -33,7 +33,6 @@ from charts_py.renderers.errors import NotRenderedError
 from charts_py.renderers.objects import UnreadInput
 from charts_py.renderers.plugins import UnmappedPluginError
 
-MAIN_BRANCHES: Final = ("", "HEAD", "main", "master")
 LIST_CLUSTERS: Final = f"list your clusters in {settings.FILE}"
 LIST_INSTALLATIONS: Final = f"list each installation of the chart under rootCharts in {settings.FILE}"
 REVIEW_MANUALLY: Final = "review the change manually"

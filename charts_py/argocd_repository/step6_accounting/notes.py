@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Final, NamedTuple
 
+from charts_py.application_sets.generators import MAIN_BRANCHES
 from charts_py.application_sets.placeholders import has_placeholder
 from charts_py.argocd_repository import settings
 from charts_py.argocd_repository.revision import RepositoryRevision
@@ -15,7 +16,6 @@ from charts_py.argocd_repository.step3_applications.expansion import cluster_gen
 from charts_py.argocd_repository.step4_sources.targets import Target
 from charts_py.argocd_repository.step5_objects.placement import ClusterPlacement, PlacedManifest
 from charts_py.argocd_repository.step5_objects.selection import Selection
-from charts_py.argocd_repository.step6_accounting.failures import MAIN_BRANCHES
 from charts_py.argocd_repository.step6_accounting.file_states import IN_SETTINGS, SAME_OUTPUT
 from charts_py.contract.accessors import text
 from charts_py.contract.program.wording import join_truncated

@@ -89,6 +89,11 @@ def setting_keys(cls: type[Any]) -> tuple[tuple[str, str], ...]:
 
 
 @cache
+def declared_settings(cls: type[Any]) -> tuple[tuple[str, str, SettingInfo], ...]:
+    return tuple((each.name, setting_key(each), setting_info(each)) for each in dataclasses.fields(cls))
+
+
+@cache
 def declared_rules(cls: type[Any]) -> tuple[CelRule, ...]:
     """Return the cross-field rules in the `RULES` of a settings class and of its base classes."""
     return tuple(rule for base in reversed(cls.__mro__) for rule in vars(base).get("RULES", ()))
@@ -125,10 +130,10 @@ def to_plain_data(value: Any) -> Any:
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         data = {}
-        for declared in dataclasses.fields(value):
-            entry = getattr(value, declared.name)
-            if entry is not None and entry != setting_info(declared).implied:
-                data[setting_key(declared)] = to_plain_data(entry)
+        for name, key, info in declared_settings(type(value)):
+            entry = getattr(value, name)
+            if entry is not None and entry != info.implied:
+                data[key] = to_plain_data(entry)
         return data
     if isinstance(value, Mapping):
         return {key: to_plain_data(entry) for key, entry in value.items()}

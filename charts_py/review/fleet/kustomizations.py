@@ -64,7 +64,8 @@ def _source_change(before: Repository, after: Repository, request: Request, file
     if not _has_patches_or_charts(new):
         return None
 
-    changed = new.changed_inputs(before)
+    paths = after.find_inputs(request).paths | before.find_inputs(request).paths
+    changed = frozenset(path for path in paths if before.tree.read(path) != after.tree.read(path))
     if not changed:
         return None
 

@@ -7,12 +7,11 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from charts_py.contract.argocd import objects as argo
-from charts_py.contract.manifest import Manifest
 from charts_py.contract.repository import is_moved_copy
 from charts_py.generated_files.argocd_files import argocd_objects, is_rollout_file
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile
-from charts_py.inputs.documents import is_manifest_file, parse_objects
+from charts_py.inputs.documents import is_manifest_file, parse_json, parse_objects
 from charts_py.resources.argocd import rollout
 from charts_py.review.model import NotEvaluated
 
@@ -38,7 +37,7 @@ def _is_known_program(file: ChangedFile) -> bool:
     """Return whether the latest version of a Jsonnet file has the form that NovaCron generates."""
     program = ((file.old if file.new is None else file.new) or b"").decode(errors="replace")
     if is_moved_copy(file.path):
-        return argo.is_skipped(_json_object(program))
+        return argo.is_skipped(parse_json(_without_comments(program)))
     if not is_rollout_file(file.path):
         return False
     applications = list((argocd_objects(file.path, program.encode()) or {}).values())
@@ -46,14 +45,6 @@ def _is_known_program(file: ChangedFile) -> bool:
         return _code(program) == _code(rollout.to_jsonnet(applications))
     except ValueError:
         return False
-
-
-def _json_object(program: str) -> Manifest | None:
-    try:
-        value = json.loads(_without_comments(program))
-    except (ValueError, RecursionError):
-        return None
-    return value if isinstance(value, dict) else None
 
 
 def _code(program: str) -> str:

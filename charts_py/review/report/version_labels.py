@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Final
 
 from charts_py.contract.grouping import group_by
+from charts_py.contract.merge_patch import with_value
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.risks import Severity
-from charts_py.inputs.positions import KeyPath
 from charts_py.review.change import Change
 from charts_py.review.model import Effect, Verdict
 
@@ -88,12 +88,6 @@ def _without_labels(verdict: Verdict) -> Verdict:
 
     old = verdict.old
     for change in omitted:
-        old = _with_value(old, change.steps, change.new)
+        old = with_value(old, change.steps, change.new)
     # An upgrade should fit on one screen, and each hunk names its path.
     return replace(verdict, old=old, context_lines=0) if omitted else verdict
-
-
-def _with_value(parent: Any, steps: KeyPath, value: Any) -> Any:
-    if not steps:
-        return value
-    return {**parent, steps[0]: _with_value(parent[steps[0]], steps[1:], value)}

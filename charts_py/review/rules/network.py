@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from charts_py.contract.accessors import integer, named_entries, sequence, string_set, value_at
+from charts_py.contract.accessors import integer, named_entries, sequence, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.contract.selectors import restricts
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.other_policies import unless_isolated_otherwise
 from charts_py.review.model import NETWORK_POLICY, REDIS, ObjectReview, Risk
@@ -95,10 +96,7 @@ def _open_ports(policy: Manifest | None, direction: str, peers: str) -> set[str]
 
 
 def directions(policy: Manifest | None) -> set[str]:
-    return string_set(policy, "spec", "policyTypes") or {
-        "Ingress",
-        *(["Egress"] if value_at(policy, "spec", "egress") else []),
-    }
+    return {direction for direction in ("Ingress", "Egress") if restricts(policy or {}, direction)}
 
 
 @on_apply

@@ -9,6 +9,7 @@ from charts_py.contract.accessors import mapping, named_entries, sequence, strin
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply
+from charts_py.validation.checks.pod_security_standards import BASELINE_CAPABILITIES
 
 _PRIVILEGE_FLAGS: Final = (
     "privileged",
@@ -18,13 +19,6 @@ _PRIVILEGE_FLAGS: Final = (
     "hostIPC",
     "hostProcess",
 )
-_HARMLESS_CAPABILITIES: Final = frozenset(
-    {
-        *("AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE"),
-        *("SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT"),
-    }
-)
-"""The capabilities that the baseline Pod Security Standard allows."""
 _PRIVILEGE_KEYS: Final = frozenset(
     {
         *_PRIVILEGE_FLAGS,
@@ -71,7 +65,7 @@ def _privileges(configuration: Mapping[str, Mapping[str, Any]]) -> Iterator[tupl
         for key in ("seccompProfile", "appArmorProfile"):
             if value_at(fields, key, "type") == "Unconfined":
                 yield path, f"{key} Unconfined"
-        for capability in string_set(fields, "capabilities", "add") - _HARMLESS_CAPABILITIES:
+        for capability in string_set(fields, "capabilities", "add").difference(BASELINE_CAPABILITIES):
             yield path, f"capability {capability}"
 
 

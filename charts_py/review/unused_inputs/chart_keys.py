@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mappings, text, texts, value_at
 from charts_py.renderers.tree import unpack_chart
-from charts_py.review.unused_inputs.model import parse_mapping
+from charts_py.review.helm_values import parse_mapping
 
 Key = tuple[str, ...]
 

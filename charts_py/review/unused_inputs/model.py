@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Any
 
-from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
 from charts_py.inputs.kustomizations import References, find_references
-from charts_py.inputs.yaml_errors import YamlError
-from charts_py.inputs.yaml_loader import load_value
 from charts_py.renderers.kustomization import serialize
 from charts_py.renderers.objects import Rendering, RepeatedKey
 from charts_py.renderers.repository import Repository
@@ -41,11 +38,6 @@ class SourceVersion:
         if source.type is not SourceType.KUSTOMIZE or not self.is_local:
             return References()
         return find_references(source.path, source.tree.read, source.tree.resolve)
-
-    def changed_inputs(self, base: Repository) -> frozenset[str]:
-        """Return the files that the source reads in either revision, and that differ between them."""
-        paths = self.repository.find_inputs(self.request).paths | base.find_inputs(self.request).paths
-        return frozenset(path for path in paths if base.tree.read(path) != self.repository.tree.read(path))
 
     def render(self) -> list[Manifest]:
         return [each.manifest for each in self.repository.render(self.request).objects]
@@ -106,12 +98,3 @@ class Suspect:
     """Whether the risk stands even if other sources use the input."""
     confirm: Callable[[], bool] | None = None
     """Renders the source with the input altered, and returns whether that made no difference."""
-
-
-@lru_cache(maxsize=2048)
-def parse_mapping(content: bytes | None) -> Mapping[str, Any]:
-    """Parse a YAML file. Rendering reports an invalid one, so it is empty here."""
-    try:
-        return mapping(load_value(content or b""))
-    except YamlError:
-        return {}

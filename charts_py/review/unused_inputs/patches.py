@@ -11,8 +11,9 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.errors import BrokenSourceError
 from charts_py.renderers.source import SourceType
+from charts_py.review.helm_values import parse_mapping
 from charts_py.review.model import Risk
-from charts_py.review.unused_inputs.model import SourceChange, SourceVersion, Suspect, parse_mapping
+from charts_py.review.unused_inputs.model import SourceChange, SourceVersion, Suspect
 
 _FAILING_PATCH: Final = '[{"op": "test", "path": "/kind", "value": "-"}]'
 """Fails the build if it is applied to any object, so kustomize itself decides what a target matches."""

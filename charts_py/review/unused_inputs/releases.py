@@ -13,8 +13,8 @@ from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.inputs.text import decode_text
 from charts_py.renderers.source import Request, SourceType
 from charts_py.renderers.tree import Tree
-from charts_py.review.helm_values import inline_values
-from charts_py.review.unused_inputs.model import SourceVersion, parse_mapping
+from charts_py.review.helm_values import inline_values, parse_mapping
+from charts_py.review.unused_inputs.model import SourceVersion
 
 _TOP_LEVEL_BLOCK: Final = re.compile(r"^([\w.-]+):(.*(?:\n(?![\w.-]+:).*)*)", re.MULTILINE)
 _ANCHOR: Final = re.compile(r"(?:^|[:-]) +&[\w-]")

@@ -10,9 +10,10 @@ from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule
 from charts_py.renderers.errors import BrokenSourceError
+from charts_py.review.helm_values import parse_mapping
 from charts_py.review.model import Risk
 from charts_py.review.unused_inputs.chart_keys import ChartKeys, Key, all_keys
-from charts_py.review.unused_inputs.model import SourceChange, Suspect, parse_mapping
+from charts_py.review.unused_inputs.model import SourceChange, Suspect
 from charts_py.review.unused_inputs.releases import Layer, Release, releases
 
 

@@ -10,11 +10,11 @@ from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.image_reference import Image
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.schema.patterns import IMAGE_DIGEST
+from charts_py.inputs.documents import parse_json
 from charts_py.resources.image_policy import NAMESPACES
 from charts_py.validation.checks.cluster_view import POD, ClusterView
 from charts_py.validation.checks.pods import CONTAINERS
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
-from charts_py.validation.checks.rules.monitoring import parse_json
 
 
 @rule("image-not-allowed", RuleSeverity.ERROR)

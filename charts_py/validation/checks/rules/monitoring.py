@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts, value_at, walk
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes.exporters import EXPORTERS
 from charts_py.contract.processes.metrics import METRICS
+from charts_py.inputs.documents import parse_json
 from charts_py.validation.checks.cluster_view import ClusterView
 from charts_py.validation.checks.label_index import LabelIndex
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule, suggest
@@ -112,13 +112,6 @@ def dashboard_metric_unknown(view: ClusterView) -> Iterator[Problem]:
                         "exporter in charts_py/contract/processes/exporters.py."
                     )
                     yield identity, f"data[{file}]", message
-
-
-def parse_json(content: str) -> Any:
-    try:
-        return json.loads(content)
-    except ValueError:
-        return None
 
 
 _STRINGS_AND_COMMENTS: Final = re.compile(
