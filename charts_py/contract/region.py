@@ -342,3 +342,16 @@ class Region(FleetSettings):
 
     def image(self, image: str) -> str:
         return self.images.reference(image, self.version)
+
+
+def local_archive(region: Region) -> Archive | None:
+    """Return the region's PostgreSQL archive, which is in its backup bucket, or None if it has no backups."""
+    if region.postgresql is None or not region.backup.enabled or region.backup.bucket is None:
+        return None
+    return Archive(
+        region=region.name,
+        provider=region.provider,
+        bucket=region.backup.bucket,
+        rebuilds=region.postgresql.rebuilds,
+        upgraded_to=region.postgresql.upgraded_to,
+    )

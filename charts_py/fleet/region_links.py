@@ -6,9 +6,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from charts_py.contract.access.certificates import vm_host_name
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, local_archive
 from charts_py.contract.settings.cluster_region import ClusterRegion
-from charts_py.contract.settings.databases import Archive
 from charts_py.contract.settings.dwcp import Host, Peer
 from charts_py.contract.settings.platform import Copies, FederatedRegion
 
@@ -18,7 +17,7 @@ def link_regions(regions: Sequence[Region], home: str) -> tuple[Region, ...]:
     peers = list(_dwcp_peers(regions))
     backups = list(_cross_region_backups(regions))
     vm_hosts = _vm_hosts_by_target(regions)
-    archives = _postgresql_archives(regions)
+    archives = {region.name: archive for region in regions if (archive := local_archive(region))}
 
     linked = []
     for region in regions:
@@ -64,20 +63,6 @@ def _vm_hosts_by_target(regions: Sequence[Region]) -> dict[str, dict[str, Host]]
             name = vm_host_name(region.environment, region.name, vms.select.namespace)
             hosts.setdefault(vms.to, {})[name] = Host(name=name, cidrs=region.network.dwcp_cidrs)
     return hosts
-
-
-def _postgresql_archives(regions: Sequence[Region]) -> dict[str, Archive]:
-    archives = {}
-    for region in regions:
-        if region.postgresql is not None and region.backup.enabled and region.backup.bucket is not None:
-            archives[region.name] = Archive(
-                region=region.name,
-                provider=region.provider,
-                bucket=region.backup.bucket,
-                rebuilds=region.postgresql.rebuilds,
-                upgraded_to=region.postgresql.upgraded_to,
-            )
-    return archives
 
 
 def _cluster_member(region: Region) -> ClusterRegion:

@@ -16,7 +16,7 @@ from charts_py.contract.access import ports
 from charts_py.contract.clouds import CLOUDS, S3
 from charts_py.contract.labels import NO_BACKUP
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, local_archive
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Archive
 from charts_py.resources import pods, workload_identity
@@ -40,19 +40,6 @@ database_object: Final = partial(
 
 _BACKUP_HOUR: Final = 1
 _MINUTES_BETWEEN_REGIONS: Final = 7
-
-
-def local_archive(region: Region) -> Archive | None:
-    """Return the region's own archive, which is in its backup bucket, or None if it has no backups."""
-    if region.postgresql is None or not region.backup.enabled or region.backup.bucket is None:
-        return None
-    return Archive(
-        region=region.name,
-        provider=region.provider,
-        bucket=region.backup.bucket,
-        rebuilds=region.postgresql.rebuilds,
-        upgraded_to=region.postgresql.upgraded_to,
-    )
 
 
 def _archives(region: Region) -> dict[str, Archive]:

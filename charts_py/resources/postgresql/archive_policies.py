@@ -11,10 +11,10 @@ from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, local_archive
 from charts_py.contract.third_party import POSTGRESQL_TAG
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
-from charts_py.resources.postgresql.archive import PLUGIN, local_archive
+from charts_py.resources.postgresql.archive import PLUGIN
 
 _API_VERSION: Final = "postgresql.cnpg.io/v1"
 

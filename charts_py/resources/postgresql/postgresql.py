@@ -13,7 +13,7 @@ from charts_py.contract.access import ports
 from charts_py.contract.access.flows import POSTGRESQL_WORKLOADS
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, local_archive
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Postgresql
@@ -181,8 +181,8 @@ def _cluster(region: Region, settings: Postgresql) -> Manifest:
     if origin is not None:
         # A promoted server reads its source's archive to the end. Without a source, it would read its own.
         spec["replica"] = {"enabled": settings.replica_of is not None, "source": origin["name"]}
-    if local_archive := postgresql_archive.local_archive(region):
-        spec["plugins"] = [postgresql_archive.archiver_plugin(local_archive)]
+    if own_archive := local_archive(region):
+        spec["plugins"] = [postgresql_archive.archiver_plugin(own_archive)]
     if identity := postgresql_archive.identity(region):
         spec["inheritedMetadata"]["labels"].update(identity.method.pod_labels)
         if identity.annotations:
