@@ -18,6 +18,7 @@ from aiohttp import web
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.consensus.api import key_encoding, request_parsing, responses, transactions
+from dwcp_runtime.consensus.api.leader_change import abandon_after_leader_change
 from dwcp_runtime.consensus.api.listing import MAX_PAGE_KEYS, MAX_PAGE_KEYS_WITH_VALUES, KeyLister
 from dwcp_runtime.consensus.api.request_context import RequestContext
 from dwcp_runtime.consensus.api.responses import json_response, json_with_revision, revision_headers
@@ -217,7 +218,8 @@ class KeyHandlers:
                     await self._check_deletion_limit(deletion.key)
             started_at = time.monotonic()
             try:
-                result = await self._etcd.txn(*transaction.etcd_request())
+                async with abandon_after_leader_change(self._context.term):
+                    result = await self._etcd.txn(*transaction.etcd_request())
             except EtcdError as error:
                 self._quota.write_failed(error)
                 raise

@@ -74,6 +74,7 @@ class RequestContext:
         self._in_flight_bytes = 0
         self._checked_at = float("-inf")
         self._blocking_condition: Condition | None = None
+        self._term: int | None = None
 
     def caller(self, request: web.Request) -> Caller:
         certificate = request.transport and request.transport.get_extra_info("peercert")
@@ -119,10 +120,21 @@ class RequestContext:
 
     def blocking_condition(self) -> Condition | None:
         """Return the condition that prevents this member from serving keys, or None."""
+        self._refresh_status()
+        return self._blocking_condition
+
+    def term(self) -> int | None:
+        """Return the member's Raft term, if it is known."""
+        self._refresh_status()
+        return self._term
+
+    def _refresh_status(self) -> None:
         now = time.monotonic()
         if now - self._checked_at >= STATUS_CACHE_SECONDS:
-            self._blocking_condition, self._checked_at = health.blocking_condition(self.agent.status()), now
-        return self._blocking_condition
+            status = self.agent.status()
+            self._blocking_condition = health.blocking_condition(status)
+            self._term = status.term
+            self._checked_at = now
 
     @contextmanager
     def etcd_request(self, *, writes: bool = False) -> Iterator[None]:
