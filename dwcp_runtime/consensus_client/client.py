@@ -252,8 +252,8 @@ async def _watch(members: MemberPool, prefix: str, after: int, report_stalls: bo
                     was_silent, silent = silent, False
                     if changes.put or changes.deleted or (was_silent and report_stalls):
                         yield changes
-        except (aiohttp.ClientError, OSError, _WatchEndedError) as error:
-            # The member is down or unresponsive. A partly received revision is requested again.
+        except (aiohttp.ClientError, OSError, msgspec.DecodeError, _WatchEndedError) as error:
+            # The member is down, or a proxy responded. A partly received revision is requested again.
             reason = str(error) or type(error).__name__
         if not silent and loop.time() - last_contact >= WATCH_IDLE_TIMEOUT_SECONDS:
             silent = True
@@ -274,7 +274,7 @@ async def _read_changes(response: aiohttp.ClientResponse) -> AsyncIterator[Chang
         error_response = wire.Response(
             status=response.status, headers=response.headers, body=await response.read()
         )
-        outcome, message = wire.classify(error_response)
+        outcome, message = wire.classify(error_response, writes=False)
         if outcome is wire.Outcome.DEFINITIVE:
             raise wire.to_error(error_response, http_paths.CONSENSUS_WATCH)
         raise _WatchEndedError(message)

@@ -14,6 +14,7 @@ from yarl import URL
 
 from dwcp_runtime.consensus_client.errors import NotDoneError, UnknownOutcomeError
 from dwcp_runtime.consensus_client.wire import Outcome, Response, classify, to_error
+from dwcp_runtime.process.http_client import without_write_retry
 
 CONNECT_TIMEOUT_SECONDS: Final = 2.0
 
@@ -73,12 +74,12 @@ class MemberPool:
             method: The HTTP method.
             target: The encoded path and query.
             body: The request body.
-            repeatable: Whether a POST may be retried after an unknown outcome, because it cannot apply twice.
+            repeatable: Whether a write may be retried after an unknown outcome, as it cannot apply twice.
             timeout: The total time limit, in seconds.
             member_timeout: The time limit at each member, in seconds.
 
         Raises:
-            UnknownOutcomeError: A POST may or may not have taken effect.
+            UnknownOutcomeError: A write may or may not have taken effect.
             ConsensusError: The request failed in another way.
         """
         loop = asyncio.get_running_loop()
@@ -91,14 +92,13 @@ class MemberPool:
                 method, target, body, min(remaining, member_timeout)
             )
             if outcome is Outcome.DEFINITIVE and response is not None:
-                if unknown_reason is not None and response.status == 412:
-                    # The conflict may have been caused by the first attempt.
-                    raise UnknownOutcomeError(unknown_reason)
-                # Redirects are errors too, because members never send them.
-                if response.status >= 300 and response.status != 404:
-                    raise to_error(response, target)
-                return response
-            if outcome is Outcome.UNKNOWN and method == "POST":
+                if response.status < 300 or response.status == 404:
+                    return response
+                if unknown_reason is not None:
+                    # This rejection says nothing about the earlier attempt, which may even have caused it.
+                    raise UnknownOutcomeError(f"{unknown_reason}; the retry was rejected by {reason}")
+                raise to_error(response, target)
+            if outcome is Outcome.UNKNOWN and method != "GET":
                 if not repeatable:
                     raise UnknownOutcomeError(reason)
                 unknown_reason = reason
@@ -147,8 +147,9 @@ class MemberPool:
             tls_rejected = isinstance(getattr(error, "os_error", error), ssl.SSLError)
             outcome = Outcome.NOT_DONE if tls_rejected else Outcome.UNKNOWN
             return outcome, None, f"{url} did not respond: {str(error) or type(error).__name__}"
-        self._on_headers(result.headers)
-        outcome, reason = classify(result)
+        if result.is_from_member():
+            self._on_headers(result.headers)
+        outcome, reason = classify(result, writes=method != "GET")
         return outcome, result, f"{url}: {reason}"
 
     def _send(
@@ -167,4 +168,5 @@ class MemberPool:
             timeout=timeouts,
             ssl=True if context is None else context,
             allow_redirects=False,
+            middlewares=(without_write_retry,),
         )

@@ -26,6 +26,11 @@ from dwcp_runtime.consensus_client.errors import (
 REVISION_HEADER: Final = "Novacron-Revision"
 """The response header with the current etcd revision."""
 
+_LASTING_REFUSALS: Final = frozenset({*range(300, 400), 400, 401, 403, 414, 431})
+"""Statuses with which a proxy would also reject the next attempt."""
+
+_MAX_QUOTED_BYTES: Final = 200
+
 
 @dataclass(frozen=True, kw_only=True)
 class Response:
@@ -41,6 +46,14 @@ class Response:
             return {}
         return document if isinstance(document, dict) else {}
 
+    def is_from_member(self) -> bool:
+        """Return whether a member wrote this response. Proxies replace `Server`, so it is no evidence."""
+        if REVISION_HEADER in self.headers:
+            return True
+        if self.status < 300:
+            return bool(self.fields())
+        return {"error", "allowed"} <= self.fields().keys()
+
 
 class Outcome(Enum):
     """What the client can conclude from a response."""
@@ -50,8 +63,14 @@ class Outcome(Enum):
     UNKNOWN = "the request may or may not have taken effect"
 
 
-def classify(response: Response) -> tuple[Outcome, str]:
-    """Return the outcome of a response, and the member's error message."""
+def classify(response: Response, *, writes: bool) -> tuple[Outcome, str]:
+    """Return the outcome of a response, and its error message.
+
+    A proxy can respond after a member has committed a write, so only a member can report it as not done.
+    """
+    if not response.is_from_member():
+        is_refused = not writes and response.status in _LASTING_REFUSALS
+        return Outcome.DEFINITIVE if is_refused else Outcome.UNKNOWN, _describe_foreign(response)
     fields = response.fields() if response.status >= 400 else {}
     message = str(fields.get("error") or f"HTTP status {response.status}")
     if response.status == 404 and REVISION_HEADER not in response.headers:
@@ -64,6 +83,8 @@ def classify(response: Response) -> tuple[Outcome, str]:
 
 def to_error(response: Response, target: str) -> ConsensusError:
     """Return the exception for a definitive error response to a request for `target`."""
+    if not response.is_from_member():
+        return RefusedError(_describe_foreign(response))
     fields = response.fields()
     if response.status == 412:
         revisions = {decode_key(each["key"]): each["revision"] for each in fields["conflicts"]}
@@ -75,6 +96,11 @@ def to_error(response: Response, target: str) -> ConsensusError:
         is_read = target.startswith((http_paths.CONSENSUS_KEYS, http_paths.CONSENSUS_WATCH))
         return HistoryLostError(message) if is_read else LeaseEndedError(message)
     return NotDoneError(message) if response.status == 507 else RefusedError(message)
+
+
+def _describe_foreign(response: Response) -> str:
+    text = response.body[:_MAX_QUOTED_BYTES].decode(errors="replace").strip()
+    return f"HTTP status {response.status} is not from the consensus API, but possibly a proxy: {text!r}"
 
 
 def encode_transaction(conditions: Mapping[str, int], writes: Sequence[Write]) -> bytes:

@@ -44,3 +44,18 @@ def describe_network_error(error: Exception) -> str:
     # errno.
     message = os.strerror(code) if code and code > 0 else getattr(error, "strerror", None)
     return (message or str(error) or type(error).__name__).lower()
+
+
+async def without_write_retry(
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """A client middleware that stops aiohttp from repeating a PUT or DELETE on a broken connection.
+
+    aiohttp would report only the second attempt, although the first one may have taken effect.
+    """
+    try:
+        return await send(request)
+    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
+        if request.method not in ("PUT", "DELETE") or isinstance(error, aiohttp.ClientConnectorError):
+            raise
+        raise aiohttp.ClientConnectionError(describe_network_error(error)) from error

@@ -1,5 +1,6 @@
 import asyncio
-from contextlib import asynccontextmanager
+import json
+from contextlib import aclosing, asynccontextmanager
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -47,6 +48,10 @@ def scripted_member(*responses: bytes):
 
 def http_response(status: str, body: str) -> bytes:
     return f"HTTP/1.1 {status}\r\nContent-Length: {len(body)}\r\nConnection: close\r\n\r\n{body}".encode()
+
+
+def member_error(status: int, **fields) -> bytes:
+    return http_response(f"{status} Error", json.dumps({"error": "no", "allowed": "later", **fields}))
 
 
 @asynccontextmanager
@@ -151,16 +156,16 @@ async def test_invalid_request_raises_refused_error_with_the_reason(etcd):
             await client.commit([Put("a/b", b""), DeletePrefix("a/")])
 
 
-async def test_redirect_raises_refused_error():
+async def test_redirect_of_a_read_raises_refused_error():
     handler, _ = scripted_member(http_response("308 Permanent Redirect", "<html>"))
     async with listening(handler) as url, ConsensusClient([url], seconds=2) as client:
-        for request in (client.get("a"), client.list("a"), client.put("a", b""), client.lease()):
+        for request in (client.get("a"), client.list("a")):
             with pytest.raises(RefusedError, match="HTTP status 308"):
                 await request
 
 
 async def test_write_that_could_apply_twice_is_not_retried():
-    for broken in (b"", http_response("504 Gateway Timeout", '{"outcome": "unknown"}')):
+    for broken in (b"", member_error(504, outcome="unknown")):
         handler, requests = scripted_member(broken)
         async with listening(handler) as url, ConsensusClient([url], seconds=2) as client:
             for write in (client.put("a", b""), client.put("a", b"", if_revision=0), client.delete("a")):
@@ -172,12 +177,10 @@ async def test_write_that_could_apply_twice_is_not_retried():
 
 async def test_write_conditional_on_a_revision_is_retried_until_its_outcome_is_known():
     success = http_response("200 OK", '{"revision": 9, "deleted": 0}')
-    handler, _ = scripted_member(
-        b"", http_response("503 Service Unavailable", '{"outcome": "not done"}'), success
-    )
+    handler, _ = scripted_member(b"", member_error(503, outcome="not done"), success)
     async with listening(handler) as url, ConsensusClient([url]) as client:
         assert await client.put("a", b"", if_revision=8) == 9
-    conflict = http_response("412 Precondition Failed", '{"conflicts": [{"key": "a", "revision": 9}]}')
+    conflict = member_error(412, conflicts=[{"key": "a", "revision": 9}])
     handler, _ = scripted_member(b"", conflict)
     async with listening(handler) as url, ConsensusClient([url]) as client:
         # The first attempt may have written revision 9.
@@ -254,3 +257,42 @@ async def test_compacted_or_future_revision_raises_history_lost_error(etcd):
         # Simulate a cluster that was rebuilt at a lower revision than its clients have seen.
         with pytest.raises(HistoryLostError):
             await anext(client.watch("a", after=last + 1000))
+
+
+@pytest.mark.parametrize("status", [308, 403, 404, 410, 412, 429, 502, 503, 507])
+async def test_proxy_response_to_a_write_is_an_unknown_outcome(status):
+    for body in ("", "upstream reset", '{"error": "upstream reset"}'):
+        handler, requests = scripted_member(http_response(f"{status} Error", body))
+        async with listening(handler) as url, ConsensusClient([url]) as client:
+            with pytest.raises(UnknownOutcomeError, match=f"HTTP status {status} .* proxy"):
+                await client.put("a", b"")
+        assert len(requests) == 1
+
+
+@pytest.mark.parametrize("status", [200, 404, 410, 412, 429, 503])
+async def test_read_and_watch_continue_after_a_proxy_response(status):
+    proxy = http_response(f"{status} Error", "<html>\n")
+    listing = http_response("200 OK", '{"revision": 7, "keys": [], "next": null}')
+    change = http_response("200 OK", '{"revision": 8, "events": [{"type": "delete", "key": "a"}]}\n')
+    handler, _ = scripted_member(proxy, listing, proxy, change)
+    async with listening(handler) as url, ConsensusClient([url]) as client:
+        assert (await client.list("a")).revision == 7
+        async with aclosing(client.watch("a", after=7)) as watch:
+            assert (await anext(watch)).deleted == ("a",)
+
+
+@pytest.mark.parametrize("status", [403, 410, 507])
+async def test_rejected_retry_leaves_the_outcome_of_the_first_attempt_unknown(status):
+    handler, _ = scripted_member(b"", member_error(status))
+    async with listening(handler) as url, ConsensusClient([url]) as client:
+        with pytest.raises(UnknownOutcomeError):
+            await client.put("a", b"", if_revision=8)
+
+
+async def test_lease_revocation_with_a_lost_response_is_not_reported_as_refused():
+    granted = http_response("201 Created", '{"lease": "1", "seconds": 600, "group": "1"}')
+    handler, _ = scripted_member(granted, b"", member_error(403))
+    async with listening(handler) as url, ConsensusClient([url]) as client:
+        lease = await client.lease()
+        with pytest.raises(UnknownOutcomeError):
+            await lease.end()
