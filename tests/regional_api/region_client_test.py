@@ -4,15 +4,23 @@ import socket
 from contextlib import asynccontextmanager
 
 import pytest
+from aiohttp import web
 
+from dwcp_runtime.api.serving.middleware import Middleware
 from dwcp_runtime.api.vms import sha256_sums
 from dwcp_runtime.node_agent import recovery_point_routes
-from dwcp_runtime.vms.errors import RetryableError, StartFailedError, TokenRejectedError
+from dwcp_runtime.vms.errors import (
+    CommitUnavailableError,
+    RetryableError,
+    StartFailedError,
+    TokenRejectedError,
+)
 from dwcp_runtime.vms.recover.region_client import RegionClient
 from dwcp_runtime.vms.recovery_points.store_layout import blocks_file
 from tests.dwcp.proxy import proxied
+from tests.fakes.http_server import serve_app
 from tests.fakes.point_store import PointStore
-from tests.fakes.region_services import node_agent
+from tests.fakes.region_services import catch_all_app, node_agent
 from tests.fakes.regional_api import ADMIN, READER, running_api
 
 DATA = os.urandom(16 << 20)
@@ -128,3 +136,26 @@ async def test_silently_corrupted_disk_is_reported_as_damaged(region, download):
     os.utime(disk, ns=(before.st_atime_ns, before.st_mtime_ns))
     with pytest.raises(StartFailedError, match=r"recovery point .* is damaged: vda: "):
         await download(url)
+
+
+async def test_download_is_retried_after_gateway_errors(region, download, monkeypatch):
+    url, store = region
+    store.seal(disks={"vda": b"some data"})
+    statuses = [429, 502, 503, 504]
+    dispatch = Middleware._dispatch
+
+    async def fail_at_first(middleware, request):
+        if statuses and request.method == "GET" and request.path.endswith(".qcow2"):
+            return web.Response(status=statuses.pop(), text="no healthy upstream")
+        return await dispatch(middleware, request)
+
+    monkeypatch.setattr(Middleware, "_dispatch", fail_at_first)
+    assert b"some data" in (await download(url)).disks["vda"].read_bytes()
+    assert statuses == []
+
+
+async def test_conflict_from_a_proxy_is_not_a_refusal_of_the_failover():
+    proxy = catch_all_app(lambda: web.Response(status=409, text="conflict"))
+    async with serve_app(proxy) as port, RegionClient(f"http://127.0.0.1:{port}", "token") as client:
+        with pytest.raises(CommitUnavailableError):
+            await client.commit_failover("web-1", None, "1")

@@ -9,7 +9,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 import pytest
+from aiohttp import web
 
+from dwcp_runtime.api.serving.middleware import Middleware
 from dwcp_runtime.vms.start.ownership import work_directory
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.failover_script_host import (
@@ -258,3 +260,30 @@ async def test_disk_of_a_vm_that_has_already_run_is_never_overwritten(host, api,
     code, stderr = await host.run(script)
     assert (code, disk.read_bytes()) == (1, b"what it wrote here")
     assert "If this VM has already run from it, start the VM directly." in stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("status", "content_type", "is_refusal"),
+    [
+        (302, "text/html", False),
+        (403, "text/plain", False),
+        (429, None, False),
+        (409, "application/json", True),
+    ],
+)
+async def test_proxy_response_neither_commits_nor_refuses_the_failover(
+    host, api, store, monkeypatch, status, content_type, is_refusal
+):
+    dispatch = Middleware._dispatch
+
+    async def intercept_commit(middleware, request):
+        if request.path.endswith("/takeover"):
+            return web.Response(status=status, content_type=content_type, headers={"Location": "/"})
+        return await dispatch(middleware, request)
+
+    monkeypatch.setattr(Middleware, "_dispatch", intercept_commit)
+    store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
+    code, stderr = await host.run(await fetch_script(api, "web-1", "for=qemu"))
+    assert (code, host.calls("qemu-system-x86_64 -m")) == (1, [])
+    assert ("did not confirm the failover" not in stderr) is is_refusal

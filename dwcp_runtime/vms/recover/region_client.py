@@ -54,6 +54,7 @@ RETRY_DELAY_SECONDS: Final = 5.0
 _CHUNK: Final = 1 << 20
 _AUTH_FAILURE_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
 _UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT})
+_TRANSIENT_STATUSES: Final = frozenset({429, 502, 503, 504})
 
 _T = TypeVar("_T")
 _PointName: TypeAlias = Annotated[str, msgspec.Meta(pattern=rf"^{POINT_NAME_PATTERN}$")]
@@ -344,7 +345,7 @@ class RegionClient:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise self._unreachable_error(error) from None
         if response.status != HTTPStatus.OK:
-            raise self._response_error(response.status, text)
+            raise self._response_error(response, text)
         return text
 
     async def _content_length(self, path: str) -> int | None:
@@ -352,13 +353,13 @@ class RegionClient:
         try:
             async with self._request("HEAD", path) as response:
                 length: int | None = response.content_length
-                if response.status in _UNAVAILABLE_STATUSES:
+                if response.status in _UNAVAILABLE_STATUSES and _is_api_error(response):
                     return None
                 if response.status == HTTPStatus.OK and length is not None:
                     return length
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise self._unreachable_error(error) from None
-        raise self._response_error(response.status, b"")
+        raise self._response_error(response, b"")
 
     async def _download_file(
         self, path: str, into: Path, size: int, on_progress: Callable[[int], None]
@@ -371,8 +372,12 @@ class RegionClient:
                 try:
                     range_header = {"Range": f"bytes={done}-"} if done else {}
                     async with self._request("GET", path, headers=range_header) as response:
+                        if response.status in _TRANSIENT_STATUSES:
+                            # Behind a gateway, a server that restarts causes a response, not a network error.
+                            refusal = self._response_error(response, await read_body(response))
+                            raise aiohttp.ClientConnectionError(str(refusal))
                         if response.status != (HTTPStatus.PARTIAL_CONTENT if done else HTTPStatus.OK):
-                            raise self._response_error(response.status, await read_body(response))
+                            raise self._response_error(response, await read_body(response))
                         async for chunk in response.content.iter_chunked(_CHUNK):
                             await asyncio.to_thread(write_sparse, file.fileno(), memoryview(chunk), done)
                             done, attempts = done + len(chunk), 0
@@ -405,7 +410,8 @@ class RegionClient:
     def _unreachable_error(self, error: Exception) -> RetryableError:
         return RetryableError(f"cannot reach {self._url}: {describe_network_error(error)}")
 
-    def _response_error(self, status: int, text: bytes) -> VmError:
+    def _response_error(self, response: aiohttp.ClientResponse, text: bytes) -> VmError:
+        status = response.status
         try:
             refusal = json.loads(text)
             message = f"{refusal['error']}; allowed: {refusal['allowed']}"
@@ -413,9 +419,14 @@ class RegionClient:
             message = (
                 f"{self._url} responded with HTTP {status}. Check that it is the URL of the NovaCron API"
             )
-        if status == HTTPStatus.CONFLICT:
+        if status == HTTPStatus.CONFLICT and _is_api_error(response):
             return _ConflictError(message)
         return TokenRejectedError(message) if status in _AUTH_FAILURE_STATUSES else RetryableError(message)
+
+
+def _is_api_error(response: aiohttp.ClientResponse) -> bool:
+    """Distinguish the API's errors from a proxy's. This also works for HEAD, which returns no body."""
+    return response.content_type == "application/json"
 
 
 def _path(vm: str, point: str | None = None) -> str:

@@ -35,7 +35,7 @@ UNVERIFIED_PREFIX: Final = "# cannot verify "
 """Begins the line of a checksum list that says why a disk could not be read. The disk may well be intact."""
 
 _NOT_COMMITTED: Final = (
-    "The region cannot record the failover. Commit it later with: POST $url $commit. With "
+    "The region did not confirm the failover. Commit it later with: POST $url $commit. With "
     "ALLOW_UNCOMMITTED=yes in its environment, this script continues anyway."
 )
 
@@ -112,8 +112,9 @@ class RemotePoint:
                 "standard input because all users can see command lines."
             ),
             f"RIGHT={self.token}",
+            *comment("The API never redirects, so a redirect comes from a proxy and is an error."),
             "ask() {",
-            '  curl -g -K - "$@" <<END_OF_OPTIONS',
+            '  curl -g -L --max-redirs 0 -K - "$@" <<END_OF_OPTIONS',
             'header = "Authorization: Bearer $RIGHT"',
             "END_OF_OPTIONS",
             "}",
@@ -211,9 +212,12 @@ class RemotePoint:
             *comment("Commit the failover, so that the source VM cannot replace any recovery points."),
             f"commit='{json.dumps(body)}'",
             f'url="$API{self.api_path}/takeover"',
-            """status=$(ask -fsS -o /dev/null -w '%{http_code}' -d "$commit" "$url") || {""",
-            *(f"  {line}" for line in comment("With a status of 4xx, the region has refused the failover.")),
-            '  case "$status" in 4*) exit 1 ;; esac',
+            """status=$(ask -fsS -o /dev/null -w '%{http_code} %{content_type}' -d "$commit" "$url") || {""",
+            *(
+                f"  {line}"
+                for line in comment("A 4xx status is the region's refusal, unless a proxy sent it.")
+            ),
+            '  case "$status" in 429* | *" text/"*) ;; 4*) exit 1 ;; esac',
             f'  echo "{_NOT_COMMITTED}" >&2',
             '  [ "${ALLOW_UNCOMMITTED-}" = yes ] || exit 1',
             "}",
