@@ -107,6 +107,7 @@ upstreams:
       - networking.istio.io/v1 ServiceEntry
       - networking.istio.io/v1 Sidecar
       - networking.istio.io/v1 VirtualService
+      - networking.istio.io/v1alpha3 EnvoyFilter
       - security.istio.io/v1 AuthorizationPolicy
       - security.istio.io/v1 PeerAuthentication
       - telemetry.istio.io/v1 Telemetry

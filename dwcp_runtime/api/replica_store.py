@@ -44,6 +44,7 @@ _DOWNLOAD_RESPONSE_HEADERS: Final = (
 )
 """The headers of a download that are forwarded in each direction."""
 
+_READ_METHODS: Final = ("GET", "HEAD")
 _CHUNK_BYTES: Final = 1 << 20
 
 _T = TypeVar("_T")
@@ -74,7 +75,10 @@ class ReplicaStoreClient:
         self._session, self._streaming_session = (
             aiohttp.ClientSession(
                 connector=aiohttp.TCPConnector(force_close=True, limit=limit),
-                headers={"User-Agent": commands.RUNTIME},
+                # Close each connection without announcing it. After `Connection: close`, a sidecar discards
+                # the end of a response that is not read for one second.
+                headers={"User-Agent": commands.RUNTIME, "Connection": "keep-alive"},
+                middlewares=(http_client.without_write_retry,),
                 trust_env=False,
             )
             for limit in (MAX_CONCURRENT_REQUESTS, 0)
@@ -106,13 +110,12 @@ class ReplicaStoreClient:
                 json=json_body,
                 headers=headers,
                 allow_redirects=False,
-                middlewares=() if method == "GET" else (_without_retry,),
             ) as response,
         ):
             self._clocks.observe("the store", response.headers)
             body = await http_client.read_body(response, http_client.MAX_LISTING_BYTES)
         if response.status // 100 != 2:
-            raise self._translate_error(response.status, response.headers.get("Retry-After"), body)
+            raise self._translate_error(response, body)
         # Agents say "peer" where the API says "region". String values cannot match, because their quotes are
         # escaped.
         body = body.replace(b'"peer":', b'"region":')
@@ -139,15 +142,17 @@ class ReplicaStoreClient:
                 allow_redirects=False,
                 timeout=aiohttp.ClientTimeout(total=None),
             )
+            # Without a body, only the content type distinguishes the store's errors from a proxy's.
+            is_head_error = request.method == "HEAD" and response.content_type == problem.JSON
             # Pass a 416 through, because its headers say more than its error message.
-            if response.status // 100 == 2 or response.status == 416 or request.method == "HEAD":
+            if response.status // 100 == 2 or response.status == 416 or is_head_error:
                 if response.content_length is None and request.method != "HEAD":
                     response.close()
                     raise _invalid_response("it has no Content-Length")
                 return DownloadResponse(response)
             async with response:
                 body = await http_client.read_body(response)
-        raise self._translate_error(response.status, response.headers.get("Retry-After"), body)
+        raise self._translate_error(response, body)
 
     async def upload(
         self, path: str, client_headers: Mapping[str, str], chunks: AsyncIterator[bytes]
@@ -168,7 +173,7 @@ class ReplicaStoreClient:
         ):
             body = await http_client.read_body(response)
         if response.status // 100 != 2:
-            raise self._translate_error(response.status, response.headers.get("Retry-After"), body)
+            raise self._translate_error(response, body)
         return response.status, response.headers
 
     @asynccontextmanager
@@ -177,7 +182,7 @@ class ReplicaStoreClient:
         address = self._address
         if address is None:
             raise not_found("this region has no replica store", "a region that has a replica store")
-        may_have_succeeded = method not in ("GET", "HEAD")
+        may_have_succeeded = method not in _READ_METHODS
         try:
             with traces.span(method, {"server.address": address.host, "url.path": path}):
                 yield address, {**self._authorization(), **traces.headers()}
@@ -195,9 +200,13 @@ class ReplicaStoreClient:
                 may_have_succeeded=may_have_succeeded,
             ) from None
 
-    def _translate_error(self, status: int, retry_after: str | None, body: bytes) -> HttpError:
+    def _translate_error(self, response: aiohttp.ClientResponse, body: bytes) -> HttpError:
         return problem.from_store_response(
-            status, body, retry_after=retry_after, token_path=str(self._token_file)
+            response.status,
+            body,
+            retry_after=response.headers.get("Retry-After"),
+            token_path=str(self._token_file),
+            writes=response.method not in _READ_METHODS,
         )
 
     def _authorization(self) -> dict[str, str]:
@@ -257,18 +266,6 @@ class DownloadResponse(web.StreamResponse):
                 remaining -= moved
 
 
-async def _without_retry(
-    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
-) -> aiohttp.ClientResponse:
-    """Stop aiohttp from repeating a DELETE on a broken connection by raising a non-retried error."""
-    try:
-        return await send(request)
-    except aiohttp.ClientConnectorError:
-        raise
-    except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
-        raise aiohttp.ClientConnectionError(http_client.describe_network_error(error)) from error
-
-
 def _url(address: Address, path: str, query: Mapping[str, str] | None = None) -> URL:
     # Mark the URL as encoded. Otherwise `..` would be resolved, and a name could reach another path.
     url = URL(f"http://{address}{path}", encoded=True).extend_query(query or {})
@@ -288,11 +285,10 @@ def _forwarded(headers: Mapping[str, str]) -> Mapping[str, str]:
 
 
 def _unavailable(message: str, *, may_have_succeeded: bool = False) -> StoreUnavailableError:
-    check_first = "a retry after you check the current state, because the request may have succeeded"
     return StoreUnavailableError(
         HTTPStatus.SERVICE_UNAVAILABLE,
         f"the replica store {message}",
-        check_first if may_have_succeeded else "a retry",
+        problem.CHECK_BEFORE_RETRY if may_have_succeeded else "a retry",
     )
 
 

@@ -168,3 +168,25 @@ async def test_store_away_metric_counts_only_unavailability():
     async with running_api(port()) as api:
         assert (await api.request("/v1/images"))[0] == 503
         assert scrape(api.board)["novacron_api_store_away_total"] == 1
+
+
+@pytest.mark.parametrize("proxy_status", [403, 404, 412, 429, 502, 503])
+async def test_proxy_response_is_not_forwarded_as_the_stores(proxy_status):
+    proxy = catch_all_app(lambda: web.Response(status=proxy_status, text="upstream reset"))
+    async with serve_app(proxy) as store_port, running_api(store_port) as api:
+        status, _, body = await api.request("/v1/images/x", "DELETE", ADMIN.token)
+        assert status == 502
+        assert "may have succeeded" in body["allowed"]
+        headers = {"Authorization": f"Bearer {ADMIN.token}"}
+        async with api.client.head(f"{api.base}/v1/vms/web-1/points/x/vda", headers=headers) as response:
+            assert response.status == 502
+
+
+async def test_download_does_not_ask_the_sidecar_to_close_the_connection():
+    async def echo(request):
+        return web.Response(text=str(request.keep_alive))
+
+    app = web.Application()
+    app.router.add_get("/{path:.*}", echo)
+    async with serve_app(app) as store_port, running_api(store_port) as api:
+        assert (await api.request("/v1/vms/web-1/points/x/vda", token=ADMIN.token))[2] == "True"

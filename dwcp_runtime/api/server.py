@@ -37,6 +37,7 @@ from dwcp_runtime.api.replication.job_store import JobStore
 from dwcp_runtime.api.replication.replication_worker import ReplicationWorker
 from dwcp_runtime.api.serving.middleware import Middleware
 from dwcp_runtime.api.serving.processes import BACKLOG, ExitReason, ProcessSupervisor, raise_file_limit
+from dwcp_runtime.api.serving.send_queues import wait_until_sent
 from dwcp_runtime.api.serving.shared_metrics import ProcessMetrics, SharedMetrics
 from dwcp_runtime.process import logs, metrics, traces
 from dwcp_runtime.process.clocks import Clocks
@@ -190,6 +191,7 @@ async def serve_until_shutdown(
 ) -> None:
     """Serve until `shutdown` is set, keep accepting for `leave_seconds`, and then drain the open requests."""
     server = Server(middleware.handle)
+    port = api_socket.getsockname()[1]
     listener = await asyncio.get_running_loop().create_server(server, sock=api_socket, backlog=BACKLOG)
     try:
         await shutdown.wait()
@@ -197,7 +199,12 @@ async def serve_until_shutdown(
     finally:
         listener.close()
         server.pre_shutdown()
-        await server.shutdown(max(1, options.drain_seconds - options.leave_seconds))
+        drain_seconds = max(1, options.drain_seconds - options.leave_seconds)
+        deadline = time.monotonic() + drain_seconds
+        await server.shutdown(drain_seconds)
+    # A server that leaves no time for load balancers is not in a pod.
+    if options.leave_seconds and not shutdown.immediate:
+        await wait_until_sent(port, deadline - time.monotonic())
 
 
 async def _start_metrics_server(registry: CollectorRegistry, metrics_socket: socket.socket) -> web.AppRunner:

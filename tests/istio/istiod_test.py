@@ -1,5 +1,7 @@
 """istioctl and istiod accept the manifests of every region, and reject deliberately broken ones."""
 
+import re
+
 import pytest
 
 from charts_py.contract import names
@@ -44,6 +46,8 @@ def test_istiod_injects_sidecars_and_rejects_nothing_in_region(supervisor, path)
     with mesh.simulated_proxies(pods.values()):
         assert mesh.rejections() == []
         assert regions()[path].api.host in mesh.proxy_configuration(f"{GATEWAY}.{names.ISTIO_NAMESPACE}")
+        for proxy in (f"{GATEWAY}.{names.ISTIO_NAMESPACE}", f"{names.API}.{names.NAMESPACE}"):
+            assert re.search(r'delayed_?close_?timeout": *"60s"', mesh.proxy_configuration(proxy), re.I)
 
 
 @pytest.mark.long(seconds=20)

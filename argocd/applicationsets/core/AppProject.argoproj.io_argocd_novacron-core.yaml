@@ -46,6 +46,8 @@ spec:
   - name: eu-west-1
     namespace: velero
   - name: staging-us-east-1
+    namespace: istio-system
+  - name: staging-us-east-1
     namespace: novacron
   - name: staging-us-east-1
     namespace: novacron-system
@@ -219,6 +221,8 @@ spec:
     kind: DNSEndpoint
   - group: networking.istio.io
     kind: DestinationRule
+  - group: networking.istio.io
+    kind: EnvoyFilter
   - group: networking.istio.io
     kind: Gateway
   - group: networking.istio.io

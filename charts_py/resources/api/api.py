@@ -95,7 +95,7 @@ def _pod(region: Region) -> dict[str, Any]:
         _container(region),
         account=names.API,
         priority=names.PRIORITY_SERVING,
-        grace_seconds=shutdown_timing.API_GRACE_SECONDS,
+        grace_seconds=shutdown_timing.api_grace_seconds(region.version),
         affinity=spot.preferred_affinity(region.cloud) if on_spot else None,
         tolerations=[*(spot.tolerations(region.cloud) if on_spot else []), *lost_node.tolerations()],
         topologySpreadConstraints=[_spread(labels.ZONE), _spread(labels.HOSTNAME)],

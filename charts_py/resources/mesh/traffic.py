@@ -44,6 +44,11 @@ _EJECT_ON_CONNECTION_ERRORS: Final = {
 while it has no leader, and so does every API pod during that time.
 """
 
+_CLOSE_BEFORE_THE_AGENT: Final = {"idleTimeout": "60s"}
+"""Members and agents close an idle connection after 75 s. A request that a proxy sent at that moment would
+fail with an unknown outcome.
+"""
+
 _LOCALITY_FAILOVER: Final = {"enabled": True, "failoverPriority": ["topology.istio.io/cluster", labels.ZONE]}
 
 
@@ -161,14 +166,14 @@ def _balanced_policy(tcp: dict[str, Any], http: dict[str, Any], **ejection: str 
     return {
         "tls": {"mode": "ISTIO_MUTUAL"},
         "loadBalancer": {"simple": "LEAST_REQUEST", "localityLbSetting": _LOCALITY_FAILOVER},
-        "connectionPool": {"tcp": tcp, "http": {**http, "idleTimeout": "5m"}},
+        "connectionPool": {"tcp": tcp, "http": http},
         "outlierDetection": {**_EJECT_ON_CONNECTION_ERRORS, **ejection},
     }
 
 
 _API_POLICY: Final = _balanced_policy(
     {"maxConnections": 10000, "connectTimeout": "3s"},
-    {"http1MaxPendingRequests": 1024, "http2MaxRequests": 10000},
+    {"http1MaxPendingRequests": 1024, "http2MaxRequests": 10000, "idleTimeout": "5m"},
     interval="10s",
     baseEjectionTime="30s",
     maxEjectionPercent=50,
@@ -178,14 +183,14 @@ _API_POLICY: Final = _balanced_policy(
 def _consensus_policy(region: Region) -> dict[str, Any]:
     return _balanced_policy(
         {"maxConnections": 1024, "connectTimeout": "2s"},
-        {"http2MaxRequests": 1024},
+        {"http2MaxRequests": 1024, **_CLOSE_BEFORE_THE_AGENT},
         interval="5s",
         baseEjectionTime="15s",
         maxEjectionPercent=max_ejection_percent(region.dwcp.acp.nodes),
     )
 
 
-_DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}}
+_DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}, "http": _CLOSE_BEFORE_THE_AGENT}
 _HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _DIRECT_POOL}
 """Clients address each member by name, so there is no load balancing or ejection."""
 _AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_POOL}

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping
+from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.resources import workload_identity
 from charts_py.resources.api import api
@@ -123,7 +124,21 @@ def gateway(region: Region) -> Values:
         # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
         # image. A change of the values follows that order, and replaces such pods.
         values["podAnnotations"] = {labels.RECOVERING: "true"}
+    if region.api.host is not None and shutdown_timing.finishes_slow_downloads(region.version):
+        values.update(_gateway_shutdown(region))
     return values
+
+
+def _gateway_shutdown(region: Region) -> Values:
+    """Let a terminating gateway pod serve until its load balancer and its clients have left.
+
+    By default, it closes all connections after five seconds.
+    """
+    minimum_seconds = max(shutdown_timing.API_PRE_STOP_SECONDS, region.cloud.load_balancer_drain_seconds)
+    return {
+        "env": {"EXIT_ON_ZERO_ACTIVE_CONNECTIONS": "true", "MINIMUM_DRAIN_DURATION": f"{minimum_seconds}s"},
+        "terminationGracePeriodSeconds": shutdown_timing.API_GRACE_SECONDS,
+    }
 
 
 def _sets_load_balancer_scheme(region: Region) -> bool:

@@ -17,6 +17,9 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.process.http_error import HttpError
 
 JSON: Final = "application/json"
+CHECK_BEFORE_RETRY: Final = (
+    "a retry after you check the current state, because the request may have succeeded"
+)
 
 
 class Problem(Struct, frozen=True, kw_only=True):
@@ -58,7 +61,7 @@ _AUTH_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN
 
 
 def from_store_response(
-    status: int, content: bytes, *, retry_after: str | None, token_path: str
+    status: int, content: bytes, *, retry_after: str | None, token_path: str, writes: bool
 ) -> HttpError:
     """Translate an error response of the replica store into the error for the API client.
 
@@ -70,10 +73,12 @@ def from_store_response(
         problem = None
     error_type = StoreUnavailableError if status in _UNAVAILABLE_STATUSES else HttpError
     if problem is None or status not in _FORWARDED_STATUSES | _AUTH_STATUSES:
+        # A sidecar also responds for a replica store that has already carried out the request.
+        advice = CHECK_BEFORE_RETRY if writes else "a retry"
         return error_type(
             HTTPStatus.BAD_GATEWAY,
             f"the replica store responded with HTTP {status}",
-            "a retry; see the replica store's log for details",
+            f"{advice}; see the replica store's log for details",
         )
     if status in _AUTH_STATUSES:
         return HttpError(

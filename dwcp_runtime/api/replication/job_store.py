@@ -172,7 +172,7 @@ class JobStore:
 
     async def cancel(self, id: str) -> JobRecord | None:
         """Request the cancellation of a job. Return the job, or None if it does not exist."""
-        async with _translate_errors():
+        async with _translate_errors(may_have_succeeded=True):
             for _ in range(_MAX_WRITE_ATTEMPTS):
                 entry = await self.client().get(OPEN_PREFIX + id)
                 if entry is None:
@@ -199,6 +199,10 @@ class JobStore:
                 if error.revisions.get(job_key):
                     return
                 raise
+            except ConsensusError as error:
+                if attempt == 0:
+                    raise
+                raise UnknownOutcomeError(f"an attempt was not confirmed, and then {error}") from error
             else:
                 return
 

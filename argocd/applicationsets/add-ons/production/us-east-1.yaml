@@ -597,6 +597,10 @@ spec:
         service:
           annotations:
             service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing
+        env:
+          EXIT_ON_ZERO_ACTIVE_CONNECTIONS: "true"
+          MINIMUM_DRAIN_DURATION: 35s
+        terminationGracePeriodSeconds: 300
   destination:
     name: us-east-1
     namespace: istio-system

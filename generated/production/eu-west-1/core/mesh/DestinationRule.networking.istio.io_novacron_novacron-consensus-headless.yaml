@@ -21,3 +21,5 @@ spec:
     connectionPool:
       tcp:
         connectTimeout: 2s
+      http:
+        idleTimeout: 60s

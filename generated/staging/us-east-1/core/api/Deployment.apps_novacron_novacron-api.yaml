@@ -46,7 +46,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       priorityClassName: novacron-serving
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 300
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

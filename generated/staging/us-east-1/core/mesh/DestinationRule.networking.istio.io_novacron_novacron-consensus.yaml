@@ -31,7 +31,7 @@ spec:
         connectTimeout: 2s
       http:
         http2MaxRequests: 1024
-        idleTimeout: 5m
+        idleTimeout: 60s
     outlierDetection:
       splitExternalLocalOriginErrors: true
       consecutiveLocalOriginFailures: 5

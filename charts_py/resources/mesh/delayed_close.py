@@ -1,0 +1,61 @@
+"""Generate the EnvoyFilters that keep the proxies from discarding the end of a slow download.
+
+Envoy closes a connection after the response if the client sent `Connection: close`, or if the proxy's pod is
+terminating. It then discards its buffer as soon as it cannot write for one second, which is normal with a
+slow client. Istio has no other setting for this timeout.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from charts_py.contract import labels, names
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.processes import shutdown_timing
+from charts_py.contract.region import Region
+from charts_py.resources.network import dns
+from charts_py.resources.objects import add_on
+
+_HTTP_FILTER: Final = {"name": "envoy.filters.network.http_connection_manager"}
+_HTTP_SETTINGS: Final = {
+    "@type": "type.googleapis.com/"
+    "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
+    # The API server waits as long for a client that does not read.
+    "delayed_close_timeout": "60s",
+}
+
+
+def manifests(region: Region) -> list[Manifest]:
+    if not shutdown_timing.finishes_slow_downloads(region.version):
+        return []
+    objects = [_envoy_filter(names.API, names.NAMESPACE, labels.selector(names.API), "SIDECAR_INBOUND")]
+    if hosts := dns.api_hosts(region):
+        # Other applications may share the gateway. One filter chain serves all hosts of the API.
+        gateway = {"istio": region.service_mesh.gateway}
+        objects.append(
+            _envoy_filter(
+                f"{names.API}-gateway", names.ISTIO_NAMESPACE, gateway, "GATEWAY", sni=min(hosts.values())
+            )
+        )
+    return objects
+
+
+def _envoy_filter(
+    name: str, namespace: str, pod_labels: Mapping[str, str], context: str, **chain: Any
+) -> Manifest:
+    patch = {
+        "applyTo": "NETWORK_FILTER",
+        "match": {"context": context, "listener": {"filterChain": {**chain, "filter": _HTTP_FILTER}}},
+        "patch": {"operation": "MERGE", "value": {"typed_config": _HTTP_SETTINGS}},
+    }
+    # The negative priority lets the user's own EnvoyFilters override this one.
+    spec = {"workloadSelector": {"labels": dict(pod_labels)}, "priority": -1, "configPatches": [patch]}
+    return add_on(
+        "networking.istio.io/v1alpha3",
+        "EnvoyFilter",
+        name,
+        component="mesh",
+        namespace=namespace,
+        spec=spec,
+    )

@@ -1,0 +1,38 @@
+"""The generated proxy settings agree with the servers behind the proxies."""
+
+from dataclasses import replace
+
+import pytest
+
+from charts_py.contract import names
+from charts_py.contract.processes import shutdown_timing
+from charts_py.contract.settings.platform import ServiceMesh
+from charts_py.contract.settings.workloads import Api
+from charts_py.resources.mesh import delayed_close, traffic
+from charts_py.resources.prerequisites import helm
+from dwcp_runtime.process.http_port import IDLE_TIMEOUT_SECONDS
+from tests.istio.mesh import find
+from tests.lab import lab
+
+REGION = lab(service_mesh=ServiceMesh(enabled=True), api=Api(host="api.lab.example"))
+
+
+@pytest.mark.parametrize(
+    "service", [names.CONSENSUS_CLIENT, names.CONSENSUS_HEADLESS, names.DWCP, names.DWCP_STORE]
+)
+def test_proxy_closes_an_idle_connection_before_the_server(service):
+    policy = find(traffic.manifests(REGION), "DestinationRule", service)["spec"]["trafficPolicy"]
+    assert int(policy["connectionPool"]["http"]["idleTimeout"].removesuffix("s")) < IDLE_TIMEOUT_SECONDS
+
+
+def test_gateway_waits_for_its_clients_as_long_as_the_api():
+    values = helm.gateway(replace(REGION, version="3.6.0"))
+    assert values["env"]["EXIT_ON_ZERO_ACTIVE_CONNECTIONS"] == "true"
+    assert values["terminationGracePeriodSeconds"] == shutdown_timing.api_grace_seconds("3.6.0") == 300
+
+
+def test_region_of_version_3_5_keeps_its_pods_and_listeners():
+    region = replace(REGION, version="3.5.0")
+    assert shutdown_timing.api_grace_seconds(region.version) == 60
+    assert helm.gateway(region).keys().isdisjoint({"env", "terminationGracePeriodSeconds"})
+    assert delayed_close.manifests(region) == []
