@@ -68,10 +68,10 @@ def user_list_manifests() -> list[Manifest]:
     }
     # RBAC cannot limit `list` by label. The operator requires `get` to consider a SecretStore ready.
     rule = rbac.rule("", ["secrets"], ["get", "list"])
-    return [
-        *secret_reader(_USER_LIST, names.NAMESPACE, _USER_LIST, rule),
-        external_secret(_USER_LIST, names.NAMESPACE, source, {"data": {_LIST_KEY: _LIST_TEMPLATE}}),
-    ]
+    user_list = external_secret(_USER_LIST, names.NAMESPACE, source, {"data": {_LIST_KEY: _LIST_TEMPLATE}})
+    # When no user is left, only this policy writes an empty list. The default keeps the previous list.
+    user_list["spec"]["target"]["deletionPolicy"] = "Merge"
+    return [*secret_reader(_USER_LIST, names.NAMESPACE, _USER_LIST, rule), user_list]
 
 
 def apply_users_script(redis_cli: str) -> str:
