@@ -21,14 +21,13 @@ from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.databases import Redis
 from charts_py.resources import certificates, pods
 from charts_py.resources.credentials import redis as accounts
+from charts_py.resources.credentials import redis_password
 from charts_py.resources.mesh import sidecar
 from charts_py.resources.network import policies as network_policies
 from charts_py.resources.objects import MAY_BE_MISSING, disruption_budget, manifest
 
 CONFIGURATION_FILE: Final = "redis-additional.conf"
 """The file that the operator's image includes at the end of its own configuration."""
-
-PASSWORD_KEY: Final = "password"
 
 SIDECAR_RESOURCES: Final[Resources] = compute("20m", "64Mi")
 
@@ -82,7 +81,7 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
             namespace=names.NAMESPACE,
             labels=labels.selector(names.REDIS),
         ),
-        ExternalObject.secret(names.REDIS, "you, with a password of your choice", PASSWORD_KEY),
+        ExternalObject.secret(names.REDIS, "you, with a password of your choice", redis_password.KEY),
     )
 
 
@@ -101,6 +100,9 @@ def configuration(settings: Redis) -> str:
         # By default a replica receives the data set as a file, and keeps that file.
         "repl-diskless-load": "on-empty-db",
         "rdb-del-sync-files": "yes",
+        # A master buffers the writes during a full sync, which starts over if they exceed this limit. The
+        # default is 256 MiB, or only 64 MiB for longer than a minute.
+        "client-output-buffer-limit": f"replica {max(memory // 10 // 1024**2, 256)}mb 0 0",
         **(settings.configuration or {}),
     }
     empty = '""'
@@ -121,10 +123,14 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
         # The operator makes `follower-N` the replica of `leader-N`. Their separation cannot be required,
         # because the volumes of an existing pair may already be bound to the same zone.
         "affinity": pods.prefer_apart(labels.match_labels(names.REDIS), "apps.kubernetes.io/pod-index"),
+        "livenessProbe": _liveness_probe(),
+        # The operator adds its check for PONG. A restarted replica passes that check in the seconds before
+        # its full sync begins, which would let a drain or an update stop its master.
+        "readinessProbe": {"initialDelaySeconds": 15},
     }
     zones, hosts = pods.spread_over_zones(region, names.REDIS), pods.spread_over_hosts(names.REDIS)
     leaders = {"matchLabels": {**zones["labelSelector"]["matchLabels"], "role": "leader"}}
-    secret = {"name": names.REDIS, "key": PASSWORD_KEY}
+    secret = {"name": names.REDIS, "key": redis_password.KEY}
     spec: dict[str, Any] = {
         "clusterSize": settings.masters,
         "clusterVersion": "v7",
@@ -135,6 +141,7 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
             "nodeConfVolumeClaimTemplate": {
                 "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
             },
+            "volumeMount": {"volume": [*redis_password.VOLUMES], "mountPath": [redis_password.HISTORY_MOUNT]},
         },
         "priorityClassName": names.PRIORITY_SERVING,
         "podSecurityContext": {
@@ -163,7 +170,7 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
         "sidecars": [_sidecar(region, settings, secret)],
     }
     if settings.users:
-        spec["storage"]["volumeMount"] = {"volume": [accounts.VOLUME]}
+        spec["storage"]["volumeMount"]["volume"].append(accounts.VOLUME)
     if region.monitoring.prometheus:
         spec["redisExporter"] = {
             "enabled": True,
@@ -181,17 +188,34 @@ def _cluster(region: Region, settings: Redis) -> Manifest:
     )
 
 
+def _liveness_probe() -> dict[str, Any]:
+    """Return a probe that, unlike the operator's, does not kill a replica during a full sync."""
+    # A replica responds with MASTERDOWN if `replica-serve-stale-data` is off.
+    ping = f"REDISCLI_AUTH=\"$REDIS_PASSWORD\" {_REDIS_CLI} ping | grep -E '^(PONG|LOADING|MASTERDOWN)'"
+    return {
+        "exec": {"command": ["sh", "-c", f"{redis_password.SHARE_STARTUP_PASSWORD}; {ping}"]},
+        "periodSeconds": 5,
+        "timeoutSeconds": 5,
+        # Allow two minutes, because a replica does not respond while it frees its previous data set.
+        "failureThreshold": 24,
+    }
+
+
 def _sidecar(region: Region, settings: Redis, secret: dict[str, str]) -> dict[str, Any]:
-    """Return the container that reloads the certificate, and sets the server's name and its users."""
-    mounts = [{"name": "tls-certs", "mountPath": _TLS, "readOnly": True}]
+    """Return the container that reloads the certificate, and sets the server's passwords, name and users."""
+    mounts = [
+        {"name": "tls-certs", "mountPath": _TLS, "readOnly": True},
+        redis_password.SECRET_MOUNT,
+        redis_password.HISTORY_MOUNT,
+    ]
     # Repeated, because the server's container can restart on its own and then forgets these settings.
-    repeated = f"{ANNOUNCE} >/dev/null"
+    repeated = f"{redis_password.apply_script(_REDIS_CLI)}; {ANNOUNCE}"
     if settings.users:
         mounts.append(accounts.VOLUME_MOUNT)
-        repeated += f"; {accounts.apply_users_script(_REDIS_CLI)} >/dev/null"
+        repeated += f"; {accounts.apply_users_script(_REDIS_CLI)}"
     script = (
         f"trap exit TERM; while sleep 3600; do {RELOAD}; done & "
-        f"while true; do {repeated}; sleep 5 & wait $!; done"
+        f"while true; do {repeated}; sleep 5 & wait $!; done >/dev/null"
     )
     return {
         "name": "certificate-reloader",

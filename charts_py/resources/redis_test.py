@@ -38,3 +38,19 @@ def test_follower_avoids_the_zone_of_its_leader_and_leaders_stay_evenly_spread()
     leader_zones = leader["topologySpreadConstraints"][0]
     assert (leader_zones["maxSkew"], leader_zones["labelSelector"]["matchLabels"]["role"]) == (1, "leader")
     assert follower["topologySpreadConstraints"][0]["maxSkew"] == 2
+
+
+def test_user_list_exists_without_users_and_is_emptied_with_the_last_one() -> None:
+    user_list = only_of_kind("ExternalSecret", replace(LAB, redis=Redis(users=True)))
+    assert user_list["spec"]["target"]["deletionPolicy"] == "Merge"
+
+
+def test_server_and_sidecar_share_the_password_history_and_every_mount_has_a_volume() -> None:
+    for users in (None, True):
+        spec = only_of_kind("RedisCluster", replace(LAB, redis=Redis(users=users)))["spec"]
+        storage, mounts = spec["storage"]["volumeMount"], spec["sidecars"][0]["mountPath"]
+        volumes = {volume["name"]: volume for volume in storage["volume"]}
+        assert {mount["name"] for mount in mounts} == {"tls-certs", *volumes}
+        (history,) = storage["mountPath"]
+        assert history in mounts
+        assert volumes[history["name"]]["emptyDir"]["medium"] == "Memory"

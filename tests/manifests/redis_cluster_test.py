@@ -1,204 +1,249 @@
-"""Run six real Redis servers with the generated configuration and TLS settings."""
+"""Run real Redis servers with the generated configuration, probes and sidecar."""
 
 import hashlib
 import re
 import ssl
 import time
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
-from pathlib import Path
-from shlex import quote
 
 import pytest
 
 from charts_py.contract import names
-from charts_py.contract.access import certificates, ports
-from charts_py.contract.settings.databases import Redis
+from charts_py.contract.access import certificates
 from charts_py.resources import redis
 from dwcp_runtime.operator import certificate_issuer
 from tests import worker
-from tests.harness.processes import Process, Supervisor
+from tests.harness.processes import Supervisor
 from tests.harness.wait import wait_until
-from tests.lab import lab
-from tests.repository import program_output, run_program
+from tests.manifests.redis_pods import PORT, REGION, Pod
+from tests.repository import ROOT, program_output
 
 pytestmark = pytest.mark.needs("redis-server")
 
-REGION = lab(redis=Redis())
-PORT = ports.REDIS.number
-
-IMAGE_CONFIG = """\
-bind {host}
-protected-mode yes
-requirepass secret
-masterauth secret
-cluster-enabled yes
-cluster-node-timeout 5000
-cluster-require-full-coverage no
-cluster-migration-barrier 1
-cluster-config-file {directory}/nodes.conf
-cluster-announce-ip {host}
-tls-cert-file {tls}/tls.crt
-tls-key-file {tls}/tls.key
-tls-ca-cert-file {tls}/ca.crt
-tls-auth-clients optional
-tls-replication yes
-tls-cluster yes
-port 0
-tls-port {port}
-dir {directory}
-include {tls}/redis-additional.conf
+KUBECTL = """
+kubectl() {
+  case $3 in
+    get) ls -d novacron-redis-${8#*role=}-? ;;
+    exec) (
+      cd $6; shift 9
+      command="${*/localhost/$(sed -n 's/^bind //p' redis.conf)}"
+      REDISCLI_AUTH=$(cat sidecar-password) ${command/ \\/tls/ tls}
+    ) ;;
+    delete) touch $6/deleted; while [ -e $6/deleted ]; do sleep 0.2; done ;;
+  esac
+}
 """
-"""The configuration that the Redis operator's image writes, with this test's addresses and directories."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class Cluster:
-    """The servers by address, and the directory that stands in for the Secret and the ConfigMap."""
-
-    servers: dict[str, Process]
-    tls: Path
-    ca: certificate_issuer.KeyPair
-
-    def cli(self, host: str, *command: str) -> str:
-        """Run `redis-cli` against a server, and return its output."""
-        argv = ["redis-cli", "-h", host, "-p", str(PORT), "--tls", "--cacert", f"{self.tls}/ca.crt"]
-        return run_program(*argv, "-a", "secret", "--no-auth-warning", *command).stdout.strip()
-
-    def masters(self, host: str) -> set[str]:
-        """Return the addresses of the masters that serve slots, as `host` sees them."""
-        rows = [line.split() for line in self.cli(host, "cluster", "nodes").splitlines()]
-        return {
-            row[1].partition(":")[0]
-            for row in rows
-            if "master" in row[2] and "fail" not in row[2] and len(row) > 8
-        }
+"""Stands in for kubectl in the directory of the pods. The test replaces a pod that is marked as deleted."""
 
 
 @pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[Cluster]:
-    tls = tmp_path / "tls"
-    tls.mkdir()
+def pods():
+    """Three leaders and then their followers, which are not started yet."""
     ca = certificate_issuer.create_ca("lab", "lab-1", time.time())
-    renew(tls, ca)
-    (tls / "ca.crt").write_bytes(ca.certificate)
-    (tls / redis.CONFIGURATION_FILE).write_text(redis.configuration(Redis()))
     network = worker.network()
-    servers: dict[str, Process] = {}
-    hosts = [f"{network}.{number}" for number in range(1, 7)]
-    for host in hosts:
-        directory = tmp_path / host
-        directory.mkdir()
-        (directory / "redis.conf").write_text(
-            IMAGE_CONFIG.format(host=host, directory=directory, tls=tls, port=PORT)
-        )
     with Supervisor() as supervisor:
-        for host in hosts:
-            servers[host] = supervisor.start(host, ["redis-server", tmp_path / host / "redis.conf"])
-        yield Cluster(servers=servers, tls=tls, ca=ca)
+        pods = []
+        for role in ("leader", "follower"):
+            for index in range(3):
+                pods.append(
+                    Pod(supervisor, f"{names.REDIS}-{role}-{index}", f"{network}.{len(pods) + 1}", ca)
+                )
+        yield pods
 
 
-def renew(tls: Path, ca: certificate_issuer.KeyPair) -> None:
-    dns_names = certificates.workload_certificate(REGION, names.REDIS).dns_names
-    leaf = certificate_issuer.issue_certificate(ca, dns_names, time.time())
-    (tls / "tls.crt").write_bytes(leaf.certificate)
-    (tls / "tls.key").write_bytes(leaf.key)
+@pytest.fixture
+def pod(pods):
+    pods[0].start("old")
+    pods[0].cli("cluster", "addslotsrange", "0", "16383")
+    return pods[0]
 
 
-def eventually(condition: Callable[[], bool]) -> None:
+@pytest.fixture
+def cluster(pods):
+    for pod in pods:
+        pod.start("old")
+    create_cluster(pods[:3])
+    for leader, follower in zip(pods[:3], pods[3:], strict=True):
+        add_replica(leader, follower)
+    eventually(lambda: all(pod.is_replicating() for pod in pods[3:]))
+    eventually(lambda: all(pod.cli("cluster", "nodes").count("slave") == 3 for pod in pods))
+    return pods
+
+
+def eventually(condition):
     wait_until("the condition holds", condition, seconds=60)
 
 
-@pytest.mark.long(seconds=25)
-def test_redis_cluster_fails_over_without_losing_a_key(cluster: Cluster) -> None:
-    hosts = list(cluster.servers)
-    for host in hosts:
-        eventually(lambda host=host: cluster.cli(host, "ping") == "PONG")
-        assert cluster.cli(host, "config", "get", "maxmemory").split() == ["maxmemory", str(8 * 1024**3)]
-        assert cluster.cli(host, "config", "get", "maxmemory-policy").split()[1] == "allkeys-lru"
-        assert cluster.cli(host, "config", "get", "save") == "save"
-    joined = [f"{host}:{PORT}" for host in hosts]
-    output = cluster.cli(hosts[0], "--cluster", "create", *joined, "--cluster-replicas", "1", "--cluster-yes")
-    assert "All 16384 slots covered" in output
-    eventually(lambda: all(len(cluster.masters(host)) == 3 for host in hosts))
-    eventually(
-        lambda: all("master_link_status:up" in cluster.cli(h, "info", "replication") for h in hosts[3:])
+def create_cluster(leaders):
+    addresses = [f"{pod.host}:{PORT}" for pod in leaders]
+    assert "All 16384 slots covered" in leaders[0].cli("--cluster", "create", *addresses, "--cluster-yes")
+
+
+def add_replica(master, replica):
+    replica.cli("cluster", "meet", master.host, str(PORT))
+    identity = master.cli("cluster", "myid")
+    eventually(lambda: replica.cli("cluster", "replicate", identity) == "OK")
+
+
+def rotate(pods, password):
+    for pod in pods:
+        pod.mount_password(password)
+    eventually(lambda: all(pod.cli("config", "get", "masterauth").split()[-1] == password for pod in pods))
+    assert all(pod.accepts(password) for pod in pods)
+
+
+@pytest.mark.long(seconds=1)
+def test_redis_is_configured_as_a_cache(pod):
+    assert pod.cli("config", "get", "maxmemory").split() == ["maxmemory", str(8 * 1024**3)]
+    assert pod.cli("config", "get", "maxmemory-policy").split()[1] == "allkeys-lru"
+    assert pod.cli("config", "get", "save") == "save"
+    assert f"slave {1024**3} 0 0" in pod.cli("config", "get", "client-output-buffer-limit")
+
+
+@pytest.mark.long(seconds=45)
+def test_replica_replaced_during_a_rotation_takes_over_without_losing_a_key(cluster):
+    master, other, _, replica, *_ = cluster
+    rotate([replica], "new")
+    assert not master.accepts("new")
+    assert master.cli("set", "b", "kept") == "OK"
+    eventually(lambda: replica.cli("dbsize") == "1")
+
+    replica.replace("new")
+    rotate(cluster, "new")
+    eventually(replica.is_replicating)
+    master.server.kill()
+    eventually(lambda: other.cli("-a", "new", "-c", "get", "b") == "kept")
+    assert not list(master.directory.parent.glob("*/*.rdb"))
+
+
+@pytest.mark.long(seconds=80)
+def test_documented_rotation_revokes_the_old_password_and_keeps_the_keys(cluster):
+    leaders = dict(zip("bca", cluster[:3], strict=True))
+    for key, leader in leaders.items():
+        assert leader.cli("set", key, "kept") == "OK"
+    rotate(cluster, "new")
+
+    blocks = re.findall("```bash\n(.*?)```", (ROOT / "docs/guides/redis.md").read_text(), re.DOTALL)
+    (commands,) = (block for block in blocks if "cluster failover" in block)
+    supervisor = cluster[0].supervisor
+    shell = supervisor.start(
+        "guide", ["bash", "-c", f"CLUSTER=lab{KUBECTL}{commands}"], cwd=supervisor.directory
     )
 
-    lost, *survivors = hosts
-    key = next(str(n) for n in range(1000) if cluster.cli(lost, "set", str(n), "kept") == "OK")
-    eventually(lambda: sum(int(cluster.cli(host, "dbsize")) for host in hosts) == 2)
-    cluster.servers[lost].kill()
-    eventually(lambda: all(len(cluster.masters(host) - {lost}) == 3 for host in survivors))
-    eventually(lambda: cluster.cli(survivors[0], "-c", "get", key) == "kept")
-    assert not list(cluster.tls.parent.glob("*/*.rdb"))
+    def replace_deleted_pods():
+        for pod in cluster:
+            if (pod.directory / "deleted").exists():
+                pod.replace("new")
+                (pod.directory / "deleted").unlink()
+        return shell.handle.poll()
+
+    assert wait_until("the commands finish", replace_deleted_pods, details=shell.log_tail) == 0
+    for pod in cluster:
+        assert pod.accepts("new")
+        assert not pod.accepts("old")
+    for key, leader in leaders.items():
+        assert leader.cli("get", key) == "kept"
+    eventually(lambda: all(pod.is_replicating() for pod in cluster[3:]))
+
+
+@pytest.mark.long(seconds=20)
+def test_repeated_and_undone_rotations_survive_restarts_of_either_container(pod):
+    rotate([pod], "second")
+    pod.sidecar.kill()
+    third = "-$third*&;#"
+    pod.start_sidecar(third)
+    rotate([pod], third)
+    assert pod.is_live()
+    assert pod.is_ready()
+
+    # This rotation is undone before it reaches the volume.
+    pod.server.kill()
+    pod.start_server("undone")
+    rotate([pod], third)
+    assert pod.accepts("old"), "the exporter still has the first password"
+    rotate([pod], "old")
 
 
 @pytest.mark.long(seconds=2)
-def test_redis_reloads_a_renewed_certificate_without_a_restart(cluster: Cluster) -> None:
-    host = next(iter(cluster.servers))
-    eventually(lambda: cluster.cli(host, "ping") == "PONG")
-    before = ssl.get_server_certificate((host, PORT))
-    renew(cluster.tls, cluster.ca)
-    command = redis.RELOAD.replace("/tls/", f"{cluster.tls}/").replace("localhost", host)
-    assert program_output("sh", "-c", command, REDISCLI_AUTH="secret").strip() == "OK"
-    assert ssl.get_server_certificate((host, PORT)) != before
+def test_empty_secret_does_not_become_a_password(pods):
+    pod = pods[0]
+    pod.mount_password("")
+    pod.start_server("old")
+    pod.start_sidecar("old")
+    eventually(lambda: pod.name in pod.cli("config", "get", "cluster-announce-hostname"))
+    assert not pod.accepts("")
+    assert pod.cli("config", "get", "masterauth").split() == ["masterauth", "old"]
+
+
+@pytest.mark.long(seconds=15)
+def test_replica_is_live_but_not_ready_during_a_full_sync(pod, pods):
+    eventually(lambda: "cluster_state:ok" in pod.cli("cluster", "info"))
+    pod.cli("config", "set", "rdbcompression", "no")
+    pod.cli("eval", "for i = 1, 3000 do redis.call('set', '{a}' .. i, ARGV[1]) end", "1", "a", "x" * 1024)
+    replica = pods[3]
+    replica.start("old")
+    replica.cli("config", "set", "key-load-delay", "20000", "loading-process-events-interval-bytes", "1024")
+    add_replica(pod, replica)
+
+    eventually(lambda: replica.cli("ping").startswith("LOADING"))
+    rotate([replica], "new")
+    assert replica.is_live()
+    assert not replica.is_ready()
+
+    replica.cli("config", "set", "key-load-delay", "0")
+    eventually(replica.is_ready)
+    assert replica.cli("dbsize") == "3000"
+    replica.server.kill()
+    assert not replica.is_live()
+
+
+@pytest.mark.long(seconds=2)
+def test_redis_reloads_a_renewed_certificate_without_a_restart(pod):
+    before = ssl.get_server_certificate((pod.host, PORT))
+    pod.renew_certificate()
+    command = pod.localize(redis.RELOAD)
+    assert program_output("sh", "-c", command, cwd=pod.directory, REDISCLI_AUTH="old").strip() == "OK"
+    assert ssl.get_server_certificate((pod.host, PORT)) != before
 
 
 @pytest.mark.long(seconds=10)
-def test_sidecar_replaces_the_bare_pod_name_in_redirects(cluster: Cluster) -> None:
+def test_sidecar_replaces_the_bare_pod_name_in_redirects(pods):
     """The published entrypoint of the image sets both directives as this test does."""
-    first, *_ = hosts = list(cluster.servers)[:3]
-    pods = {host: f"{names.REDIS}-leader-{number}" for number, host in enumerate(hosts)}
-    for host, pod in pods.items():
-        eventually(lambda host=host: cluster.cli(host, "ping") == "PONG")
-        by_name = ("cluster-preferred-endpoint-type", "hostname", "cluster-announce-hostname", pod)
-        assert cluster.cli(host, "config", "set", *by_name) == "OK"
-    cluster.cli(first, "--cluster", "create", *(f"{host}:{PORT}" for host in hosts), "--cluster-yes")
+    first, _, last = leaders = pods[:3]
+    for pod in leaders:
+        pod.start_server("old")
+        by_name = ("cluster-preferred-endpoint-type", "hostname", "cluster-announce-hostname", pod.name)
+        assert pod.cli("config", "set", *by_name) == "OK"
+    create_cluster(leaders)
 
-    def redirect() -> str:
+    def redirect():
         # This key is in slot 15495, which belongs to the last master.
-        return cluster.cli(first, "get", "a").removeprefix("MOVED 15495 ").removesuffix(f":{PORT}")
+        return first.cli("get", "a").removeprefix("MOVED 15495 ").removesuffix(f":{PORT}")
 
-    eventually(lambda: redirect() == pods[hosts[2]])
-    (manifest,) = (each for each in redis.manifests(REGION) if each["kind"] == "RedisCluster")
-    (sidecar,) = manifest["spec"]["sidecars"]
-    script = (
-        sidecar["command"][-1].replace("/tls/", f"{quote(str(cluster.tls))}/").replace("localhost", hosts[2])
-    )
+    eventually(lambda: redirect() == last.name)
     headless = f"{names.REDIS}-leader-headless.{names.NAMESPACE}.svc"
-    with Supervisor() as supervisor:
-        environment = ["env", "REDISCLI_AUTH=secret", f"HOSTNAME={pods[hosts[2]]}"]
-        supervisor.start("sidecar", [*environment, "sh", "-c", script])
-        eventually(lambda: redirect() == f"{pods[hosts[2]]}.{headless}")
+    last.start_sidecar("old")
+    eventually(lambda: redirect() == f"{last.name}.{headless}")
     assert f"*.{headless}" in certificates.workload_certificate(REGION, names.REDIS).dns_names
 
 
 @pytest.mark.long(seconds=20)
-def test_sidecar_confines_each_user_to_its_prefix_and_deletes_removed_users(cluster: Cluster) -> None:
-    host = next(iter(cluster.servers))
-    eventually(lambda: cluster.cli(host, "ping") == "PONG")
-    cluster.cli(host, "cluster", "addslotsrange", "0", "16383")
-    cluster.cli(host, "acl", "setuser", "manual", "on", "nopass")
+def test_sidecar_confines_each_user_to_its_prefix_and_deletes_removed_users(pod):
+    pod.cli("acl", "setuser", "manual", "on", "nopass")
 
-    def list_users(*users: str) -> None:
+    def list_users(*users):
         lines = [f"{user} {hashlib.sha256(f'of-{user}'.encode()).hexdigest()}\n" for user in users]
-        (cluster.tls / "list").write_text("".join(lines))
+        (pod.directory / "users/list").write_text("".join(lines))
 
-    def as_user(user: str, *command: str) -> str:
-        return cluster.cli(host, "--user", user, "--pass", f"of-{user}", *command)
+    def as_user(user, *command):
+        return pod.cli("--user", user, "--pass", f"of-{user}", *command)
 
-    objects = redis.manifests(lab(redis=Redis(users=True)))
-    (spec,) = (manifest["spec"] for manifest in objects if manifest["kind"] == "RedisCluster")
-    script = spec["sidecars"][0]["command"][-1].replace("localhost", host)
-    script = re.sub("/(tls|users)/", lambda _: f"{quote(str(cluster.tls))}/", script)
     list_users("shop_app", "shop-eu_app")
-    with Supervisor() as supervisor:
-        supervisor.start("sidecar", ["env", "REDISCLI_AUTH=secret", "HOSTNAME=redis-0", "sh", "-c", script])
-        eventually(lambda: as_user("shop-eu_app", "set", "shop-eu_app:cart", "1") == "OK")
-        assert as_user("shop_app", "set", "shop_app:cart", "2") == "OK"
-        assert "16383" in as_user("shop_app", "cluster", "slots")
-        for command in ("get shop-eu_app:cart", "flushall", "config get *", "acl list", "script flush"):
-            assert as_user("shop_app", *command.split()).startswith("NOPERM"), command
-        list_users("shop-eu_app")
-        eventually(lambda: cluster.cli(host, "acl", "users").split() == ["default", "manual", "shop-eu_app"])
+    eventually(lambda: as_user("shop-eu_app", "set", "shop-eu_app:cart", "1") == "OK")
+    assert as_user("shop_app", "set", "shop_app:cart", "2") == "OK"
+    assert "16383" in as_user("shop_app", "cluster", "slots")
+    for command in ("get shop-eu_app:cart", "flushall", "config get *", "acl list", "script flush"):
+        assert as_user("shop_app", *command.split()).startswith("NOPERM"), command
+    list_users("shop-eu_app")
+    eventually(lambda: pod.cli("acl", "users").split() == ["default", "manual", "shop-eu_app"])
+    list_users()
+    eventually(lambda: pod.cli("acl", "users").split() == ["default", "manual"])

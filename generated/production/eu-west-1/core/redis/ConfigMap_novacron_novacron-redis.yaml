@@ -20,3 +20,4 @@ data:
     appendonly no
     repl-diskless-load on-empty-db
     rdb-del-sync-files yes
+    client-output-buffer-limit replica 1024mb 0 0

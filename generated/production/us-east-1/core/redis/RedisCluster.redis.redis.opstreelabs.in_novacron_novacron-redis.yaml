@@ -15,7 +15,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-wave: "0"
     argocd.argoproj.io/sync-options: SkipDryRunOnMissingResource=true,Prune=confirm,Delete=confirm,PruneLast=true
-    novacron.io/configuration: 802ad53298a5943a
+    novacron.io/configuration: 85c0419254dfa644
 spec:
   clusterSize: 3
   clusterVersion: v7
@@ -29,6 +29,18 @@ spec:
         resources:
           requests:
             storage: 1Gi
+    volumeMount:
+      volume:
+      - name: password
+        secret:
+          secretName: novacron-redis
+      - name: password-history
+        emptyDir:
+          medium: Memory
+          sizeLimit: 1Mi
+      mountPath:
+      - name: password-history
+        mountPath: /password-history
   priorityClassName: novacron-serving
   podSecurityContext:
     runAsNonRoot: true
@@ -84,6 +96,17 @@ spec:
                 app: novacron-redis
             matchLabelKeys:
             - apps.kubernetes.io/pod-index
+    livenessProbe:
+      exec:
+        command:
+        - sh
+        - -c
+        - printf %s "$REDIS_PASSWORD" >/password-history/.startup; REDISCLI_AUTH="$REDIS_PASSWORD" redis-cli -h localhost --tls --cacert /tls/ca.crt ping | grep -E '^(PONG|LOADING|MASTERDOWN)'
+      periodSeconds: 5
+      timeoutSeconds: 5
+      failureThreshold: 24
+    readinessProbe:
+      initialDelaySeconds: 15
     topologySpreadConstraints:
     - maxSkew: 1
       topologyKey: topology.kubernetes.io/zone
@@ -127,6 +150,17 @@ spec:
                 app: novacron-redis
             matchLabelKeys:
             - apps.kubernetes.io/pod-index
+    livenessProbe:
+      exec:
+        command:
+        - sh
+        - -c
+        - printf %s "$REDIS_PASSWORD" >/password-history/.startup; REDISCLI_AUTH="$REDIS_PASSWORD" redis-cli -h localhost --tls --cacert /tls/ca.crt ping | grep -E '^(PONG|LOADING|MASTERDOWN)'
+      periodSeconds: 5
+      timeoutSeconds: 5
+      failureThreshold: 24
+    readinessProbe:
+      initialDelaySeconds: 15
     topologySpreadConstraints:
     - maxSkew: 2
       topologyKey: topology.kubernetes.io/zone
@@ -147,7 +181,7 @@ spec:
     command:
     - sh
     - -c
-    - trap exit TERM; while sleep 3600; do redis-cli -h localhost --tls --cacert /tls/ca.crt config set tls-cert-file /tls/tls.crt tls-key-file /tls/tls.key tls-ca-cert-file /tls/ca.crt; done & while true; do redis-cli -h localhost --tls --cacert /tls/ca.crt config set cluster-announce-hostname $HOSTNAME.$(echo $HOSTNAME | sed 's/-[0-9]*$//')-headless.novacron.svc >/dev/null; sleep 5 & wait $!; done
+    - trap exit TERM; while sleep 3600; do redis-cli -h localhost --tls --cacert /tls/ca.crt config set tls-cert-file /tls/tls.crt tls-key-file /tls/tls.key tls-ca-cert-file /tls/ca.crt; done & while true; do current=$(cat /password/password); startup=$(cat /password-history/.startup 2>/dev/null); for password in "$current" "$startup" "$REDISCLI_AUTH"; do [ -z "$password" ] || touch /password-history/"$(printf %s "$password" | sha256sum | cut -c1-64)"; done; REDISCLI_AUTH="${startup:-$REDISCLI_AUTH}" redis-cli -h localhost --tls --cacert /tls/ca.crt acl setuser default $(ls /password-history/ | sed 's/^/#/'); [ -z "$current" ] || printf %s "$current" | redis-cli -h localhost --tls --cacert /tls/ca.crt -x config set masterauth; redis-cli -h localhost --tls --cacert /tls/ca.crt config set cluster-announce-hostname $HOSTNAME.$(echo $HOSTNAME | sed 's/-[0-9]*$//')-headless.novacron.svc; sleep 5 & wait $!; done >/dev/null
     env:
     - name: REDISCLI_AUTH
       valueFrom:
@@ -158,6 +192,11 @@ spec:
     - name: tls-certs
       mountPath: /tls
       readOnly: true
+    - name: password
+      mountPath: /password
+      readOnly: true
+    - name: password-history
+      mountPath: /password-history
     resources:
       requests:
         cpu: 20m
