@@ -173,12 +173,17 @@ class Observer:
     async def _fetch_status(self, entry: MemberEntry) -> EtcdStatus | None:
         if not entry.client_urls:
             return None
+        etcd = self.etcd(entry.client_urls[0])
         try:
-            status = await self.etcd(entry.client_urls[0]).status(timeout=STATUS_TIMEOUT_SECONDS)
+            status = await etcd.status(timeout=STATUS_TIMEOUT_SECONDS)
         except EtcdError:
             return None
-        # The address may now belong to a different member of this or another cluster.
-        return status if status.member_id == entry.id else None
+        if status.member_id != entry.id:
+            # After a restart, DNS can still return an address that another member has taken. Polling would
+            # keep that connection alive forever, and the name would never be resolved again.
+            await etcd.close()
+            return None
+        return status
 
     async def _voter_report(self, learner: EtcdStatus) -> ClusterStatus | None:
         before = cluster_status.best_report(self._reports.values(), learner)
@@ -205,8 +210,12 @@ class Observer:
         self._reports = {
             name: report
             for name, report in zip(names, reports, strict=True)
-            if report is not None and report.cluster_id == cluster_id
+            if report is not None and report.cluster_id == cluster_id and report.name == name
         }
+        if self._session is not None and len(self._reports) < sum(each is not None for each in reports):
+            # The wrong agent responded, so resolve the names again.
+            await self._session.close()
+            self._session = None
 
     async def _fetch_report(self, name: str) -> ClusterStatus | None:
         address = self._peers.by_name(name)

@@ -2,6 +2,7 @@ import asyncio
 from contextlib import suppress
 
 import pytest
+from aiohttp import TCPConnector
 from msgspec import structs
 
 from dwcp_runtime.consensus.conftest import add_voter
@@ -15,6 +16,7 @@ from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.consensus_client.status import Quorum
 from tests.fakes.clock import Clock
 from tests.fakes.consensus_observer import LOCAL_STATUS, observing
+from tests.harness.wait import eventually
 
 
 @pytest.fixture
@@ -129,3 +131,25 @@ async def test_follower_immediately_sees_other_members_follow_a_new_leader(start
             view = (await observer.observe(LOCAL_STATUS)).view
     assert not view.leading
     assert [member.reachable for member in view.members] == [True, True]
+
+
+async def test_member_is_found_again_after_dns_returned_another_members_address(start_etcd, monkeypatch):
+    real_resolve = TCPConnector._resolve_host
+
+    async def stale_resolve(self, host, _port, traces=None):
+        return await real_resolve(self, host, int(first.client_url.rpartition(":")[2]), traces)
+
+    async def reaches_both():
+        return all(member.reachable for member in (await observer.observe(LOCAL_STATUS)).view.members)
+
+    first = start_etcd("lab-0")
+    async with EtcdClient(first.client_url) as client:
+        await add_voter(client, start_etcd, "lab-1", first)
+    async with observing(first.client_url) as observer:
+        await eventually(reaches_both)
+
+    async with observing(first.client_url) as observer:
+        with monkeypatch.context() as patch:
+            patch.setattr(TCPConnector, "_resolve_host", stale_resolve)
+            assert not await reaches_both()
+        await eventually(reaches_both, seconds=20)

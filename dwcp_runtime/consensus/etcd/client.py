@@ -108,8 +108,9 @@ class EtcdClient:
 
     async def close(self) -> None:
         if self._session is not None:
-            await self._session.close()
-            self._session = None
+            # A concurrent request must get a new session instead of the one that is closing.
+            session, self._session = self._session, None
+            await session.close()
 
     async def range(
         self,
