@@ -59,7 +59,7 @@ def changed_words(verdict: Verdict) -> Iterator[ChangedWords]:
 
     for change in verdict.changes:
         key = next((step for step in reversed(change.steps) if isinstance(step, str)), "")
-        if key == labels.CONFIG_CHECKSUM:
+        if key in (labels.CONFIG_CHECKSUM, labels.CONSENSUS_CHECKSUM):
             continue  # A checksum takes its causes from the configuration.
         old = words(change.old)
         new = words(change.new)

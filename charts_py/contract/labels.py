@@ -77,6 +77,9 @@ CONFIGURATION: Final = "novacron.io/configuration"
 RESTART_ON_CONFIG_CHANGE: Final = "novacron.io/restart-on-config-change"
 """An annotation on a workload or its pod template: with the value `true`, synth sets `CONFIG_CHECKSUM`."""
 
+CONSENSUS_CHECKSUM: Final = "novacron.io/consensus-checksum"
+"""The key under which a NovaCronRegion's spec has the checksum of the etcd pod template."""
+
 CONFIG_CHECKSUM: Final = "novacron.io/config-checksum"
 """An annotation on a pod template: the checksum of the ConfigMaps and Secrets that the pods read."""
 

@@ -6,6 +6,7 @@ those that only fleet files have, and `FleetRegion` is one entry of a fleet file
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
@@ -355,3 +356,11 @@ def local_archive(region: Region) -> Archive | None:
         rebuilds=region.postgresql.rebuilds,
         upgraded_to=region.postgresql.upgraded_to,
     )
+
+
+def operator_restarts_members(region: Region) -> bool:
+    """Return whether the operator's image replaces outdated etcd pods, as it does from version 3.6."""
+    for version in (region.images.operator.tag or "", region.version):
+        if match := re.match(r"v?(\d+)\.(\d+)\.\d", version):
+            return (int(match[1]), int(match[2])) >= (3, 6)
+    return False

@@ -12,6 +12,7 @@ from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.exclusions import exclusion
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.resources.argocd.projects import Grants
+from charts_py.resources.consensus.consensus import is_updated_by_operator
 from charts_py.review.change import Change
 from charts_py.review.model import (
     APPLICATION,
@@ -134,7 +135,9 @@ def _update_effect(review: ObjectReview) -> tuple[Effect, str]:
 
     if not _changes_pod_template(review):
         return Effect.PATCHED, ignored_update(review) or _patch_detail(review)
-    if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete":
+    if value_at(review.new, "spec", "updateStrategy", "type") == "OnDelete" and not is_updated_by_operator(
+        review.new
+    ):
         return Effect.PATCHED, "pods keep the old template until you delete them"
     return Effect.RESTARTED, describe_restart(review)
 

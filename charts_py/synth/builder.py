@@ -25,6 +25,7 @@ from charts_py.output.ownership import with_own_path
 from charts_py.resources.argocd import argocd
 from charts_py.resources.argocd.install import installer_settings
 from charts_py.synth.config_checksums import with_config_checksums
+from charts_py.synth.consensus_updates import with_consensus_checksum
 from charts_py.synth.determinism import AppObjects, app_objects
 from charts_py.synth.placement import (
     InvalidObjectError,
@@ -126,7 +127,8 @@ class Builder:
         objects, omitted = place_objects(output.app, output.objects, self._schemas)
         objects = without_repeated_crds(objects, output.structure.releases)
         dependencies = output.structure.dependencies
-        ordering = with_sync_waves(output.app.region, with_config_checksums(objects), dependencies)
+        objects = with_consensus_checksum(with_config_checksums(objects))
+        ordering = with_sync_waves(output.app.region, objects, dependencies)
         objects = ordering.objects
         placed = _by_file(objects)
         environment = output.app.region.environment

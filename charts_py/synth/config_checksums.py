@@ -63,7 +63,7 @@ def _digests(manifests: Sequence[Manifest]) -> dict[_Key, str]:
         if producer is not None and identity.kind != "Certificate":
             sources["Secret", identity.namespace, producer.secret.name] = manifest
     return {
-        key: _digest([manifest.get(field) or {} for field in _CONTENT_FIELDS])
+        key: json_digest([manifest.get(field) or {} for field in _CONTENT_FIELDS])
         for key, manifest in sources.items()
     }
 
@@ -74,8 +74,8 @@ def _checksum(pod: PodTemplate, digests: Mapping[_Key, str]) -> str:
         # The kubelet reads a pull secret again for each pull.
         if "imagePullSecrets" not in reference.field:
             keys.add((reference.kind, pod.namespace, reference.name))
-    return _digest([(key, digests[key]) for key in sorted(keys) if key in digests])
+    return json_digest([(key, digests[key]) for key in sorted(keys) if key in digests])
 
 
-def _digest(value: object) -> str:
+def json_digest(value: object) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:32]

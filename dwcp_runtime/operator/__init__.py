@@ -19,7 +19,8 @@ The reconcilers:
 
 - `certificates` issues and renews the workloads' certificates. It also creates the token with which the API
   authenticates to the replica store.
-- `consensus` scales the etcd cluster to the desired number of members, one member at a time.
+- `consensus` scales the etcd cluster to the desired number of members, one member at a time. It also
+  replaces outdated pods through `member_updates`.
 - `volumes` expands PVCs.
 - `links` polls the replica store for the state of its links to other regions.
 - `vm_replication` replicates KubeVirt VMs to other regions.

@@ -1,4 +1,4 @@
-"""Scale the region's etcd cluster to the desired number of voters, one step at a time.
+"""Scale the region's etcd cluster to the desired number of voters and update its pods, one step at a time.
 
 The reconciler also records the etcd cluster's volumes in a ConfigMap in the operator's namespace, which
 outlives the members' namespace. That record reveals when the etcd cluster was re-initialized.
@@ -21,10 +21,12 @@ from dwcp_runtime.operator.decisions.membership_plan import (
     next_step,
     recorded_voters,
 )
+from dwcp_runtime.operator.decisions.update_plan import Wait
 from dwcp_runtime.operator.events import record_event
 from dwcp_runtime.operator.kube.client import FIELD_MANAGER
 from dwcp_runtime.operator.kube.kind import STATEFUL_SETS, SYSTEM_CONFIG_MAPS
-from dwcp_runtime.operator.pod_client import PodClient
+from dwcp_runtime.operator.member_updates import may_need_update, update_next_member
+from dwcp_runtime.operator.pod_client import PodClient, PodError
 
 IDLE_INTERVAL_SECONDS: Final = 10.0
 """How often the members are polled while membership is stable."""
@@ -42,6 +44,8 @@ class ConsensusReconciler:
         """The latest status from each agent that responded, or None before the first poll."""
         self.desired: DesiredVoters | None = None
         """The desired number of voters. It is persisted in the region's status."""
+        self.update_wait: Wait | None = None
+        """Why the next outdated pod is not being replaced."""
         self._caches = caches
         self._pod_client = pod_client
 
@@ -53,10 +57,26 @@ class ConsensusReconciler:
         )
 
     async def run(self) -> float:
-        """Poll the agents, take one scaling step, and return the seconds until the next run."""
-        requeue_after = await self._scale()
+        """Poll the agents, take one scaling or update step, and return the seconds until the next run."""
+        try:
+            requeue_after = await self._scale()
+        except PodError:
+            # The member that failed the request may need the new template.
+            await self._update_pods()
+            raise
+        await self._update_pods()
         await self._update_etcd_record()
-        return requeue_after
+        return min(requeue_after, BUSY_INTERVAL_SECONDS) if self.update_wait else requeue_after
+
+    async def _update_pods(self) -> None:
+        stateful_set, region = single_object(self._caches.stateful_set), self._caches.region
+        wait = None
+        is_managed = region is not None and region["spec"].get("management") == GITOPS
+        if is_managed and region and self.desired and stateful_set and may_need_update(stateful_set):
+            wait = await update_next_member(
+                self._caches.kube, region, self.reports or (), self.desired.voters
+            )
+        self.update_wait = wait
 
     async def _scale(self) -> float:
         caches = self._caches

@@ -64,6 +64,12 @@ class PodClient:
             status, content = await self._request(
                 "POST", endpoint, http_paths.CONSENSUS_MEMBERS, body, context
             )
+        if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            # A sidecar can send this after the member made the change. The next status shows the outcome.
+            raise PodError(
+                f"{pod['metadata']['name']} did not confirm the change to {voters} voters: {status} "
+                f"{content[:400]!r}"
+            )
         if status >= 300:
             raise PodError(
                 f"{pod['metadata']['name']} rejected the change to {voters} voters: {status} "

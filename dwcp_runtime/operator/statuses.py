@@ -10,7 +10,13 @@ from charts_py.contract.manifest import Manifest
 from dwcp_runtime.operator.caches import Caches, all_synced, single_object
 from dwcp_runtime.operator.certificates import CertificateReconciler
 from dwcp_runtime.operator.consensus import ConsensusReconciler
-from dwcp_runtime.operator.decisions import cluster_status, etcd_cluster_record, region_status, stuck_pods
+from dwcp_runtime.operator.decisions import (
+    cluster_status,
+    etcd_cluster_record,
+    region_status,
+    stuck_pods,
+    workload_status,
+)
 from dwcp_runtime.operator.decisions.conditions import build_conditions, seconds_until_degraded
 from dwcp_runtime.operator.decisions.stuck_pods import StuckPod
 from dwcp_runtime.operator.decisions.volume_plan import lost_volumes
@@ -18,6 +24,7 @@ from dwcp_runtime.operator.events import write_status
 from dwcp_runtime.operator.kube.client import KubeError
 from dwcp_runtime.operator.kube.kind import EVENTS
 from dwcp_runtime.operator.links import LinkMonitor
+from dwcp_runtime.operator.member_updates import read_stateful_set
 from dwcp_runtime.operator.volumes import VolumeReconciler
 
 SYNC_POLL_SECONDS: Final = 2.0
@@ -76,11 +83,24 @@ class StatusReconciler:
                 status = build_conditions(region, [cluster_status.NOT_MANAGED], now)
                 await write_status(regions, region, status, emit_event=True)
             elif name == self._caches.region_name:
+                if await self._is_ahead_of_stateful_set(region):
+                    return SYNC_POLL_SECONDS
                 status = region_status.build_status(region, await self._observe(), now)
                 await write_status(regions, region, status, emit_event=True)
                 last_progress = region_status.last_progress_time(status)
                 requeue_after = seconds_until_degraded(status, now, last_progress=last_progress)
         return requeue_after
+
+    async def _is_ahead_of_stateful_set(self, region: Manifest) -> bool:
+        """Return whether the caches show a sync's change to the region, but not yet to the etcd pods.
+
+        Argo CD applies the StatefulSet first, but the two watches are independent.
+        """
+        if workload_status.is_observed(region) or self._watch_errors():
+            return False
+        live = await read_stateful_set(self._caches.kube) or {}
+        cached = single_object(self._caches.stateful_set) or {}
+        return live.get("spec") != cached.get("spec")
 
     async def _write_cluster_statuses(self, now: float) -> None:
         clusters = self._caches.clusters
@@ -112,6 +132,7 @@ class StatusReconciler:
             rollout=single_object(caches.rollout),
             reports=self._consensus.reports or (),
             desired=self._consensus.desired,
+            update_wait=self._consensus.update_wait,
             certificates=self._certificates.expiry_times(),
             foreign_secrets=self._certificates.foreign_secrets,
             volume_problem=self._volumes.problem,

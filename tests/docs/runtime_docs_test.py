@@ -25,6 +25,7 @@ NEEDS: Final = {
     "$CLUSTER port-forward": "a cluster",
     "$CLUSTER exec": "a cluster",
     "$CLUSTER scale": "a cluster",
+    "$CLUSTER rollout restart": "a cluster",
     "$CLUSTER patch": "a cluster",
     "--from-file=tokens": "a cluster; a test below runs it without one",
     "consensus recover": "a cluster that has lost its quorum: dwcp_runtime/consensus/agent_recovery_test.py",

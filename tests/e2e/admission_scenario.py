@@ -78,7 +78,7 @@ def check_scaling(kubectl: Kubectl, report: Report, *, label: str, needs: str) -
     def scale_consensus() -> None:
         consensus = f"statefulset/{CONSENSUS}"
         kubectl(*scale(consensus, 9))
-        kubectl("rollout", "status", consensus, *namespace_args, "--timeout=120s")
+        apply.wait_for_workload(kubectl, consensus)
         check_equal("members", 9, apply.ready_replicas(kubectl, "statefulset", CONSENSUS))
         even_message = "consensus needs an odd number of members, not 8"
         check_contains(even_message, kubectl.error_output(*scale(consensus, 8)))

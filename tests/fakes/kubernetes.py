@@ -120,7 +120,7 @@ class FakeKubernetes:
         return web.json_response(match) if match else error_response(404, "not found")
 
     async def _write(self, request: web.Request) -> web.Response:
-        if request.method == "DELETE":
+        if request.method == "DELETE" or request.path.endswith("/eviction"):
             return await self._delete(request)
         body = json.loads(await request.read())
         path, name = request.path, body["metadata"].get("name")
@@ -155,8 +155,9 @@ class FakeKubernetes:
 
     async def _delete(self, request: web.Request) -> web.Response:
         """Delete one object if its preconditions hold, or the objects of a collection that match a label."""
-        path, _, name = request.path.rpartition("/")
-        preconditions = (await request.json())["preconditions"] if request.can_read_body else {}
+        path, _, name = request.path.removesuffix("/eviction").rpartition("/")
+        body = await request.json() if request.can_read_body else {"preconditions": {}}
+        preconditions = body.get("deleteOptions", body)["preconditions"]
         existing = self.objects.get(path, {}).get(name)
         if existing is not None and any(
             existing["metadata"][key] != value for key, value in preconditions.items()

@@ -78,6 +78,19 @@ def scale_consensus(kubectl: Kubectl, replicas: int) -> None:
     kubectl("scale", f"statefulset/{CONSENSUS}", f"--replicas={replicas}", "-n", NAMESPACE)
 
 
+def wait_for_workload(kubectl: Kubectl, workload: str, namespace: str = NAMESPACE) -> None:
+    """Wait for the pods of `kind/name`. `kubectl rollout status` rejects the `OnDelete` strategy of etcd."""
+    if not workload.endswith(f"/{CONSENSUS}"):
+        kubectl("rollout", "status", workload, "-n", namespace, "--timeout=180s")
+        return
+
+    def all_ready() -> bool:
+        live = kubectl.get(workload, "-n", namespace)
+        return bool(live["status"].get("readyReplicas", 0) == live["spec"]["replicas"])
+
+    wait_until(f"the pods of {workload} are ready", all_ready, seconds=180, interval=1)
+
+
 def roll_out(kubectl: Kubectl, tree: RegionTree) -> None:
     """Scale consensus, and wait until every workload has as many ready pods as the fleet specifies."""
     scale_consensus(kubectl, tree.consensus_members)
@@ -88,7 +101,7 @@ def roll_out(kubectl: Kubectl, tree: RegionTree) -> None:
         seconds=60,
     )
     for workload in WORKLOADS:
-        kubectl("rollout", "status", workload, "-n", NAMESPACE, "--timeout=180s")
+        wait_for_workload(kubectl, workload)
     expected = {
         ("deployment", API): tree.api_replicas,
         ("statefulset", CONSENSUS): tree.consensus_members,

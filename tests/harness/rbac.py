@@ -49,7 +49,9 @@ def access_of_audit_entry(entry: Object) -> ResourceAccess:
         group=object_ref.get("apiGroup", ""),
         resource="/".join(filter(None, (object_ref["resource"], object_ref.get("subresource")))),
         namespace=object_ref.get("namespace", ""),
-        name="" if entry["verb"] == "create" else object_ref.get("name", ""),
+        name=""
+        if entry["verb"] == "create" and "subresource" not in object_ref
+        else object_ref.get("name", ""),
     )
 
 

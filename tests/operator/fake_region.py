@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.contract import labels, names
+from dwcp_runtime.operator.decisions.update_plan import REVISION_LABEL
 from dwcp_runtime.operator.kube import kind
 from dwcp_runtime.operator.kube.kind import Kind
 from dwcp_runtime.operator.run import Operator, OperatorOptions
@@ -46,6 +47,8 @@ class FakeRegion:
         self.directory = directory
         self.ready = True
         """Whether pods become ready."""
+        self.revision = "a"
+        """The revision of the etcd pod template."""
         self.volume_count = 0
         """The number of volumes that were created for etcd members."""
 
@@ -114,27 +117,41 @@ class FakeRegion:
             bound = {"metadata": {"name": name}, "spec": spec, "status": {"phase": "Bound"}}
             await self.server.put(kind.PVCS.path, bound)
 
+    async def _ensure_member(self, ordinal: int, stateful_set: dict[str, Any]) -> dict[str, Any]:
+        name = f"{names.CONSENSUS}-{ordinal}"
+        await self._ensure_pvc(name, stateful_set)
+        if existing := self.find(kind.PODS, name):
+            return existing
+        owner = {"uid": stateful_set["metadata"]["uid"]}
+        metadata = {"name": name, "labels": {REVISION_LABEL: self.revision}, "ownerReferences": [owner]}
+        status = {"podIP": self.etcd.address(ordinal), "conditions": [{"type": "Ready", "status": "True"}]}
+        return await self.server.put(kind.PODS.path, {"metadata": metadata, "status": status})
+
     async def _step(self) -> None:
         ready = int(self.ready)
         stateful_set = self.find(kind.STATEFUL_SETS, names.CONSENSUS)
         if stateful_set is not None:
             self.etcd.pods = replicas = stateful_set["spec"].get("replicas", 1)
-            counts = {"replicas": replicas, "readyReplicas": replicas * ready}
-            await self._set_status(
-                kind.STATEFUL_SETS, stateful_set, **counts, updateRevision="a", currentRevision="a"
-            )
+            updated = 0
             for ordinal in range(replicas):
-                pod = {"metadata": {"name": f"{names.CONSENSUS}-{ordinal}"}}
-                await self._ensure_pvc(pod["metadata"]["name"], stateful_set)
-                await self.server.put(
-                    kind.PODS.path, {**pod, "status": {"podIP": self.etcd.address(ordinal)}}
-                )
+                pod = await self._ensure_member(ordinal, stateful_set)
+                updated += pod["metadata"]["labels"][REVISION_LABEL] == self.revision
+            counts = {"replicas": replicas, "readyReplicas": replicas * ready, "updatedReplicas": updated}
+            # Like older versions of Kubernetes, never advance the current revision with `OnDelete`.
+            current = stateful_set.get("status", {}).get("currentRevision", self.revision)
+            await self._set_status(
+                kind.STATEFUL_SETS,
+                stateful_set,
+                **counts,
+                updateRevision=self.revision,
+                currentRevision=current,
+            )
             for name in list(self.server.objects.get(kind.PODS.path, {})):
                 if name.startswith(names.CONSENSUS) and int(name.rpartition("-")[2]) >= replicas:
                     await self.server.delete(kind.PODS.path, name)
             await self.etcd.step()
         if (manifest := self.find(kind.STATEFUL_SETS, names.DWCP_STORE)) is not None:
-            counts = {"replicas": 1, "readyReplicas": ready}
+            counts = {"replicas": 1, "readyReplicas": ready, "updatedReplicas": 1}
             await self._set_status(
                 kind.STATEFUL_SETS, manifest, **counts, updateRevision="a", currentRevision="a"
             )

@@ -1,5 +1,7 @@
 """Compare the operator's generated RBAC roles with the requests that it makes over a region's life cycle."""
 
+import pytest
+
 from charts_py.contract import names
 from dwcp_runtime.operator.kube import kind
 from tests.harness.rbac import denied_accesses, unused_permissions
@@ -7,6 +9,14 @@ from tests.harness.wait import until
 from tests.operator.fake_region import example_manifests, running_operator, simulated_region, waiting_api_pod
 
 
+async def update_members(fake, revision):
+    fake.revision = revision
+    await until(
+        lambda: fake.find(kind.STATEFUL_SETS, names.CONSENSUS)["status"]["currentRevision"] == revision
+    )
+
+
+@pytest.mark.slow
 async def test_rbac_roles_allow_exactly_what_the_operator_uses(tmp_path):
     roles = [
         file.object
@@ -23,7 +33,16 @@ async def test_rbac_roles_allow_exactly_what_the_operator_uses(tmp_path):
         await fake.change_spec(store_hosts=[{"name": "kvm-1.example"}])
         async with running_operator(fake):
             await until(lambda: fake.condition("Ready")[0] == "True" and fake.secret(names.DWCP_HOSTS))
-            await fake.change_spec(dwcp_acp={"nodes": 3}, consensus_volume={"size": "6Gi"})
+            await fake.change_spec(dwcp_acp={"nodes": 11}, consensus_volume={"size": "6Gi"})
+            await until(lambda: len(fake.etcd.voters) == 11)
+            await update_members(fake, "evicted")
+            unschedulable = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+            for ordinal in fake.etcd.voters:
+                pod = fake.find(kind.PODS, f"{names.CONSENSUS}-{ordinal}")
+                await fake.server.put(
+                    kind.PODS.path, {**pod, "status": {"phase": "Pending", "conditions": [unschedulable]}}
+                )
+            await update_members(fake, "deleted")
             without_key = {**fake.find(kind.SYSTEM_SECRETS, names.OPERATOR_AUTHORITY)["data"], "tls.key": ""}
             await fake.server.put(
                 kind.SYSTEM_SECRETS.path,

@@ -11,6 +11,7 @@ from urllib.request import urlopen
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from tests.fakes import key_client
+from tests.harness.apply import wait_for_workload
 from tests.harness.report import CheckError, check_equal
 from tests.harness.wait import wait_until
 from tests.recovery.containers import MEMBERS
@@ -41,7 +42,10 @@ def wait_until_running(lab: Lab) -> None:
 
 def wait_for_workloads(site: Site) -> None:
     for namespace in CLAIMS:
-        site.kubectl("rollout", "status", "deployments,statefulsets", "-n", namespace, "--timeout=2m")
+        for workload in site.kubectl(
+            "get", "deployments,statefulsets", "-n", namespace, "-o", "name"
+        ).split():
+            wait_for_workload(site.kubectl, workload, namespace)
 
 
 def write_key(site: Site, value: str) -> None:

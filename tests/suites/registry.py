@@ -62,6 +62,13 @@ SCENARIOS = [
         "operator", "operator_scenario:run_operator", seconds=220, covers=[*OPERATOR], uses_example_fleet=True
     ),
     scenario(
+        "member-updates",
+        "member_update_scenario:run_member_updates",
+        seconds=480,
+        covers=[*OPERATOR, "charts_py/resources/consensus"],
+        uses_example_fleet=True,
+    ),
+    scenario(
         "delivery",
         "delivery_scenario:run_delivery",
         "delivery_removal:run_removal",

@@ -10,9 +10,10 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
+from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, operator_restarts_members
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import certificates, pods, rbac, volumes
 from charts_py.resources.admission import match_writes, validating_policy
@@ -74,6 +75,16 @@ def allows_plaintext(region: Region) -> bool:
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
 
 
+def is_updated_by_operator(workload: Manifest | None) -> bool:
+    """Return whether this is the consensus StatefulSet, and it leaves restarts to the operator."""
+    return (
+        text(workload, "kind") == "StatefulSet"
+        and text(workload, "metadata", "namespace") == names.NAMESPACE
+        and text(workload, "metadata", "name") == names.CONSENSUS
+        and text(workload, "spec", "updateStrategy", "type") == "OnDelete"
+    )
+
+
 def _stateful_set(region: Region) -> Manifest:
     """Return the StatefulSet, whose replica count the operator sets.
 
@@ -89,6 +100,9 @@ def _stateful_set(region: Region) -> Manifest:
         pvc_name=names.CONSENSUS_DATA,
         min_ready_seconds=10,
     )
+    if operator_restarts_members(region):
+        # A rolling update would delete a healthy member while another one is down.
+        spec["updateStrategy"] = {"type": "OnDelete"}
     return _object(
         "apps/v1",
         "StatefulSet",

@@ -10,11 +10,12 @@ from charts_py.contract import names
 from charts_py.contract.access.certificates import operator_issued_secrets
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
-from charts_py.contract.region import Region, RegionSettings
+from charts_py.contract.region import Region, RegionSettings, operator_restarts_members
 from charts_py.contract.schema.setting import to_plain_data
 from charts_py.contract.settings.compute import compute
 from charts_py.contract.settings.crds import ClusterMesh, ClusterMonitoring, NovaCronClusterSpec
 from charts_py.contract.settings.crds import NovaCronRegionSpec as RegionSpec
+from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import pods, rbac
 from charts_py.resources.consensus import consensus
 from charts_py.resources.nodes import lost_node
@@ -87,12 +88,24 @@ def _workload_rules(region: Region) -> list[dict[str, Any]]:
         rule("apps", ["statefulsets"], _WATCH, names.CONSENSUS, names.DWCP_STORE),
         rule("apps", ["statefulsets/scale"], ["patch"], names.CONSENSUS),
         rule("", ["pods"], _WATCH),
+        *(_member_update_rules() if operator_restarts_members(region) else []),
         rule("", ["persistentvolumeclaims"], [*_WATCH, "patch"]),
         rule("", ["events"], ["create", "list"]),
         *_secret_rules(
             [secret.name for secret in operator_issued_secrets(region)], creates_token=region.dwcp.enabled
         ),
         *([] if consensus.allows_plaintext(region) else [read_member_certificate]),
+    ]
+
+
+def _member_update_rules() -> list[dict[str, Any]]:
+    """Return the rules for replacing etcd pods. `kubectl scale` can add members that Git does not know."""
+    members = [f"{names.CONSENSUS}-{ordinal}" for ordinal in range(max(CONSENSUS_SIZES))]
+    return [
+        rule("", ["pods/eviction"], ["create"], *members),
+        # Without a quorum, the disruption budget refuses to evict even a pod that keeps crashing.
+        rule("", ["pods"], ["delete"], *members),
+        rule("apps", ["statefulsets/status"], ["patch"], names.CONSENSUS),
     ]
 
 

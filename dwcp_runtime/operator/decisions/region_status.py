@@ -23,6 +23,7 @@ from dwcp_runtime.operator.decisions.conditions import (
 )
 from dwcp_runtime.operator.decisions.membership_plan import DesiredVoters, leader_report
 from dwcp_runtime.operator.decisions.stuck_pods import StuckPod, summarize_stuck_pods
+from dwcp_runtime.operator.decisions.update_plan import Wait
 
 CERTIFICATE_WARNING_SECONDS: Final = 14 * 86400.0
 
@@ -42,6 +43,7 @@ class RegionObservations:
     reports: tuple[ClusterStatus, ...] = ()
     desired: DesiredVoters | None = None
     """The desired number of voters, or None before it has been decided."""
+    update_wait: Wait | None = None
     certificates: Mapping[str, float | None] = field(default_factory=dict)
     """The expiry of each Secret's certificate as a Unix timestamp, or None if it has no certificate yet."""
     foreign_secrets: tuple[str, ...] = ()
@@ -194,7 +196,12 @@ def _with_workload_details(
     reason, message = health.reason, f"{_DISPLAY_NAMES[app]}: {health.message}"
     stuck = summarize_stuck_pods(observed.stuck_pods, app)
     if stuck is not None and health.state is not Health.READY and reason != "VolumeLost":
-        reason, message = reason if reason in _OVERRIDING_REASONS else stuck[0], f"{message}; {stuck[1]}"
+        stuck_reason, explanation = stuck
+        message += f"; {explanation}"
+        # A member whose node is down or drained is no sign of a bad template.
+        waits_for_node = reason == "UpdateWaits" and stuck_reason == "Unschedulable"
+        if reason not in _OVERRIDING_REASONS and not waits_for_node:
+            reason = stuck_reason
     return ComponentHealth(health.state, reason, message)
 
 
@@ -230,6 +237,9 @@ def _consensus_health(
         return ComponentHealth(
             Health.DEGRADED, "VolumeLost", f"{voter_count}. {_volume_replacement_hint(lost[0], observed)}"
         )
+    if observed.update_wait is not None:
+        message = f"{voter_count}, and the update waits because {observed.update_wait.reason}"
+        return ComponentHealth(Health.PROGRESSING, "UpdateWaits", message)
     if unreachable and workload_status.has_one_revision(observed.stateful_set):
         return ComponentHealth(Health.DEGRADED, "MembersAway", f"{voter_count}, and {problem}")
     if len(voters) != desired or learners:

@@ -39,9 +39,9 @@ def report(*, unreachable=(), learners=(), held=True, voters=3):
     return replace(base, members=tuple(members), wanted_voters=3)
 
 
-MEMBERS = workload(replicas=3, readyReplicas=3, updateRevision="a", currentRevision="a")
+MEMBERS = workload(replicas=3, readyReplicas=3, updatedReplicas=3, updateRevision="a", currentRevision="a")
 API = workload(replicas=2, updatedReplicas=2, availableReplicas=2)
-STORE = workload(replicas=1, readyReplicas=1, updateRevision="a", currentRevision="a")
+STORE = workload(replicas=1, readyReplicas=1, updatedReplicas=1, updateRevision="a", currentRevision="a")
 AGENTS = workload(desiredNumberScheduled=4, updatedNumberScheduled=4, numberAvailable=4)
 HEALTHY = RegionObservations(
     stateful_set=MEMBERS,
@@ -150,6 +150,7 @@ def api_over_quota():
         ({"reports": (report(learners=(2,)),)}, "MembersChange", False),
         ({"reports": (report(voters=1),)}, "MembersChange", False),
         ({"stateful_set": with_status(MEMBERS, currentRevision="b")}, "ConsensusRollsOut", False),
+        ({"stateful_set": with_status(MEMBERS, updatedReplicas=2)}, "ConsensusRollsOut", False),
         ({"stateful_set": with_status(MEMBERS, observedGeneration=1)}, "ConsensusRollsOut", False),
         ({"deployment": with_status(API, availableReplicas=1)}, "ApiRollsOut", False),
         ({"deployment": with_status(API, updatedReplicas=1)}, "ApiRollsOut", False),

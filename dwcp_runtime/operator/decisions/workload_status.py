@@ -54,7 +54,7 @@ def deployment_health(
         return _stopped_api_health("deployment", min_replicas)
     ready, updated = status.get("availableReplicas", 0), status.get("updatedReplicas", 0)
     count_message = f"{ready} of {desired} pods"
-    if _is_observed(workload) and status.get("replicas", 0) == updated == ready == desired:
+    if is_observed(workload) and status.get("replicas", 0) == updated == ready == desired:
         return ComponentHealth(Health.READY, "ApiReady", count_message)
     if find_condition(status, "Progressing").get("status") == "False":
         return ComponentHealth(Health.DEGRADED, "ApiStuck", f"{count_message}, and the rollout has stalled")
@@ -63,7 +63,7 @@ def deployment_health(
         return ComponentHealth(
             Health.PROGRESSING, "FailedCreate", f"{count_message}, and no more can be created: {failure}"
         )
-    if _is_only_scaling(workload, previous, observed=_is_observed(workload)):
+    if _is_only_scaling(workload, previous, observed=is_observed(workload)):
         return ComponentHealth(Health.READY, "ApiReady", count_message)
     return ComponentHealth(Health.PROGRESSING, "ApiRollsOut", count_message)
 
@@ -102,7 +102,7 @@ def daemon_set_health(workload: Manifest | None) -> ComponentHealth:
     status = status_of(workload)
     desired, ready = status.get("desiredNumberScheduled", 0), status.get("numberAvailable", 0)
     count_message = f"{ready} of {desired} nodes"
-    if _is_observed(workload) and status.get("updatedNumberScheduled", 0) == ready == desired:
+    if is_observed(workload) and status.get("updatedNumberScheduled", 0) == ready == desired:
         return ComponentHealth(Health.READY, "AgentsReady", count_message)
     return ComponentHealth(Health.PROGRESSING, "AgentsRollOut", count_message)
 
@@ -138,7 +138,7 @@ def desired_replicas(workload: Manifest) -> int:
     return replicas
 
 
-def _is_observed(workload: Manifest) -> bool:
+def is_observed(workload: Manifest) -> bool:
     """Return whether the workload's status reflects its latest spec."""
     return bool(status_of(workload).get("observedGeneration", 0) >= workload["metadata"]["generation"])
 
@@ -146,10 +146,15 @@ def _is_observed(workload: Manifest) -> bool:
 def has_one_revision(workload: Manifest) -> bool:
     """Return whether all pods of a StatefulSet have the current revision."""
     status = status_of(workload)
-    return _is_observed(workload) and status.get("updateRevision") == status.get("currentRevision")
+    return is_observed(workload) and status.get("updateRevision") == status.get("currentRevision")
 
 
 def is_rolled_out(workload: Manifest) -> bool:
+    """Return whether a StatefulSet's update is complete. After a revert, the revisions are equal at once."""
+    return has_one_revision(workload) and all_pods_updated(workload)
+
+
+def all_pods_updated(workload: Manifest) -> bool:
     """Return whether all pods of a StatefulSet are updated and ready."""
     pods, ready = status_of(workload).get("replicas", 0), status_of(workload).get("readyReplicas", 0)
-    return has_one_revision(workload) and pods == ready == desired_replicas(workload)
+    return status_of(workload).get("updatedReplicas", 0) == pods == ready == desired_replicas(workload)

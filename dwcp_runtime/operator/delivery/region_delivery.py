@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.region import Region
+from charts_py.contract.region import Region, operator_restarts_members
 from dwcp_runtime.operator.decisions.conditions import (
     ComponentHealth,
     Health,
@@ -250,7 +250,7 @@ class RegionDelivery:
         if not paused:
             async with self._limits.applies:
                 await self._apply(cluster, effective, step, existing)
-            if names.CONSENSUS in step.waits_for:
+            if names.CONSENSUS in step.waits_for and not operator_restarts_members(effective):
                 await self._replace_member(cluster)
         wait_reason = (
             f"the region stays at {version} until the regions before it are ready at {region.version}"
@@ -436,8 +436,8 @@ _WORKLOAD_KINDS: Final = frozenset({"StatefulSet", "DaemonSet", "Deployment"})
 def _with_on_delete_strategy(manifest: Manifest) -> Manifest:
     """Set the consensus StatefulSet's update strategy to OnDelete, and return other objects unchanged.
 
-    The operator replaces the pods itself, because the StatefulSet controller would not leave the leader until
-    last.
+    If the region's own operator is too old to replace the pods, the delivery operator does so during an
+    upgrade.
     """
     if manifest["kind"] != "StatefulSet" or manifest["metadata"]["name"] != names.CONSENSUS:
         return manifest

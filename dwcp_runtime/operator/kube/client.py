@@ -45,6 +45,8 @@ _METADATA_LIST: Final = "application/json;as=PartialObjectMetadataList;g=meta.k8
 _DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
 _METADATA: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 
+_EVICTION: Final = "/eviction"
+
 _CLOCK_NAME: Final = "the Kubernetes API server"
 
 _UNUSED_RESOURCE_VERSION: Final = "1"
@@ -288,6 +290,16 @@ class KubeClient:
                 raise
         return True
 
+    async def evict(self, path: str, metadata: Mapping[str, Any]) -> None:
+        """Evict the pod with the `uid` in `metadata`. A disruption budget refuses with status 429."""
+        body = {
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": metadata["name"]},
+            "deleteOptions": {"preconditions": {"uid": metadata["uid"]}},
+        }
+        await self._send("POST", path + _EVICTION, body=body)
+
     async def delete_by_label(self, path: str, label: str, value: str) -> None:
         """Delete all objects in a collection that have the label.
 
@@ -398,7 +410,8 @@ class KubeClient:
         self, method: str, path: str, response: aiohttp.ClientResponse, content: bytes
     ) -> KubeError:
         retry_after = response.headers.get("Retry-After", "")
-        if response.status in (429, 503) and retry_after.isdigit():
+        # The delay that a disruption budget asks for must not hold up the renewal of the leader's Lease.
+        if response.status in (429, 503) and retry_after.isdigit() and not path.endswith(_EVICTION):
             wait = min(float(retry_after), MAX_RETRY_AFTER_SECONDS)
             self._not_before = max(self._not_before, asyncio.get_running_loop().time() + wait)
         try:

@@ -10,6 +10,7 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest, ObjectId
 from dwcp_runtime.operator.decisions.conditions import is_condition_true
 from dwcp_runtime.operator.decisions.delivery.changes import LiveObject
+from dwcp_runtime.operator.decisions.update_plan import REVISION_LABEL
 
 WORKLOAD_ORDER: Final = ((names.CONSENSUS,), (names.DWCP, names.DWCP_STORE), (names.API,))
 """Groups of workloads in upgrade order. The workloads in one group are upgraded together."""
@@ -143,7 +144,7 @@ def next_pod_to_replace(
     if status.get("observedGeneration") != stateful_set["metadata"]["generation"]:
         return None
     revision = status.get("updateRevision")
-    outdated = [each for each in pods if each["metadata"].get("labels", {}).get(_REVISION_LABEL) != revision]
+    outdated = [each for each in pods if each["metadata"].get("labels", {}).get(REVISION_LABEL) != revision]
     by_ordinal: list[str] = sorted(
         (each["metadata"]["name"] for each in outdated), key=_ordinal, reverse=True
     )
@@ -158,9 +159,6 @@ def next_pod_to_replace(
         return None
     leader = consensus.get("leader")
     return next((name for name in by_ordinal if name != leader), by_ordinal[0])
-
-
-_REVISION_LABEL: Final = "controller-revision-hash"
 
 
 def _ordinal(pod: str) -> int:

@@ -90,7 +90,8 @@ spec:
   monitoring:
     prometheus: false
     namespace: monitoring
-    labels: {}
+    labels:
+      novacron.io/consensus-checksum: 7c153e2c72d31872ec2846e826fa4558
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

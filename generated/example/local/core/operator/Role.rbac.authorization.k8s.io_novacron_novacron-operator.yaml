@@ -74,6 +74,50 @@ rules:
 - apiGroups:
   - ""
   resources:
+  - pods/eviction
+  verbs:
+  - create
+  resourceNames:
+  - novacron-consensus-0
+  - novacron-consensus-1
+  - novacron-consensus-2
+  - novacron-consensus-3
+  - novacron-consensus-4
+  - novacron-consensus-5
+  - novacron-consensus-6
+  - novacron-consensus-7
+  - novacron-consensus-8
+  - novacron-consensus-9
+  - novacron-consensus-10
+- apiGroups:
+  - ""
+  resources:
+  - pods
+  verbs:
+  - delete
+  resourceNames:
+  - novacron-consensus-0
+  - novacron-consensus-1
+  - novacron-consensus-2
+  - novacron-consensus-3
+  - novacron-consensus-4
+  - novacron-consensus-5
+  - novacron-consensus-6
+  - novacron-consensus-7
+  - novacron-consensus-8
+  - novacron-consensus-9
+  - novacron-consensus-10
+- apiGroups:
+  - apps
+  resources:
+  - statefulsets/status
+  verbs:
+  - patch
+  resourceNames:
+  - novacron-consensus
+- apiGroups:
+  - ""
+  resources:
   - persistentvolumeclaims
   verbs:
   - list

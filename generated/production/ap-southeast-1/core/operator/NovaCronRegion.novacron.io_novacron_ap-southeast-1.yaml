@@ -100,7 +100,8 @@ spec:
   monitoring:
     prometheus: true
     namespace: monitoring
-    labels: {}
+    labels:
+      novacron.io/consensus-checksum: 05a7df334cab978bf82efe486524672a
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

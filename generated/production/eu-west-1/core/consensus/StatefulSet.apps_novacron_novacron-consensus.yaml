@@ -19,7 +19,7 @@ spec:
   revisionHistoryLimit: 5
   minReadySeconds: 10
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

@@ -101,7 +101,8 @@ spec:
   monitoring:
     prometheus: true
     namespace: monitoring
-    labels: {}
+    labels:
+      novacron.io/consensus-checksum: 889691325be324cc95ff05d6dda2b8c2
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

@@ -101,7 +101,8 @@ spec:
   monitoring:
     prometheus: true
     namespace: monitoring
-    labels: {}
+    labels:
+      novacron.io/consensus-checksum: 428994d711073b0f490a43e7035f0e3c
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

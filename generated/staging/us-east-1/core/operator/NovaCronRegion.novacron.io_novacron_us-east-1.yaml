@@ -100,7 +100,8 @@ spec:
   monitoring:
     prometheus: true
     namespace: monitoring
-    labels: {}
+    labels:
+      novacron.io/consensus-checksum: f2f1f42a88ba22fbcc04debb69458b6d
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
