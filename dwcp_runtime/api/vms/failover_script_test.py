@@ -11,7 +11,6 @@ from urllib.parse import quote
 import pytest
 from aiohttp import web
 
-from dwcp_runtime.api.serving.middleware import Middleware
 from dwcp_runtime.vms.start.ownership import work_directory
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.failover_script_host import (
@@ -275,14 +274,14 @@ async def test_disk_of_a_vm_that_has_already_run_is_never_overwritten(host, api,
 async def test_proxy_response_neither_commits_nor_refuses_the_failover(
     host, api, store, monkeypatch, status, content_type, is_refusal
 ):
-    dispatch = Middleware._dispatch
+    dispatch = api.front._dispatch
 
-    async def intercept_commit(middleware, request):
+    async def intercept_commit(request):
         if request.path.endswith("/takeover"):
             return web.Response(status=status, content_type=content_type, headers={"Location": "/"})
-        return await dispatch(middleware, request)
+        return await dispatch(request)
 
-    monkeypatch.setattr(Middleware, "_dispatch", intercept_commit)
+    monkeypatch.setattr(api.front, "_dispatch", intercept_commit)
     store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
     code, stderr = await host.run(await fetch_script(api, "web-1", "for=qemu"))
     assert (code, host.calls("qemu-system-x86_64 -m")) == (1, [])
