@@ -151,6 +151,14 @@ async def test_retry_after_of_a_draining_store_is_forwarded():
         assert (status, headers["Retry-After"], body["error"]) == (503, "5", "this agent is draining")
 
 
+async def test_upload_is_counted_as_a_request_but_not_as_latency(tmp_path):
+    async with node_agent(tmp_path) as store, running_api(store) as api:
+        status, _, _ = await api.request("/v1/images/x/content", "PUT", ADMIN.token, "content")
+        assert status == 201
+        (name,) = (name for name in scrape(api.board) if "PUT" in name)
+        assert name.startswith("http_requests_total")
+
+
 async def test_store_away_metric_counts_only_unavailability():
     draining = {"error": "this agent is draining", "allowed": "later"}
     unavailable = [

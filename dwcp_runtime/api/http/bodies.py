@@ -27,6 +27,9 @@ BODY_TIMEOUT_SECONDS: Final = 10.0
 CHUNK_TIMEOUT_SECONDS: Final = 50.0
 """The idle timeout of a streamed body, whose total duration is unlimited."""
 
+IS_UPLOAD: Final = web.RequestKey("is_upload", bool)
+"""Set on a request whose body was streamed."""
+
 _MAX_EPOCH_SECONDS: Final = 2e10
 """A larger timestamp (after the year 2603) is taken to be in milliseconds, as browsers send them."""
 
@@ -165,6 +168,7 @@ async def read_chunks(request: web.BaseRequest) -> AsyncIterator[bytes]:
     Raises:
         OSError: The client disconnected or stopped sending.
     """
+    request[IS_UPLOAD] = True
     await _send_continue(request)
     try:
         while True:

@@ -18,7 +18,7 @@ from charts_py.contract.access import ports
 from charts_py.contract.processes.commands import RUNTIME
 from dwcp_runtime.api.auth.guard import ROLE_HEADER, UNTIL_HEADER, Guard
 from dwcp_runtime.api.http import problem
-from dwcp_runtime.api.http.bodies import json_response
+from dwcp_runtime.api.http.bodies import IS_UPLOAD, json_response
 from dwcp_runtime.api.http.connection import Connection
 from dwcp_runtime.api.http.problem import StoreUnavailableError
 from dwcp_runtime.api.http.routes import Route, Routes
@@ -77,8 +77,10 @@ class Middleware:
                 response, store_unavailable = await _call_route(route, request, path_parameters)
                 failed = f"responded with HTTP {response.status}" if response.status >= 500 else None
                 traces.outcome({"http.response.status_code": response.status}, failed=failed)
+        # An upload takes as long as its size and the client's bandwidth dictate, which is not latency.
+        seconds = None if IS_UPLOAD in request else time.perf_counter() - start
         self._metrics.record_response(
-            request.method, response.status, time.perf_counter() - start, store_unavailable=store_unavailable
+            request.method, response.status, seconds, store_unavailable=store_unavailable
         )
         if caller is not None:
             response.headers[ROLE_HEADER] = caller.record.role

@@ -49,16 +49,17 @@ class ProcessMetrics:
         self._values = values
 
     def record_response(
-        self, method: str, code: int, seconds: float, *, store_unavailable: bool = False
+        self, method: str, code: int, seconds: float | None, *, store_unavailable: bool = False
     ) -> None:
-        """Count a response.
+        """Count a response, and its latency unless `seconds` is None.
 
         `store_unavailable` is True if an unavailable store was the only cause of a failure.
         """
         method = method if method in METHODS else "other"
         self._values[_SLOTS[method, str(code)]] += 1.0
-        self._values[_SLOTS[method, _BOUNDS[bisect_left(BUCKETS, seconds)]]] += 1.0
-        self._values[_SLOTS[method, "seconds"]] += seconds
+        if seconds is not None:
+            self._values[_SLOTS[method, _BOUNDS[bisect_left(BUCKETS, seconds)]]] += 1.0
+            self._values[_SLOTS[method, "seconds"]] += seconds
         self._values[_SLOTS["store-away"]] += store_unavailable
 
     def record_refusal(self, reason: RefusalReason) -> None:
