@@ -153,6 +153,8 @@ nav:
           - runbooks/novacron-dwcp-down.md
           - runbooks/novacron-dwcp-packet-loss.md
           - runbooks/novacron-dwcp-store-away.md
+          - runbooks/novacron-external-secret-failing.md
+          - runbooks/novacron-gateway-error-rate.md
           - runbooks/novacron-memory-high.md
           - runbooks/novacron-node-lost.md
           - runbooks/novacron-operator-down.md
@@ -161,6 +163,7 @@ nav:
           - runbooks/novacron-postgresql-archive-late.md
           - runbooks/novacron-postgresql-replica-lag.md
           - runbooks/novacron-postgresql-writes-blocked.md
+          - runbooks/novacron-public-certificate-expiry.md
           - runbooks/novacron-redis-keys-unserved.md
           - runbooks/novacron-region-not-ready.md
           - runbooks/novacron-rollout-stuck.md

@@ -15,7 +15,6 @@ from typing import Any
 
 from charts_py.contract import names
 from charts_py.contract.argocd.objects import is_never_pruned
-from charts_py.contract.processes import metrics
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Monitoring, ServiceMesh
 from charts_py.contract.settings.workloads import Api, Strategy
@@ -76,8 +75,8 @@ class LiveApi:
         (query,) = urllib.parse.parse_qs(body.decode())["query"]
         self.queries.append(query)
         self.on_query()
-        value = self.error_ratio if metrics.HTTP_REQUESTS.name in query else 0.1
-        result = [{"metric": {}, "value": [time.time(), str(value)]}] if self.is_scraped else []
+        value = float(not self.is_scraped) if query.startswith("absent(") else self.error_ratio
+        result = [{"metric": {}, "value": [time.time(), str(value)]}] if value else []
         return {"status": "success", "data": {"resultType": "vector", "result": result}}
 
     @property
@@ -181,6 +180,7 @@ def run_strategies(suite: Suite, report: Report) -> None:
                 "a canary gets 10% of the traffic, is analyzed on its own pods, and is promoted",
                 _check_canary_promoted,
             ),
+            ("a revert is promoted without an analysis", _check_revert_skips_analysis),
             ("a canary with errors is rolled back", _check_canary_rolled_back),
             ("a canary that Prometheus does not scrape is rolled back", _check_unscraped_canary_rolled_back),
             ("a blue-green version is promoted in one step", _check_blue_green_promoted),
@@ -267,8 +267,18 @@ def _check_canary_promoted(live: LiveApi) -> None:
     )
     check_equal("weights at the end", [100, 0], live.weights())
     new_hash = live.rollout()["status"]["stableRS"]
-    if not all(f'pod=~"{names.API}-{new_hash}-.+"' in query for query in live.queries):
-        raise CheckError(f"queries were not limited to pods of {new_hash}: {live.queries}")
+    for query in live.queries:
+        if f'pod=~"{names.API}-{new_hash}-.+"' not in query and names.API_CANARY not in query:
+            raise CheckError(f"a query selects neither the pods of {new_hash} nor their Service: {query}")
+
+
+def _check_revert_skips_analysis(live: LiveApi) -> None:
+    live.sync("canary", "3.1.1")
+    live.wait_for_version("3.1.1")
+    live.queries.clear()
+    live.sync("canary", "3.1.0")
+    live.wait_for_version("3.1.0")
+    check_equal("queries during the revert", [], live.queries)
 
 
 def _check_canary_rolled_back(live: LiveApi) -> None:
@@ -280,6 +290,7 @@ def _check_canary_rolled_back(live: LiveApi) -> None:
 
 
 def _check_unscraped_canary_rolled_back(live: LiveApi) -> None:
+    live.error_ratio = 0
     live.is_scraped = False
     live.sync("canary", "3.2.1")
     live.wait_for(

@@ -17,7 +17,8 @@ import pytest
 
 from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.databases import Postgresql, Redis
-from charts_py.contract.settings.platform import Backup, Bucket, Monitoring
+from charts_py.contract.settings.platform import Backup, Bucket, Monitoring, Secrets, ServiceMesh
+from charts_py.contract.settings.workloads import Api
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.monitoring.alerts import ALERTS
 from charts_py.validation.checks.rules.monitoring import KNOWN_SERIES, metric_names
@@ -28,6 +29,9 @@ REGION = lab(
     monitoring=Monitoring(prometheus=True),
     postgresql=Postgresql(),
     redis=Redis(),
+    api=Api(host="api.lab.example"),
+    service_mesh=ServiceMesh(enabled=True),
+    secrets=Secrets(store="company"),
     backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")),
     drill=BackupDrill(),
 )
@@ -263,7 +267,45 @@ def etcd_database(size: int | str, limit: int) -> dict[str, str]:
     }
 
 
+def gateway_responses(good: str, bad: str) -> dict[str, str]:
+    name = 'novacron_gateway_responses_total{service="novacron-api", response_code="%s"}'
+    return {name % 200: good, name % 503: bad}
+
+
+def unready_secret(namespace: str, name: str, values: str) -> dict[str, str]:
+    labels = f'namespace="external-secrets", exported_namespace="{namespace}", name="{name}"'
+    return {f'externalsecret_status_condition{{{labels}, condition="Ready", status="False"}}': values}
+
+
+SERVED_CERTIFICATE = 'novacron_gateway_certificate_end_timestamp_seconds{job="novacron-gateway"}'
+ISSUED_CERTIFICATE = 'certmanager_certificate_expiration_timestamp_seconds{job="novacron-cert-manager"}'
+
 CASES = {
+    "NovaCronGatewayErrorRate": (
+        fires("no request reaches a pod", gateway_responses("0x40", "0+60x40")),
+        does_not_fire("one in a hundred fails", gateway_responses("0+99x40", "0+1x40")),
+        does_not_fire("the replica store restarts", gateway_responses("0+60x40", "0x26 30x14")),
+        does_not_fire("there are no requests", gateway_responses("5x40", "5x40")),
+    ),
+    "NovaCronPublicCertificateExpiry": (
+        fires("cert-manager cannot renew it", {ISSUED_CERTIFICATE: f"{13 * 86400}x40"}),
+        fires("it was never issued", {ISSUED_CERTIFICATE: "0x40"}),
+        fires(
+            "the gateway still serves the old one",
+            {SERVED_CERTIFICATE: f"{13 * 86400}x40", ISSUED_CERTIFICATE: f"{80 * 86400}x40"},
+        ),
+        does_not_fire("its renewal is just due", {SERVED_CERTIFICATE: f"{30 * 86400}x40"}),
+    ),
+    "NovaCronExternalSecretFailing": (
+        fires(
+            "the same entry is missing for two namespaces",
+            unready_secret("novacron", "pull", "1x40") | unready_secret("novacron-system", "pull", "1x40"),
+            firing=2,
+        ),
+        fires("a team's credentials fail", unready_secret("shop", "redis-cart", "1x40")),
+        does_not_fire("a team's own ExternalSecret fails", unready_secret("shop", "pull", "1x40")),
+        does_not_fire("the secret store is back", unready_secret("novacron", "pull", "1x20 0x20")),
+    ),
     "NovaCronApiDown": job_down_cases(API),
     "NovaCronDwcpDown": job_down_cases(DWCP),
     "NovaCronOperatorDown": job_down_cases(OPERATOR),

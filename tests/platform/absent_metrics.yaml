@@ -16,6 +16,14 @@
 - reason: The region has no Redis, because redis-operator does not run on this cluster.
   absent:
     - redis_cluster_slots_ok
+- reason: The region has no service mesh, so it has no ingress gateway and no public certificate.
+  absent:
+    - certmanager_certificate_expiration_timestamp_seconds
+    - novacron_gateway_certificate_end_timestamp_seconds
+    - novacron_gateway_responses_total
+- reason: The External Secrets Operator does not run on this cluster.
+  absent:
+    - externalsecret_status_condition
 - reason: The region has no peer to transfer to. tests/observe/dashboards_test.py scrapes these from real transfers.
   absent:
     - novacron_dwcp_block_file_bytes_total

@@ -15,8 +15,12 @@ import yaml
 
 from charts_py.contract import names
 from charts_py.contract.access.ports import METRICS_PORTS
+from charts_py.resources.monitoring.add_on_targets import EXTERNAL_SECRETS_JOB
 from tests.harness.kubectl import Kubectl, Object
 from tests.harness.report import CheckError
+
+_NOT_INSTALLED = (names.VELERO_SERVER, EXTERNAL_SECRETS_JOB)
+"""The monitors of the add-ons that do not run on this cluster."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +66,7 @@ def target_problems(prometheus: Prometheus, kubectl: Kubectl, namespace: str) ->
     for monitor in kubectl.items("podmonitors,servicemonitors", "-n", namespace):
         name = monitor["metadata"]["name"]
         kind = "podMonitor" if monitor["kind"] == "PodMonitor" else "serviceMonitor"
-        if f"{kind}/{namespace}/{name}/0" not in pools and name != names.VELERO_SERVER:
+        if f"{kind}/{namespace}/{name}/0" not in pools and name not in _NOT_INSTALLED:
             problems.append(f"{monitor['kind']} {name} has no target")
     for pod in kubectl.items("pods", "--all-namespaces", "--field-selector=status.phase=Running"):
         metadata = pod["metadata"]

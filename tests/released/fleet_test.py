@@ -30,6 +30,7 @@ CHANGED: dict[str, str] = {
     "generated/*/NetworkPolicy.*_novacron-*.yaml": "the replica store and DNS caches are allowed",
     "generated/*/ResourceQuota_novacron_novacron-quota.yaml": "it has capacity for the new pod",
     "generated/*/PodMonitor.*_velero.yaml": "Velero's metrics are read",
+    "generated/*/PodMonitor.*_novacron-gateway.yaml": "the gateway's responses are read",
     "generated/*/PrometheusRule.*_novacron.yaml": "it has alerts for backups, too",
     "generated/*/HorizontalPodAutoscaler.*": _REQUESTS,
     "generated/*/NovaCronRegion.*": _REQUESTS,

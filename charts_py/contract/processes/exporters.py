@@ -39,6 +39,11 @@ EXPORTERS: Final[dict[str, frozenset[str]]] = {
             "kubelet_volume_stats_capacity_bytes",
         }
     ),
+    "the ingress gateway, as renamed by its PodMonitor": frozenset(
+        {"novacron_gateway_certificate_end_timestamp_seconds", "novacron_gateway_responses_total"}
+    ),
+    "cert-manager": frozenset({"certmanager_certificate_expiration_timestamp_seconds"}),
+    "External Secrets": frozenset({"externalsecret_status_condition"}),
     "Velero": frozenset(
         {
             "podVolume_data_upload_cancel_total",

@@ -75,7 +75,7 @@ HTTP_REQUESTS: Final = _counter(
 STORE_UNAVAILABLE: Final = _counter(
     "novacron_api_store_away_total",
     "Responses with status 502 or 503 caused by an unavailable replica store.",
-    details="The error budget and [rollout analysis](../guides/canary-releases.md) exclude them.",
+    details="The error budget excludes them.",
 )
 FAILING_REPLICATIONS: Final = _gauge(
     "novacron_api_failing_copies",
@@ -98,7 +98,8 @@ HTTP_DURATION: Final = _histogram(
     "http_request_duration_seconds",
     "Time from the first byte of a request to the last byte of its response.",
     "method",
-    details="For disk downloads, the time ends at the first byte of the response.",
+    details="For disk downloads, the time ends at the first byte of the response. Disk image uploads are "
+    "not measured.",
 )
 HAS_LEADER: Final = _gauge(
     "novacron_consensus_has_leader",

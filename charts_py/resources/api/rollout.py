@@ -11,13 +11,11 @@ from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.access import ports
 from charts_py.contract.deletion_protection import with_ignored_removal
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.processes import metrics
 from charts_py.contract.region import Region
 from charts_py.resources.admission import match_writes, mutating_policy
-from charts_py.resources.monitoring import service_levels
+from charts_py.resources.api import analysis
 from charts_py.resources.objects import MAY_BE_MISSING, add_on
 
 API_VERSION: Final = "argoproj.io/v1alpha1"
@@ -42,7 +40,7 @@ def manifests(region: Region) -> list[Manifest]:
         return []
     return [
         *_initial_replicas_policy(region),
-        analysis_template(region.monitoring.namespace),
+        _object("AnalysisTemplate", names.API, spec=analysis.template_spec(region)),
         _rollout(region),
     ]
 
@@ -75,6 +73,8 @@ def _rollout(region: Region) -> Manifest:
     spec = {
         **SHARED_SPEC,
         "progressDeadlineAbort": True,
+        # A revert skips the analysis, during which it would get no traffic if the stable pods were down.
+        "rollbackWindow": {"revisions": SHARED_SPEC["revisionHistoryLimit"]},
         "workloadRef": {**DEPLOYMENT, "scaleDown": "progressively"},
         "strategy": _blue_green() if region.api.strategy == "blueGreen" else _canary(region),
     }
@@ -130,70 +130,7 @@ def _initial_replicas_policy(region: Region) -> list[Manifest]:
     return [with_ignored_removal(each) for each in objects]
 
 
-HASH_ARGUMENT: Final = "hash"
-"""The analysis argument for the pod template hash, which is part of the name of every pod of a version."""
-
-WINDOW: Final = "2m"
-"""The window of rate queries. It covers four scrapes: a rate needs two, and one may be missed."""
-
-MEASUREMENTS: Final = 5
-
-_NEW_PODS: Final = f'job="{names.API}", pod=~"{names.API}-{{{{args.{HASH_ARGUMENT}}}}}-.+"'
-"""The PromQL label matchers for the new version's pods."""
-
-
 def _analysis_reference() -> dict[str, Any]:
     """Return the Rollout fields that run the analysis on the newest pods."""
-    newest = {"name": HASH_ARGUMENT, "valueFrom": {"podTemplateHashValue": "Latest"}}
+    newest = {"name": analysis.HASH_ARGUMENT, "valueFrom": {"podTemplateHashValue": "Latest"}}
     return {"templates": [{"templateName": names.API}], "args": [newest]}
-
-
-def analysis_template(namespace: str) -> Manifest:
-    """Return the AnalysisTemplate, which queries the Prometheus in `namespace`.
-
-    It takes one measurement per minute as soon as rates are available, and fails at the second bad one.
-    """
-    address = f"http://{names.PROMETHEUS_SERVICE}.{namespace}.svc:{ports.PROMETHEUS_HTTP.number}"
-    spec = {
-        "args": [{"name": HASH_ARGUMENT}],
-        "metrics": [
-            _metric("error-rate", error_rate_query(), address, _at_most(service_levels.MAX_ERROR_RATE)),
-            _metric("p95-seconds", p95_latency_query(), address, _at_most(service_levels.MAX_P95_SECONDS)),
-            # The other results are also empty if Prometheus does not scrape the pods.
-            _metric("scraped-pods", scraped_pods_query(), address, "len(result) > 0 && result[0] > 0"),
-        ],
-    }
-    return _object("AnalysisTemplate", names.API, spec=spec)
-
-
-def error_rate_query() -> str:
-    """Return the query for the fraction of the new version's requests that failed in the API itself."""
-    return service_levels.failed_requests(WINDOW, _NEW_PODS)
-
-
-def p95_latency_query() -> str:
-    """Return the query for the new version's 95th percentile latency, in seconds."""
-    series = f"{metrics.HTTP_DURATION.buckets}{{{_NEW_PODS}}}[{WINDOW}]"
-    return f"histogram_quantile(0.95, sum by (le) (rate({series})))"
-
-
-def scraped_pods_query() -> str:
-    """Return the query for the number of the new version's pods whose last scrape succeeded."""
-    return f"sum(up{{{_NEW_PODS}}})"
-
-
-def _at_most(threshold: float) -> str:
-    # Without requests, the result is empty or NaN, which is not a failure.
-    return f"len(result) == 0 || isNaN(result[0]) || result[0] <= {threshold:g}"
-
-
-def _metric(name: str, query: str, address: str, success_condition: str) -> dict[str, Any]:
-    return {
-        "name": name,
-        "initialDelay": WINDOW,
-        "interval": "1m",
-        "count": MEASUREMENTS,
-        "failureLimit": 1,
-        "successCondition": success_condition,
-        "provider": {"prometheus": {"address": address, "query": query}},
-    }

@@ -21,6 +21,7 @@ from charts_py.resources.argocd.add_ons import (
     helm_releases,
 )
 from charts_py.resources.argocd.projects import Destination
+from charts_py.resources.monitoring import gateway_metrics
 from charts_py.resources.prerequisites import availability
 from charts_py.resources.prerequisites.add_ons import ADD_ONS
 from tests.lab import lab
@@ -230,7 +231,8 @@ def test_gateway_on_aws_is_internet_facing_only_if_the_api_has_a_public_host():
 )
 def test_gateway_that_the_fleet_file_made_internal_stays_internal(user_values):
     region = replace(PUBLIC, add_ons=AddOns(istio=AddOnSettings(values={"gateway": user_values})))
-    assert values(region, "gateway") == {**values(REGION, "gateway"), **user_values}
+    unexposed = {**values(REGION, "gateway"), "podAnnotations": gateway_metrics.pod_annotations()}
+    assert values(region, "gateway") == {**unexposed, **user_values}
 
 
 WITH_BACKUPS = replace(REGION, backup=Backup(enabled=True, bucket=Bucket(name="backups", region="x")))

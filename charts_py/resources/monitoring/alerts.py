@@ -1,7 +1,7 @@
 """Define the Prometheus alerts: the expression, duration, text and triage command of each one.
 
 The metrics of NovaCron's own processes are declared in `charts_py.contract`. The others come from
-kube-state-metrics, cAdvisor, the kubelet and Velero, which lists its metrics in `pkg/metrics/metrics.go`.
+kube-state-metrics, cAdvisor, the kubelet and the add-ons. Velero lists its own in `pkg/metrics/metrics.go`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes import metrics
-from charts_py.resources.monitoring import service_levels, triage_command
+from charts_py.resources.monitoring import add_on_targets, gateway_metrics, service_levels, triage_command
 from charts_py.resources.monitoring.alert import Alert
 from charts_py.resources.monitoring.promql import IN_PLATFORM, quantile, rate, select, series
 
@@ -95,6 +95,20 @@ _WAITING: Final = (
     f'pod!~"{names.SPARE_ROOM}-.+"',
 )
 _UNREACHABLE_VOTERS: Final = series(metrics.MEMBERS, 'role="voter"', 'reachable="no"')
+
+_GATEWAY_RESPONSES: Final = gateway_metrics.responses(gateway_metrics.ALL_SERVICES)
+_GATEWAY_ERRORS: Final = gateway_metrics.responses(gateway_metrics.ALL_SERVICES, gateway_metrics.SERVER_ERROR)
+_ISSUED_CERTIFICATE_EXPIRY: Final = select(
+    add_on_targets.CERTIFICATE_EXPIRY, f'job="{add_on_targets.CERT_MANAGER_JOB}"'
+)
+_FAILING_SECRETS: Final = " or ".join(
+    select(add_on_targets.EXTERNAL_SECRET_CONDITION, 'condition="Ready"', 'status="False"', ours)
+    for ours in (
+        f'exported_namespace=~"{names.NAMESPACE}|{names.SYSTEM_NAMESPACE}|{names.ISTIO_NAMESPACE}"',
+        # The database credentials in the teams' namespaces.
+        f'name=~"({names.PRODUCT}|postgresql|redis)-.+"',
+    )
+)
 
 
 def _last_success(schedules: str) -> str:
@@ -206,6 +220,44 @@ ALERTS: Final = (
         summary=f"More than {service_levels.MAX_ERROR_RATE:.0%} of API requests are failing",
         description=f"{_PERCENT} of API requests in the last 5 minutes failed with a 5xx status.",
         triage_args=triage_command.REGION,
+    ),
+    Alert(
+        name="NovaCronGatewayErrorRate",
+        app=gateway_metrics.JOB,
+        severity="critical",
+        expression=gateway_metrics.total(f"rate({_GATEWAY_ERRORS}[5m])")
+        + " / "
+        + gateway_metrics.total(f"rate({_GATEWAY_RESPONSES}[5m])")
+        + f" > {service_levels.MAX_ERROR_RATE}",
+        for_duration="5m",
+        summary=f"More than {service_levels.MAX_ERROR_RATE:.0%} of API requests are failing at the gateway",
+        description=f"The ingress gateway answered {_PERCENT} of API requests in the last 5 minutes with a "
+        "5xx status. This includes requests that never reached an API pod.",
+        triage_args=triage_command.get_objects("pods", names.API),
+    ),
+    Alert(
+        name="NovaCronPublicCertificateExpiry",
+        app=gateway_metrics.JOB,
+        # cert-manager reports 0 for a certificate that it has never issued, which also fires the alert.
+        expression=f"min({gateway_metrics.CERTIFICATE_EXPIRY} or {_ISSUED_CERTIFICATE_EXPIRY}) - time() "
+        "< 14 * 86400",
+        for_duration="15m",
+        summary="The API's public certificate expires soon or is not valid",
+        description="The certificate of the API's public host expires within 14 days, has expired, or was "
+        "never issued. Clients cannot connect without a valid certificate.",
+        triage_args=triage_command.CERTIFICATES,
+    ),
+    Alert(
+        name="NovaCronExternalSecretFailing",
+        app=add_on_targets.EXTERNAL_SECRETS_JOB,
+        # In the scraped series, `namespace` is the namespace of the controller's pod.
+        expression=f"max by (namespace, name) (label_replace({_FAILING_SECRETS}, "
+        '"namespace", "$1", "exported_namespace", "(.+)")) == 1',
+        for_duration="15m",
+        summary="An ExternalSecret cannot be synced",
+        description="ExternalSecret {{ $labels.namespace }}/{{ $labels.name }} cannot be synced. Its Secret "
+        "is missing or keeps its old content, so revoked credentials stay valid.",
+        triage_args="get events -n $NAMESPACE --field-selector involvedObject.kind=ExternalSecret",
     ),
     Alert(
         name="NovaCronApiLatency",

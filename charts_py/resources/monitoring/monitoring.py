@@ -10,6 +10,7 @@ from charts_py.contract.access.ports import METRICS_PORTS
 from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
+from charts_py.resources.monitoring import add_on_targets
 from charts_py.resources.monitoring.alerts import ALERTS
 from charts_py.resources.objects import manifest
 
@@ -22,8 +23,26 @@ VELERO_PODS: Final = {"component": "velero"}
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
-    """Return the Velero workloads that the PodMonitor expects to exist."""
-    if not (region.monitoring.prometheus and region.backup.enabled):
+    """Return the third-party workloads that the PodMonitors select."""
+    if not region.monitoring.prometheus:
+        return ()
+    # Only the pods' labels are known. The job stands in for the name, which depends on the installation.
+    add_ons = [
+        ExternalObject.create(
+            "Deployment.apps",
+            target.job,
+            "an add-on",
+            namespace=target.namespace,
+            labels=target.pod_labels,
+            needed=False,
+        )
+        for target in add_on_targets.targets(region)
+    ]
+    return (*add_ons, *_velero_workloads(region))
+
+
+def _velero_workloads(region: Region) -> tuple[ExternalObject, ...]:
+    if not region.backup.enabled:
         return ()
     return tuple(
         ExternalObject.create(
@@ -54,14 +73,24 @@ def manifests(region: Region) -> list[Manifest]:
         # The backup alerts need the metrics of both Velero's server and its node agents.
         spec = _targets(names.VELERO_NAMESPACE, VELERO_PODS, "metrics")
         monitors.append(_object(region, "PodMonitor", names.VELERO_SERVER, spec))
+    for target in add_on_targets.targets(region):
+        spec = _targets(
+            target.namespace,
+            target.pod_labels,
+            target.port,
+            path=target.path,
+            relabelings=[{"action": "replace", "targetLabel": "job", "replacement": target.job}],
+            metricRelabelings=target.metric_relabelings,
+        )
+        monitors.append(_object(region, "PodMonitor", target.job, spec))
     return [*monitors, _rules(region)]
 
 
-def _targets(namespace: str, pod_labels: dict[str, str], port: str) -> dict[str, Any]:
+def _targets(namespace: str, pod_labels: dict[str, str], port: str, **endpoint: Any) -> dict[str, Any]:
     return {
         "namespaceSelector": {"matchNames": [namespace]},
         "selector": {"matchLabels": dict(pod_labels)},
-        "podMetricsEndpoints": [{"port": port, "path": "/metrics", "interval": SCRAPE_INTERVAL}],
+        "podMetricsEndpoints": [{"port": port, "path": "/metrics", "interval": SCRAPE_INTERVAL, **endpoint}],
     }
 
 
@@ -69,6 +98,7 @@ def _rules(region: Region) -> Manifest:
     apps = {workload.app for workload in region_workloads(region)}
     if region.postgresql is not None and region.backup.enabled:
         apps.add(names.POSTGRESQL_ARCHIVE)
+    apps.update(target.job for target in add_on_targets.targets(region))
     rules = [alert.manifest(region) for alert in ALERTS if alert.app is None or alert.app in apps]
     return _object(
         region, "PrometheusRule", names.PRODUCT, {"groups": [{"name": names.PRODUCT, "rules": rules}]}

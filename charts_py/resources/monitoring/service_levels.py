@@ -27,12 +27,12 @@ BURN_RATES: Final = ((14.4, "1h", "5m"), (6, "6h", "30m"), (3, "1d", "2h"), (1, 
 """The burn rate, long window and short window of each threshold. At a rate of 1, the budget lasts 30 days."""
 
 
-def failed_requests(window: str, pods: str = f'job="{names.API}"') -> str:
+def failed_requests(window: str) -> str:
     """Return the query for the fraction of requests that failed because of the API itself.
 
-    Errors caused by an unavailable replica store are excluded. `pods` contains the label matchers for the
-    pods to count.
+    Errors caused by an unavailable replica store are excluded.
     """
+    pods = f'job="{names.API}"'
     name, unavailable = metrics.HTTP_REQUESTS.name, metrics.STORE_UNAVAILABLE.name
     # Pods of older versions do not export the counter for an unavailable replica store.
     api_errors = (

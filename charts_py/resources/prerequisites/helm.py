@@ -12,6 +12,7 @@ from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.resources import workload_identity
 from charts_py.resources.api import api
+from charts_py.resources.monitoring import gateway_metrics
 from charts_py.resources.nodes.spot import excluding_nodes
 
 Values = Mapping[str, Any]
@@ -120,10 +121,12 @@ def gateway(region: Region) -> Values:
         values["service"] = {"annotations": public}
     if region.api.host is None and region.service_mesh.load_balancer == "withHost":
         values["service"] = {"type": "ClusterIP"}
+    if gateway_metrics.is_scraped(region):
+        values["podAnnotations"] = gateway_metrics.pod_annotations()
     if region.backup.recovering:
         # Self-heal ignores the order of the charts, and a gateway pod that precedes istiod never gets an
         # image. A change of the values follows that order, and replaces such pods.
-        values["podAnnotations"] = {labels.RECOVERING: "true"}
+        values.setdefault("podAnnotations", {})[labels.RECOVERING] = "true"
     if region.api.host is not None and shutdown_timing.finishes_slow_downloads(region.version):
         values.update(_gateway_shutdown(region))
     return values

@@ -177,11 +177,14 @@ def required_externals(region: Region) -> list[ExternalObject]:
 
     This excludes the objects that operators create during the sync, and those whose API version is unknown.
     """
-    return [
-        each
-        for each in externals(region)
-        if not _results_from_sync(each) and (each.needed or each.group == "" or each.group in _V1_GROUPS)
-    ]
+    return [each for each in externals(region) if not _results_from_sync(each) and _is_required(each)]
+
+
+def _is_required(item: ExternalObject) -> bool:
+    if item.needed:
+        return True
+    # A workload that is only scraped may run in another namespace.
+    return not item.labels and (item.group == "" or item.group in _V1_GROUPS)
 
 
 def _results_from_sync(item: ExternalObject) -> bool:

@@ -605,6 +605,8 @@ spec:
         service:
           annotations:
             service.beta.kubernetes.io/aws-load-balancer-scheme: internet-facing
+        podAnnotations:
+          proxy.istio.io/config: '{"proxyStatsMatcher": {"inclusionRegexps": ["cluster[.]outbound[|][0-9]+[|][|](novacron-api|novacron-api-canary)[.]novacron[.]svc[.][^;]+;[.](upstream_rq_[0-9]+|membership_total)", "listener[.].+[.]expiration_unix_time_seconds"]}}'
         env:
           EXIT_ON_ZERO_ACTIVE_CONNECTIONS: "true"
           MINIMUM_DRAIN_DURATION: 35s

@@ -81,7 +81,7 @@ def test_missing_rollout_route_is_reported():
 
 def test_missing_prometheus_service_of_analysis_is_reported():
     field = "spec.metrics[{}].provider.prometheus.address"
-    missing = [("analysis-prometheus-missing", field.format(index)) for index in range(3)]
+    missing = [("analysis-prometheus-missing", field.format(index)) for index in range(6)]
     assert rollout_findings(without(region_objects("canary"), "Service", "prometheus")) == missing
 
 

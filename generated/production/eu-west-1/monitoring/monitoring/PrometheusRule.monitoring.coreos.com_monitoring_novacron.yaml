@@ -107,6 +107,45 @@ spec:
           {{ $value | humanizePercentage }} of API requests in the last 5 minutes failed with a 5xx status.
           CLUSTER=eu-west-1; kubectl --context $CLUSTER get novacronregions -n novacron
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-api-error-rate.md
+    - alert: NovaCronGatewayErrorRate
+      expr: max(sum by (source) (rate(novacron_gateway_responses_total{service=~"novacron-api|novacron-api-canary", response_code=~"5.."}[5m]))) / max(sum by (source) (rate(novacron_gateway_responses_total{service=~"novacron-api|novacron-api-canary", response_code=~"[1-5].."}[5m]))) > 0.05
+      for: 5m
+      labels:
+        severity: critical
+        environment: production
+        region: eu-west-1
+      annotations:
+        summary: More than 5% of API requests are failing at the gateway
+        description: |-
+          The ingress gateway answered {{ $value | humanizePercentage }} of API requests in the last 5 minutes with a 5xx status. This includes requests that never reached an API pod.
+          CLUSTER=eu-west-1; kubectl --context $CLUSTER get pods -n novacron -l app=novacron-api -o wide
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-gateway-error-rate.md
+    - alert: NovaCronPublicCertificateExpiry
+      expr: min(novacron_gateway_certificate_end_timestamp_seconds or certmanager_certificate_expiration_timestamp_seconds{job="novacron-cert-manager"}) - time() < 14 * 86400
+      for: 15m
+      labels:
+        severity: warning
+        environment: production
+        region: eu-west-1
+      annotations:
+        summary: The API's public certificate expires soon or is not valid
+        description: |-
+          The certificate of the API's public host expires within 14 days, has expired, or was never issued. Clients cannot connect without a valid certificate.
+          CLUSTER=eu-west-1; kubectl --context $CLUSTER get certificates,certificaterequests -n novacron -o wide
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-public-certificate-expiry.md
+    - alert: NovaCronExternalSecretFailing
+      expr: max by (namespace, name) (label_replace(externalsecret_status_condition{condition="Ready", status="False", exported_namespace=~"novacron|novacron-system|istio-system"} or externalsecret_status_condition{condition="Ready", status="False", name=~"(novacron|postgresql|redis)-.+"}, "namespace", "$1", "exported_namespace", "(.+)")) == 1
+      for: 15m
+      labels:
+        severity: warning
+        environment: production
+        region: eu-west-1
+      annotations:
+        summary: An ExternalSecret cannot be synced
+        description: |-
+          ExternalSecret {{ $labels.namespace }}/{{ $labels.name }} cannot be synced. Its Secret is missing or keeps its old content, so revoked credentials stay valid.
+          CLUSTER=eu-west-1 NAMESPACE={{ $labels.namespace }}; kubectl --context $CLUSTER get events -n $NAMESPACE --field-selector involvedObject.kind=ExternalSecret
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-external-secret-failing.md
     - alert: NovaCronApiLatency
       expr: histogram_quantile(0.95, sum by (le) (rate(http_request_duration_seconds_bucket{job="novacron-api"}[5m]))) > 0.5
       for: 10m

@@ -19,6 +19,8 @@ spec:
   progressDeadlineSeconds: 600
   minReadySeconds: 10
   progressDeadlineAbort: true
+  rollbackWindow:
+    revisions: 5
   workloadRef:
     apiVersion: apps/v1
     kind: Deployment

@@ -1,0 +1,188 @@
+"""Define the checks by which Argo Rollouts compares a new API version with the stable one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from charts_py.contract import names
+from charts_py.contract.access import ports
+from charts_py.contract.processes import metrics
+from charts_py.contract.region import Region
+from charts_py.resources.monitoring import gateway_metrics, service_levels
+from charts_py.resources.monitoring.gateway_metrics import SERVER_ERROR
+from charts_py.resources.monitoring.promql import select, series
+
+HASH_ARGUMENT: Final = "hash"
+"""The analysis argument for the pod template hash, which is part of the name of every pod of a version."""
+
+WINDOW: Final = "2m"
+"""The period that a measurement covers. The first one waits this long, so it omits an earlier canary."""
+
+INTERVAL: Final = "1m"
+MEASUREMENTS: Final = 5
+
+_NEW_POD_NAMES: Final = f'"{names.API}-{{{{args.{HASH_ARGUMENT}}}}}-.+"'
+_ALL_PODS: Final = f'job="{names.API}"'
+_NEW_PODS: Final = f"{_ALL_PODS}, pod=~{_NEW_POD_NAMES}"
+_STABLE_PODS: Final = f"{_ALL_PODS}, pod!~{_NEW_POD_NAMES}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Check:
+    """A measurement fails if the query exceeds `limit`. Without requests, it has no result and passes."""
+
+    name: str
+    query: str
+    limit: float = service_levels.MAX_ERROR_RATE
+    tolerated_failures: int = 1
+
+
+@dataclass(frozen=True)
+class _Requests:
+    """The queries for the number of a version's bad requests, and of all its requests."""
+
+    bad: str
+    total: str
+
+
+def checks(region: Region) -> list[Check]:
+    result = [
+        Check(name="error-rate", query=_compare_pods(_own_errors)),
+        Check(name="slow-requests", query=_compare_pods(_slow_requests)),
+        # Prometheus can miss both the start and the end of an outage of the store.
+        Check(name="store-error-rate", query=_store_error_rate(), tolerated_failures=2),
+        # Pods that Prometheus does not scrape would look idle.
+        Check(name="scraped-pods", query=f"absent(up{{{_NEW_PODS}}} == 1)", limit=0),
+    ]
+    if not gateway_metrics.is_scraped(region):
+        return result
+    if region.api.strategy == "blueGreen":
+        return [*result, Check(name="gateway-error-rate", query=_unanswered_rate())]
+    canary, stable = _gateway_errors(names.API_CANARY), _gateway_errors(names.API)
+    return [
+        *result,
+        Check(name="gateway-error-rate", query=_excess_rate(canary, stable)),
+        # A share of 10% misses 100 requests in a row once in 37,000 times.
+        Check(name="canary-unreached", query=_requests_while_canary_has_none(), limit=100),
+    ]
+
+
+def template_spec(region: Region) -> dict[str, Any]:
+    host = f"{names.PROMETHEUS_SERVICE}.{region.monitoring.namespace}.svc"
+    address = f"http://{host}:{ports.PROMETHEUS_HTTP.number}"
+    return {
+        "args": [{"name": HASH_ARGUMENT}],
+        "metrics": [_metric(check, address) for check in checks(region)],
+    }
+
+
+def _metric(check: Check, address: str) -> dict[str, Any]:
+    return {
+        "name": check.name,
+        "initialDelay": WINDOW,
+        "interval": INTERVAL,
+        "count": MEASUREMENTS,
+        "failureLimit": check.tolerated_failures,
+        "successCondition": f"len(result) == 0 || result[0] <= {check.limit:g}",
+        "provider": {"prometheus": {"address": address, "query": check.query}},
+    }
+
+
+def _excess_rate(new: _Requests, stable: _Requests) -> str:
+    """Return the query for how much the new version's share of bad requests exceeds the stable one's.
+
+    A canary gets few requests, so by chance it can get more than its share of a common outage. The query
+    allows for two standard deviations. Stable pods without requests excuse nothing.
+    """
+    stable_rate = f"(({stable.bad}) / ({stable.total} > 0) > 0 or vector(0))"
+    return f"{_rate(new)} - {stable_rate} - 2 * sqrt({stable_rate} / {new.total})"
+
+
+def _rate(requests: _Requests) -> str:
+    # One bad request is forgiven. In a quiet region, it would fail both measurements that cover it.
+    return f"({requests.bad} - 1) / ({requests.total} > 0)"
+
+
+def _compare_pods(requests: Callable[[str], _Requests]) -> str:
+    return _excess_rate(requests(_NEW_PODS), requests(_STABLE_PODS))
+
+
+def _own_errors(pods: str) -> _Requests:
+    store = _store_errors(pods, WINDOW)
+    return _Requests(f"{_server_errors(pods, WINDOW)} - {store.bad}", store.total)
+
+
+def _server_errors(pods: str, window: str) -> str:
+    return _count(metrics.HTTP_REQUESTS.name, pods, f'code=~"{SERVER_ERROR}"', window=window)
+
+
+def _slow_requests(pods: str) -> _Requests:
+    total = _count(metrics.HTTP_DURATION.buckets, pods, 'le="+Inf"')
+    fast = _count(metrics.HTTP_DURATION.buckets, pods, f'le="{service_levels.MAX_P95_SECONDS}"')
+    # A request may wait for an unavailable store before it fails.
+    return _Requests(f"{total} - {fast} - {_store_errors(pods, WINDOW).bad}", total)
+
+
+def _store_errors(pods: str, window: str = INTERVAL) -> _Requests:
+    return _Requests(
+        _count(metrics.STORE_UNAVAILABLE.name, pods, window=window),
+        _count(metrics.HTTP_REQUESTS.name, pods, window=window),
+    )
+
+
+def _store_error_rate() -> str:
+    """Return the query for requests that found the replica store or etcd unavailable although both were up.
+
+    The comparison alone is not enough, because the stable pods of a blue-green release get no requests.
+    """
+    store = select("up", f'job="{names.DWCP_STORE}"')
+    store_was_up = f"max({store} * {store} offset {INTERVAL}) == 1"
+    etcd_was_up = f"max(min_over_time({series(metrics.HAS_LEADER)}[{INTERVAL}])) == 1"
+    return f"({_compare_pods(_store_errors)}) and {store_was_up} and {etcd_was_up}"
+
+
+def _gateway_errors(service: str) -> _Requests:
+    return _Requests(
+        _gateway_count(gateway_metrics.responses(service, SERVER_ERROR)),
+        _gateway_count(gateway_metrics.responses(service)),
+    )
+
+
+def _unanswered_rate() -> str:
+    """Return the query for the share of requests that failed at the gateway without an error from a pod."""
+    gateway = _gateway_errors(names.API)
+    # The pods' window is longer, because they are not scraped at the same moment as the gateway.
+    return _rate(_Requests(f"{gateway.bad} - {_server_errors(_ALL_PODS, '3m')}", gateway.total))
+
+
+def _requests_while_canary_has_none() -> str:
+    """Return the query for the stable version's requests, if the canary has answered none.
+
+    This detects an unreachable canary when clients give up before the gateway does, or when the gateway has
+    no metrics. The gateway's count is preferred, because clients inside the cluster never reach the canary.
+    """
+    at_gateway = f"{_gateway_errors(names.API).total} and count({gateway_metrics.REPORTING})"
+    at_pods = _count(metrics.HTTP_REQUESTS.name, _STABLE_PODS)
+    return f"(({at_gateway}) or {at_pods}) and {_count(metrics.HTTP_REQUESTS.name, _NEW_PODS)} == 0"
+
+
+def _count(name: str, *matchers: str, window: str = WINDOW) -> str:
+    return f"(sum({_increase(select(name, *matchers), window)}) or vector(0))"
+
+
+def _gateway_count(counters: str) -> str:
+    # Without a scrape at the start of the window, the counters would include the errors of earlier canaries.
+    was_scraped = f'up{{job="{gateway_metrics.JOB}"}} offset {WINDOW} == 1'
+    increase = f"({_increase(counters, WINDOW)}) and on (pod) {was_scraped}"
+    return f"({gateway_metrics.total(increase)} or vector(0))"
+
+
+def _increase(counters: str, window: str) -> str:
+    """Return the query for the growth of each counter. One that is new or was reset counts in full.
+
+    A status has no series until it occurs, so PromQL's `increase` can miss a whole short outage for one
+    version and see it for the other.
+    """
+    return f"{counters} - {counters} offset {window} >= 0 or {counters}"

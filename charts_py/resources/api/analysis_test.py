@@ -1,0 +1,182 @@
+"""Run the analysis with the Prometheus engine on simulated releases, which start at minute 4."""
+
+import json
+import random
+from collections import Counter
+from dataclasses import dataclass
+from itertools import accumulate
+
+import pytest
+
+from charts_py.contract.settings.platform import Monitoring, ServiceMesh
+from charts_py.contract.settings.workloads import Api
+from charts_py.resources.api import analysis
+from tests.lab import lab
+from tests.repository import ROOT, run_program
+
+pytestmark = pytest.mark.validator
+
+RULE_TESTER = ROOT / ".novacron" / "bin" / "alerts"
+SCRAPES, START = 21, 240
+
+
+@dataclass(kw_only=True)
+class Release:
+    strategy: str = "canary"
+    mesh: bool = True
+    sources: tuple[str, ...] = ("envoy",)
+    """The gateway's sources of metrics."""
+    requests_per_second: float = 7
+    internal_clients: bool = False
+    new: str = "ok"
+    stable: str = "ok"
+    store_outage: range = range(0)
+    """The seconds during which the replica store is down."""
+    seed: int = 0
+
+
+def pod_counters(pod, outcome):
+    labels = f'job="novacron-api", pod="novacron-api-{pod}-x2x4z"'
+    code = {"error": 500, "no-store": 503}.get(outcome, 200)
+    yield f'http_requests_total{{{labels}, code="{code}"}}'
+    yield f'http_request_duration_seconds_bucket{{{labels}, le="+Inf"}}'
+    if outcome in ("ok", "error"):
+        yield f'http_request_duration_seconds_bucket{{{labels}, le="0.5"}}'
+    if outcome == "no-store":
+        yield f"novacron_api_store_away_total{{{labels}}}"
+
+
+def gateway_counters(release, is_new, code):
+    service = "novacron-api-canary" if is_new and release.strategy == "canary" else "novacron-api"
+    for source in release.sources:
+        labels = f'pod="gateway", source="{source}", service="{service}", response_code="{code}"'
+        yield f"novacron_gateway_responses_total{{{labels}}}"
+
+
+def increments(release):
+    """Return the counters' growth before each scrape. Every second request needs the replica store."""
+    generator = random.Random(release.seed)
+    scrapes = [Counter() for _ in range(SCRAPES + 1)]
+    # An earlier canary has failed.
+    scrapes[0].update(dict.fromkeys(gateway_counters(release, True, 503), 500))
+    share = 1 if release.strategy == "blueGreen" else 0.1
+    for number in range(int(600 * release.requests_per_second)):
+        second = int(number / release.requests_per_second)
+        is_new = second >= START and generator.random() < share and not release.internal_clients
+        outcome = release.new if is_new else release.stable
+        if outcome == "no-store" or (outcome == "ok" and second in release.store_outage):
+            outcome = "no-store" if number % 2 else "ok"
+        code = 200 if outcome in ("ok", "slow") else 503
+        if outcome != "hangs" and not release.internal_clients:
+            scrapes[second // 30 + 1].update(gateway_counters(release, is_new, code))
+        if outcome not in ("hangs", "unreachable", "unscraped"):
+            attempts = 3 if release.mesh and outcome == "no-store" else 1
+            pod, scrape_delay = ("new", 25) if is_new else ("old", 5)
+            scrapes[(second + scrape_delay) // 30 + 1].update(list(pod_counters(pod, outcome)) * attempts)
+    return scrapes
+
+
+def input_series(release):
+    scrapes = increments(release)
+    series = {}
+    for name in set().union(*scrapes):
+        series[name] = [value or "_" for value in accumulate(scrape[name] for scrape in scrapes)]
+    series['up{job="novacron-dwcp-store"}'] = [
+        int(30 * n not in release.store_outage) for n in range(SCRAPES)
+    ]
+    series['up{job="novacron-api", pod="novacron-api-new-x2x4z"}'] = [
+        int(release.new != "unscraped")
+    ] * SCRAPES
+    always = [
+        'up{job="novacron-api", pod="novacron-api-old-x2x4z"}',
+        'novacron_consensus_has_leader{job="novacron-consensus"}',
+    ]
+    if release.sources:
+        always += ['up{job="novacron-gateway", pod="gateway"}', "novacron_gateway_reporting"]
+    series.update(dict.fromkeys(always, [1] * SCRAPES))
+    return [{"series": name, "values": " ".join(map(str, values))} for name, values in series.items()]
+
+
+def assert_failed_checks(release, expected, directory):
+    region = lab(
+        monitoring=Monitoring(prometheus=True),
+        service_mesh=ServiceMesh(enabled=release.mesh),
+        api=Api(strategy=release.strategy, host="api.lab.example" if release.mesh else None),
+    )
+    verdicts = []
+    for check in analysis.checks(region):
+        query = check.query.replace("{{args.hash}}", "new")
+        # As in the success condition, NaN fails. The subquery measures at minutes 6 to 10.
+        failures = f"sum(sum_over_time((1 - (({query}) <= bool {check.limit}))[270s:1m]))"
+        failed = f"count({failures} > {check.tolerated_failures})"
+        verdicts.append(f'label_replace({failed}, "check", "{check.name}", "", "")')
+    samples = [{"labels": f'{{check="{name}"}}', "value": 1} for name in expected.split()]
+    test = {
+        "interval": "30s",
+        "input_series": input_series(release),
+        "promql_expr_test": [{"expr": " or ".join(verdicts), "eval_time": "10m", "exp_samples": samples}],
+    }
+    path = directory / "test.json"
+    path.write_text(json.dumps({"rule_files": [], "evaluation_interval": "1m", "tests": [test]}))
+    result = run_program(RULE_TESTER, "test", "rules", str(path))
+    assert result.returncode == 0, (result.stdout + result.stderr)[-400:]
+
+
+SETUPS = {
+    "canary": {},
+    "canary with both sources": {"sources": ("envoy", "istio")},
+    "canary without gateway metrics": {"sources": ()},
+    "canary without a mesh": {"mesh": False},
+    "blue-green": {"strategy": "blueGreen"},
+}
+HARMLESS = {
+    "healthy": {},
+    "idle": {"requests_per_second": 0},
+    "store restart": {"store_outage": range(345, 375)},
+    "store restart between scrapes": {"store_outage": range(361, 390)},
+    "store restart in a quiet region": {"store_outage": range(345, 375), "requests_per_second": 0.5},
+    "long store outage": {"store_outage": range(310, 470)},
+}
+
+
+@pytest.mark.parametrize("setup", SETUPS)
+@pytest.mark.parametrize("situation", HARMLESS)
+def test_good_version_passes(setup, situation, tmp_path):
+    assert_failed_checks(Release(**SETUPS[setup], **HARMLESS[situation]), "", tmp_path)
+
+
+@pytest.mark.parametrize("fault", ["error", "slow", "no-store"])
+def test_canary_passes_when_the_stable_pods_share_its_fault(fault, tmp_path):
+    assert_failed_checks(Release(new=fault, stable=fault), "", tmp_path)
+
+
+def test_canary_passes_when_all_clients_bypass_the_gateway(tmp_path):
+    assert_failed_checks(Release(internal_clients=True), "", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("setup", "fault", "checks"),
+    [
+        ("canary", "error", "error-rate gateway-error-rate"),
+        ("canary", "slow", "slow-requests"),
+        ("canary", "no-store", "store-error-rate gateway-error-rate"),
+        ("canary", "unreachable", "gateway-error-rate canary-unreached"),
+        ("canary", "hangs", "canary-unreached"),
+        ("canary without gateway metrics", "unreachable", "canary-unreached"),
+        ("canary without gateway metrics", "no-store", "store-error-rate"),
+        ("canary without a mesh", "error", "error-rate"),
+        ("canary without a mesh", "no-store", "store-error-rate"),
+        ("canary without a mesh", "unscraped", "scraped-pods"),
+        ("blue-green", "error", "error-rate"),
+        ("blue-green", "slow", "slow-requests"),
+        ("blue-green", "no-store", "store-error-rate"),
+        ("blue-green", "unreachable", "gateway-error-rate"),
+    ],
+)
+def test_faulty_version_fails_despite_a_store_restart(setup, fault, checks, tmp_path):
+    release = Release(**SETUPS[setup], new=fault, store_outage=range(285, 315))
+    assert_failed_checks(release, checks, tmp_path)
+
+
+def test_unreachable_canary_fails_in_a_quiet_region(tmp_path):
+    assert_failed_checks(Release(new="unreachable", requests_per_second=0.3), "gateway-error-rate", tmp_path)
