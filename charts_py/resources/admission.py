@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -25,6 +26,11 @@ def match_writes(
         "resources": list(resources),
     }
     return {"resourceRules": [{**rule, "resourceNames": list(resource_names)} if resource_names else rule]}
+
+
+def requested_by(groups: Sequence[str]) -> str:
+    """Return an expression that is true if the user is a member of any of `groups`."""
+    return f"request.userInfo.groups.exists(group, group in {json.dumps(list(groups))})"
 
 
 def forbid_unless(expression: str, message: str) -> dict[str, str]:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from charts_py.contract import names
+from tests.e2e import on_call_checks
 from tests.e2e.admission_scenario import restricted_pod
 from tests.e2e.region_scenario import Suite
 from tests.harness import apply
@@ -37,6 +38,7 @@ SETTINGS = f"""\
     imagePolicy: {{registries: [{ALLOWED_REGISTRY}]}}
     backup: {{enabled: true, bucket: {BUCKET}}}
     monitoring: {{prometheus: true}}
+    secrets: {{store: vault}}
     dwcp:
 """
 
@@ -91,6 +93,14 @@ def run_security(suite: Suite, report: Report) -> None:
         volume = _pod_with_image_volume(f"elsewhere.example/data{DIGEST}")
         step("the policy also covers image volumes", _check_image_rejected, volume, "images must come from")
         step("an operator's backup can run only the schedules' hook command", _check_backup_hooks_restricted)
+        step(
+            "an operator can abort or promote a release, but not edit it",
+            on_call_checks.check_release_controls,
+        )
+        step("an operator can stop an API that runs as a Rollout", on_call_checks.check_api_stops)
+        step(
+            "an operator can refresh an ExternalSecret, but not edit it", on_call_checks.check_secret_refresh
+        )
         step("a pinned image from the allowed registry is admitted", _check_pinned_image_admitted)
         step("a pod that predates the policy can be changed and deleted", _check_existing_pod_editable)
         step("the audit log records user actions but no Secret data", _check_audit_log, log)
@@ -99,6 +109,7 @@ def run_security(suite: Suite, report: Report) -> None:
 def _start(suite: Suite, log: Path) -> Kubectl:
     lab = Repository.copy(suite.supervisor.directory / "security-fleet", with_generated=False, only="example")
     lab.change("fleet/example.yaml", "    dwcp:\n", SETTINGS)
+    lab.change("fleet/example.yaml", "    api:\n", "    api:\n      strategy: canary\n")
     pins = ", ".join(f"{key}: {{digest: '{DIGEST[1:]}'}}" for key in ("api", "consensus", "dwcpNetwork"))
     images = f"images: {{registry: {ALLOWED_REGISTRY}, {pins}, operator: {{digest: '{DIGEST[1:]}'}}}}\n"
     lab.change("fleet/example.yaml", "images:\n  registry: ghcr.io/novacron\n", images)
@@ -205,6 +216,8 @@ def _allowed(
 def _access_review(group: str, resource: Resource, verb: str, namespace: str | None) -> Object:
     name, _, subresource = resource.name.partition("/")
     attributes: dict[str, Any] = {"group": resource.group, "resource": name, "verb": verb}
+    if name == "rollouts":
+        attributes["name"] = names.API
     if subresource:
         attributes["subresource"] = subresource
     if namespace is not None:

@@ -99,6 +99,12 @@ spec:
     name: novacron-access-backups
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-access-refresh
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
+    name: novacron-access-rollout
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-consensus-scale
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -115,6 +121,12 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-access-backups
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-access-refresh
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-access-rollout
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-consensus-scale

@@ -302,7 +302,8 @@ class Access:
     )
     operators: tuple[str, ...] = setting(
         "Groups that have read-only access and can also follow the runbooks: restart pods, scale workloads, "
-        "create backups, and run commands in the pods of the `novacron` namespace.",
+        "abort or promote an API release, refresh ExternalSecrets, create backups, and run commands in the "
+        "pods of the `novacron` namespace.",
         default=(),
         max_length=253,
     )

@@ -1,1 +1,1 @@
-"""Access control for a cluster: RBAC roles (`access.py`) and the audit policy (`audit_policy.py`)."""
+"""Access control: RBAC roles (`access.py`, `on_call.py`) and the audit policy (`audit_policy.py`)."""

@@ -19,7 +19,8 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources import rbac
-from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
+from charts_py.resources.access import on_call
+from charts_py.resources.admission import forbid_unless, match_writes, requested_by, validating_policy
 from charts_py.resources.monitoring import traces
 from charts_py.resources.rbac import READ, rule
 
@@ -125,6 +126,7 @@ def manifests(region: Region) -> list[Manifest]:
                 )
         if region.backup.enabled:
             objects += _backup_hook_policy(access.operators)
+        objects += on_call.manifests(region, namespaces)
     if all_groups := _groups((*access.viewers, *access.operators)):
         objects += rbac.role_and_binding(
             names.ACCESS_CLUSTER, CLUSTER_RULES, *all_groups, component=COMPONENT
@@ -175,7 +177,7 @@ def _backup_hook_policy(groups: Sequence[str]) -> list[Manifest]:
         namespaces=[names.VELERO_NAMESPACE],
         requests=match_writes("velero.io/v1", "backups"),
         conditions={
-            "by-an-operator": f"request.userInfo.groups.exists(group, group in {json.dumps(list(groups))})",
+            "by-an-operator": requested_by(groups),
             "who-may-not-restore": f"!{may_restore}",
         },
         validations=[forbid_unless(only_saves, message)],

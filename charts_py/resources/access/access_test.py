@@ -1,7 +1,8 @@
+from dataclasses import replace
 from typing import Any
 
 from charts_py.contract.region import Region
-from charts_py.contract.settings.platform import Access
+from charts_py.contract.settings.platform import Access, Secrets
 from charts_py.resources.access import access
 from tests.lab import lab
 
@@ -49,3 +50,35 @@ def test_viewers_and_operators_cannot_read_secrets_or_change_workloads() -> None
 def test_viewers_cannot_read_backup_download_urls() -> None:
     (velero_rule,) = (rule for rule in access.VIEWER_RULES if rule["apiGroups"] == ["velero.io"])
     assert not {"*", "downloadrequests"} & set(velero_rule["resources"])
+
+
+def on_call_region(version: str) -> Region:
+    return replace(
+        REGION, version=version, api=replace(REGION.api, strategy="canary"), secrets=Secrets(store="vault")
+    )
+
+
+def test_region_before_3_6_gains_no_on_call_permissions() -> None:
+    assert access.manifests(on_call_region("3.5.9")) == access.manifests(REGION)
+
+
+def test_region_without_rollout_or_secret_store_gains_no_on_call_permissions() -> None:
+    assert access.manifests(replace(REGION, version="3.6.0")) == access.manifests(REGION)
+
+
+def test_on_call_roles_are_bound_only_to_operators() -> None:
+    bindings = bound_groups(on_call_region("3.6.0"))
+    assert bindings == bound_groups(REGION) | {
+        ("novacron-access-rollout", "novacron"): {"platform"},
+        ("novacron-access-refresh", "novacron"): {"platform"},
+    }
+
+
+def test_operators_cannot_control_the_rollout_of_another_team() -> None:
+    roles = {
+        each["metadata"]["name"]: each
+        for each in access.manifests(on_call_region("3.6.0"))
+        if "rules" in each
+    }
+    for rule in roles["novacron-access-rollout"]["rules"]:
+        assert rule["resourceNames"] == ["novacron-api"]
