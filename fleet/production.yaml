@@ -16,9 +16,13 @@ defaults:
   nodes:
     autoscaler: cluster-autoscaler
     role: arn:aws:iam::111122223333:role/novacron-cluster-autoscaler
-    groups:
-      - {name: novacron, minNodes: 10, maxNodes: 80}
-      - {name: novacron-spot, maxNodes: 20, spot: true}
+    groups:  # Each group is in one availability zone, because a volume cannot move to another zone.
+      - {name: novacron-a, minNodes: 4, maxNodes: 27}
+      - {name: novacron-b, minNodes: 3, maxNodes: 27}
+      - {name: novacron-c, minNodes: 3, maxNodes: 26}
+      - {name: novacron-spot-a, maxNodes: 7, spot: true}
+      - {name: novacron-spot-b, maxNodes: 7, spot: true}
+      - {name: novacron-spot-c, maxNodes: 6, spot: true}
   addOns:
     prometheus:
       values:

@@ -50,8 +50,12 @@ spec:
         args:
         - --cloud-provider=aws
         - --aws-use-static-instance-list=true
-        - --nodes=10:80:novacron
-        - --nodes=1:20:novacron-spot
+        - --nodes=4:27:novacron-a
+        - --nodes=3:27:novacron-b
+        - --nodes=3:26:novacron-c
+        - --nodes=1:7:novacron-spot-a
+        - --nodes=1:7:novacron-spot-b
+        - --nodes=1:6:novacron-spot-c
         - --enforce-node-group-min-size=true
         - --balance-similar-node-groups=true
         - --expander=least-waste
