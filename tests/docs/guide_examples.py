@@ -15,6 +15,7 @@ RUN_BY: Final = {
     "--field-manager=handover": "tests/e2e/history/administrator.py",
     "tree=generated/example/local": "tests/e2e/region_scenario.py",
     "delete namespace": "tests/e2e/region_scenario.py",
+    "scale $kind/novacron-api": "tests/e2e/on_call_checks.py",
     "custom.metrics.k8s.io": "tests/e2e/guide_scenario.py",
     "kubectl rollout status deployment/novacron-api": "tests/e2e/guide_scenario.py",
     "novacroncluster/production": "tests/e2e/guide_scenario.py",

@@ -64,7 +64,7 @@ def check_release_controls(kubectl: Kubectl) -> None:
 
 def check_api_stops(kubectl: Kubectl) -> None:
     kubectl("patch", *ROLLOUT, "--type=merge", "-p", '{"spec": {"replicas": 3}}')
-    _run_as_operator(kubectl, "operations.md", "--replicas=0")
+    _run_as_operator(kubectl, "operations.md", "scale $kind/novacron-api")
     check_equal("replicas of the Rollout", 0, kubectl.get(*ROLLOUT)["spec"]["replicas"])
 
 
