@@ -157,4 +157,4 @@ def is_rolled_out(workload: Manifest) -> bool:
 def all_pods_updated(workload: Manifest) -> bool:
     """Return whether all pods of a StatefulSet are updated and ready."""
     pods, ready = status_of(workload).get("replicas", 0), status_of(workload).get("readyReplicas", 0)
-    return status_of(workload).get("updatedReplicas", 0) == pods == ready == desired_replicas(workload)
+    return bool(status_of(workload).get("updatedReplicas", 0) == pods == ready == desired_replicas(workload))
