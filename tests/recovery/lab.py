@@ -161,6 +161,9 @@ class Lab:
     def upgrade_fleet(self) -> None:
         self.fleet["version"] = self._version
         self.region["backup"]["namespaces"] = ["shop"]
+        # No operator runs here, so Kubernetes has to bring the new image to the etcd members.
+        rolling = {"spec": {"updateStrategy": {"type": "RollingUpdate"}}}
+        self.region.setdefault("patches", {})[f"StatefulSet/{names.CONSENSUS}"] = rolling
 
     def merge(self, *, recovering: bool = False, lost: bool = False) -> None:
         fleet = copy.deepcopy(self.fleet)
