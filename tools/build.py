@@ -171,10 +171,8 @@ TOOLS_BY_NAME = {
         _tool("karmada-webhook", "karmada", _KARMADA, main="/cmd/webhook"),
         _tool("external-dns", "external-dns", "sigs.k8s.io/external-dns", main="."),
         _tool("vpa-recommender", "vpa", "k8s.io/autoscaler/vertical-pod-autoscaler", main="/pkg/recommender"),
-        _tool("metrics-server", "metrics-server", "sigs.k8s.io/metrics-server"),
-        _tool(
-            "external-secrets", "external-secrets", "github.com/external-secrets/external-secrets", main=""
-        ),
+        _tool("metrics-server", "production", "sigs.k8s.io/metrics-server"),
+        _tool("external-secrets", "production", "github.com/external-secrets/external-secrets", main=""),
         _tool("registry", "registry", "github.com/distribution/distribution/v3"),
         _tool("cosign", "cosign", "github.com/sigstore/cosign/v3"),
         _tool("istioctl", "istio", _ISTIO, main="/istioctl/cmd/istioctl", **_ISTIO_TAGS),
