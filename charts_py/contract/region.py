@@ -6,7 +6,6 @@ those that only fleet files have, and `FleetRegion` is one entry of a fleet file
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, Final
@@ -44,6 +43,7 @@ from charts_py.contract.settings.platform import (
 from charts_py.contract.settings.vms import ProtectedVms
 from charts_py.contract.settings.workloads import Agent, Api, Consensus, Store
 from charts_py.contract.third_party import DEFAULT_KUBERNETES, WITHOUT_MUTATING_POLICIES
+from charts_py.contract.version_order import version_numbers
 
 
 def _azure_rule(key: str) -> CelRule:
@@ -360,7 +360,7 @@ def local_archive(region: Region) -> Archive | None:
 
 def operator_restarts_members(region: Region) -> bool:
     """Return whether the operator's image replaces outdated etcd pods, as it does from version 3.6."""
-    for version in (region.images.operator.tag or "", region.version):
-        if match := re.match(r"v?(\d+)\.(\d+)\.\d", version):
-            return (int(match[1]), int(match[2])) >= (3, 6)
-    return False
+    tag = version_numbers(region.images.operator.tag or "")
+    # A tag such as a commit or a build number says nothing about the version.
+    version = tag if len(tag) >= 3 else version_numbers(region.version)
+    return version >= (3, 6)
