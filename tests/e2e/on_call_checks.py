@@ -49,6 +49,7 @@ def check_release_controls(kubectl: Kubectl) -> None:
     ]
     patches = [{"status": fields} for fields in (*forbidden, None)]
     _check_need_break_glass(kubectl, ROLLOUT_STATUS, patches, "may only abort")
+    _check_removed_group_is_restricted(kubectl, names.ACCESS_ROLLOUT, ROLLOUT_STATUS, patches[0])
     _check_need_break_glass(kubectl, ROLLOUT_STATUS, [{"status": {"currentStepIndex": -1}}], "negative")
     for fields in PLUGIN_PATCHES:
         check_equal(f"error for {fields}", "", _try_patch(kubectl, ROLLOUT_STATUS, {"status": fields}))
@@ -81,6 +82,7 @@ def check_secret_refresh(kubectl: Kubectl) -> None:
         {"metadata": {"ownerReferences": [owner]}},
     ]
     _check_need_break_glass(kubectl, TOKENS, forbidden, "may only set the annotation")
+    _check_removed_group_is_restricted(kubectl, names.ACCESS_REFRESH, TOKENS, forbidden[0])
 
     _run_as_operator(kubectl, "secrets.md", "annotate externalsecret novacron-api-tokens")
     if "force-sync" not in _run_as_operator(kubectl, "secrets.md", "describe externalsecret"):
@@ -96,6 +98,20 @@ def check_secret_refresh(kubectl: Kubectl) -> None:
     kubectl.apply([generated])
     target = ("externalsecret", "generated", "-n", names.NAMESPACE)
     _check_need_break_glass(kubectl, target, [REFRESH], "generates its value")
+
+
+def _check_removed_group_is_restricted(
+    kubectl: Kubectl, role: str, target: tuple[str, ...], patch: Object
+) -> None:
+    """During a sync, a removed group still has its binding, although the policy no longer names it."""
+    binding = ("rolebinding", "former-operators", "-n", names.NAMESPACE)
+    kubectl("create", *binding, f"--role={role}", "--group=former")
+
+    def error() -> str:
+        return _try_patch(kubectl, target, patch, ("--as=bob", "--as-group=former"))
+
+    wait_until("the policy refuses", lambda: "Operators may only" in error(), seconds=30, details=error)
+    kubectl("delete", *binding)
 
 
 def _run_as_operator(kubectl: Kubectl, guide: str, substring: str) -> str:

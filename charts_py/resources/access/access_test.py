@@ -1,6 +1,9 @@
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
+from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Access, Secrets
 from charts_py.resources.access import access
@@ -82,3 +85,11 @@ def test_operators_cannot_control_the_rollout_of_another_team() -> None:
     }
     for rule in roles["novacron-access-rollout"]["rules"]:
         assert rule["resourceNames"] == ["novacron-api"]
+
+
+@pytest.mark.parametrize("name", ["novacron-access-rollout", "novacron-access-refresh"])
+def test_on_call_binding_syncs_after_its_admission_policy(name: str) -> None:
+    objects = access.manifests(on_call_region("3.6.0"))
+    waves = {each["kind"]: sync_wave(each) for each in objects if each["metadata"]["name"] == name}
+    assert waves["RoleBinding"] > waves["ValidatingAdmissionPolicy"]
+    assert waves["RoleBinding"] > waves["ValidatingAdmissionPolicyBinding"]

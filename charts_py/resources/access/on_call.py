@@ -14,6 +14,7 @@ from charts_py.contract import names
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.version_order import is_older
+from charts_py.contract.waves import Wave
 from charts_py.resources import rbac
 from charts_py.resources.admission import forbid_unless, match_writes, requested_by, validating_policy
 from charts_py.resources.api import rollout
@@ -29,6 +30,9 @@ _RELEASE_CONTROLS: Final = ("abort", "promoteFull", "currentStepIndex", "pauseCo
 
 _REFRESH_ANNOTATION: Final = "force-sync"
 
+_RESTRICTED: Final = "novacron-restricted"
+"""A verb that allows no request. It shows the policies who is still bound to a Role."""
+
 
 def manifests(region: Region, namespaces: Sequence[str]) -> list[Manifest]:
     """Return the roles and policies. `namespaces` are the namespaces in which operators have access."""
@@ -40,7 +44,7 @@ def manifests(region: Region, namespaces: Sequence[str]) -> list[Manifest]:
     if region.api.is_judged:
         rules = [
             # `kubectl patch` reads the subresource first.
-            rule("argoproj.io", ("rollouts/status",), ("get", "patch"), names.API),
+            rule("argoproj.io", ("rollouts/status",), ("get", "patch", _RESTRICTED), names.API),
             rule("argoproj.io", ("rollouts/scale",), ("get", "patch", "update"), names.API),
         ]
         objects += _rollout_policy(groups)
@@ -49,7 +53,7 @@ def manifests(region: Region, namespaces: Sequence[str]) -> list[Manifest]:
     if region.secrets is not None:
         synced = {names.NAMESPACE, *(secret.namespace for secret in user_provided_secrets(region))}
         granted_in = [namespace for namespace in namespaces if namespace in synced]
-        rules = [rule("external-secrets.io", ("externalsecrets",), (*READ, "patch"))]
+        rules = [rule("external-secrets.io", ("externalsecrets",), (*READ, "patch", _RESTRICTED))]
         objects += _refresh_policy(groups, granted_in)
         for namespace in granted_in:
             objects += _grant(names.ACCESS_REFRESH, rules, groups, namespace)
@@ -58,7 +62,11 @@ def manifests(region: Region, namespaces: Sequence[str]) -> list[Manifest]:
 
 def _grant(name: str, rules: Sequence[Rule], groups: Sequence[str], namespace: str) -> list[Manifest]:
     subjects = [rbac.group(group) for group in groups]
-    return rbac.role_and_binding(name, rules, *subjects, namespace=namespace, component="access")
+    return [
+        rbac.role(name, rules, namespace=namespace, component="access"),
+        # Within one wave, Argo CD would apply the binding before the policy that restricts it.
+        rbac.binding(name, subjects, namespace=namespace, component="access", wave=Wave.OPERATIONS),
+    ]
 
 
 def _rollout_policy(groups: Sequence[str]) -> list[Manifest]:
@@ -121,8 +129,10 @@ def _refresh_policy(groups: Sequence[str], namespaces: Sequence[str]) -> list[Ma
 
 def _only_operators(groups: Sequence[str]) -> dict[str, str]:
     """Exempt users with `update`, which only another role can have granted, such as the break-glass role."""
+    # A group that is removed from the fleet file leaves the policy one wave before it leaves the binding.
+    is_still_bound = f"authorizer.requestResource.check('{_RESTRICTED}').allowed()"
     return {
-        "by-an-operator": requested_by(groups),
+        "by-an-operator": f"{requested_by(groups)} || {is_still_bound}",
         "who-may-not-update": "!authorizer.requestResource.check('update').allowed()",
     }
 

@@ -25,7 +25,7 @@ spec:
       - externalsecrets
   matchConditions:
   - name: by-an-operator
-    expression: request.userInfo.groups.exists(group, group in ["novacron-operators"])
+    expression: request.userInfo.groups.exists(group, group in ["novacron-operators"]) || authorizer.requestResource.check('novacron-restricted').allowed()
   - name: who-may-not-update
     expression: '!authorizer.requestResource.check(''update'').allowed()'
   variables:

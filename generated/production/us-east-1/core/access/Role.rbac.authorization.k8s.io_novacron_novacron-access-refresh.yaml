@@ -22,3 +22,4 @@ rules:
   - list
   - watch
   - patch
+  - novacron-restricted

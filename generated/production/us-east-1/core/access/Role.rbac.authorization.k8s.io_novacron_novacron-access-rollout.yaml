@@ -20,6 +20,7 @@ rules:
   verbs:
   - get
   - patch
+  - novacron-restricted
   resourceNames:
   - novacron-api
 - apiGroups:

@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/part-of: novacron
     app.kubernetes.io/managed-by: novacron-generator
   annotations:
-    argocd.argoproj.io/sync-wave: "-10"
+    argocd.argoproj.io/sync-wave: "0"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
