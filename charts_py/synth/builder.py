@@ -25,7 +25,7 @@ from charts_py.output.ownership import with_own_path
 from charts_py.resources.argocd import argocd
 from charts_py.resources.argocd.install import installer_settings
 from charts_py.synth.config_checksums import with_config_checksums
-from charts_py.synth.consensus_updates import with_consensus_checksum
+from charts_py.synth.consensus_updates import with_consensus_checksum, with_customized_rolling_update
 from charts_py.synth.determinism import AppObjects, app_objects
 from charts_py.synth.placement import (
     InvalidObjectError,
@@ -127,6 +127,7 @@ class Builder:
         objects, omitted = place_objects(output.app, output.objects, self._schemas)
         objects = without_repeated_crds(objects, output.structure.releases)
         dependencies = output.structure.dependencies
+        objects = with_customized_rolling_update(objects)
         objects = with_consensus_checksum(with_config_checksums(objects))
         ordering = with_sync_waves(output.app.region, objects, dependencies)
         objects = ordering.objects

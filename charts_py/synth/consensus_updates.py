@@ -21,6 +21,22 @@ from charts_py.resources.patch import patched
 from charts_py.synth.config_checksums import json_digest
 
 
+def with_customized_rolling_update(objects: Sequence[PlacedObject]) -> list[PlacedObject]:
+    """Leave the etcd pods to Kubernetes if a patch or the user's app sets `rollingUpdate`.
+
+    Before 3.6, such a patch did not have to name the type. The API server rejects it with `OnDelete`.
+    """
+    result = list(objects)
+    for position, placed in enumerate(objects):
+        if not is_updated_by_operator(placed.manifest):
+            continue
+        options = value_at(placed.manifest, "spec", "updateStrategy", "rollingUpdate")
+        if options is not None:
+            change = {"spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": options}}}
+            result[position] = placed.converted(partial(patched, change=change))
+    return result
+
+
 def with_consensus_checksum(objects: Sequence[PlacedObject]) -> list[PlacedObject]:
     """Return a region's objects with the checksum of the etcd pod template in the NovaCronRegion."""
     members = next((each.manifest for each in objects if is_updated_by_operator(each.manifest)), None)

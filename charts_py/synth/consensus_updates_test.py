@@ -1,4 +1,5 @@
 import pytest
+import yaml
 
 from charts_py.causes.attribution import PlacedObject
 from charts_py.contract.settings.images import ImagePin, Images
@@ -7,6 +8,7 @@ from charts_py.resources.operator import operator
 from charts_py.resources.patch import patched
 from charts_py.synth.consensus_updates import with_consensus_checksum
 from tests.lab import lab
+from tests.repository import Repository
 
 
 def region_spec(region, **patch):
@@ -37,3 +39,16 @@ def test_strategy_permissions_and_checksum_follow_the_operator_image(version, ta
     assert any(map(consensus.is_updated_by_operator, consensus.manifests(region))) == expected
     assert ("pods/eviction" in str(operator.manifests(region))) == expected
     assert bool(region_spec(region)["monitoring"]["labels"]) == expected
+
+
+@pytest.mark.slow
+def test_patch_of_rolling_update_without_a_type_still_synthesizes(tmp_path):
+    repository = Repository.copy(tmp_path / "fleet", with_generated=False, only="example")
+    patch = "StatefulSet/novacron-consensus: {spec: {updateStrategy: {rollingUpdate: {partition: 1}}}}"
+    repository.change("fleet/example.yaml", "    dwcp:\n", f"    patches:\n      {patch}\n    dwcp:\n")
+
+    repository.synth()
+
+    (file,) = repository.root.glob("generated/example/local/core/consensus/StatefulSet*")
+    strategy = yaml.safe_load(file.read_text())["spec"]["updateStrategy"]
+    assert strategy == {"type": "RollingUpdate", "rollingUpdate": {"partition": 1}}
