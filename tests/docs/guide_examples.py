@@ -17,7 +17,7 @@ RUN_BY: Final = {
     "delete namespace": "tests/e2e/region_scenario.py",
     "scale $kind/novacron-api": "tests/e2e/on_call_checks.py",
     "custom.metrics.k8s.io": "tests/e2e/guide_scenario.py",
-    "kubectl rollout status deployment/novacron-api": "tests/e2e/guide_scenario.py",
+    "kubectl get all -n novacron": "tests/e2e/guide_scenario.py",
     "novacroncluster/production": "tests/e2e/guide_scenario.py",
     "velero backup create try": "tests/recovery/backup_checks.py",
     "velero install": "tests/platform/disaster/velero.py",

@@ -13,9 +13,9 @@ from tests.harness.region_tree import RegionTree
 from tests.harness.report import CheckError, Report
 
 EXPECTED_OUTPUT = {
-    "kubectl rollout status deployment/novacron-api": [
+    "kubectl get all -n novacron": [
         r"(^node-\S+ +Ready +.*\n){{{nodes}}}",
-        r'^deployment "novacron-api" successfully rolled out$',
+        r"(^novacron-api-\S+ +1/1 +Running +0 +.*\n){{{api}}}",
         r"^service/novacron-api +ClusterIP +\S+ +<none> +80/TCP",
         r"^deployment\.apps/novacron-api +{api}/{api}",
         r"^horizontalpodautoscaler\.autoscaling/novacron-api-hpa +Deployment/novacron-api",
