@@ -186,7 +186,7 @@ e2e-platform: $(ENV) ## Test a production region with its real add-ons, as root 
 	$(BIN)/python -m images build
 	$(BIN)/python -m tests.platform $(E2E_OPTIONS)
 
-RELEASE ?= 4319e97c
+RELEASE ?= 847cab96
 RELEASE_DIR := .novacron/releases/$(RELEASE)
 
 .PHONY: e2e-upgrade

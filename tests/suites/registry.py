@@ -181,7 +181,7 @@ SCENARIOS = [
     scenario(
         "older-upgrades",
         "history.upgrade_scenario:run_older_upgrades",
-        seconds=1000,
+        seconds=1420,
         covers=[*ARGOCD, *REMOVALS, "charts_py/commands/leftovers.py"],
     ),
     scenario(

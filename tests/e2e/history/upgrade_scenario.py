@@ -24,6 +24,7 @@ RELEASE_3_1: Final = "17b25c95"
 RELEASE_3_2: Final = "709c6304"
 RELEASE_3_3: Final = "d1bf0da9"
 RELEASE_3_4: Final = "4319e97c"
+RELEASE_3_5: Final = "847cab96"
 
 _WITH_RUNTIME: Final = Setup()
 _WITHOUT_RUNTIME: Final = Setup(runtime=False, changes_regions=True)
@@ -68,11 +69,12 @@ class LiveObject(NamedTuple):
 
 def run_upgrade(suite: Suite, report: Report) -> None:
     report.simulated.update(SIMULATED)
-    _run_unchanged(suite, report, "3.4.0", RELEASE_3_4)
+    _run_unchanged(suite, report, "3.5.0", RELEASE_3_5)
 
 
 def run_older_upgrades(suite: Suite, report: Report) -> None:
     report.simulated.update(SIMULATED)
+    _run_unchanged(suite, report, "3.4.0", RELEASE_3_4)
     _run_unchanged(suite, report, "3.3.0", RELEASE_3_3)
     _run_unchanged(suite, report, "3.2.0", RELEASE_3_2)
     _run_from_3_1(suite, report)
@@ -91,7 +93,8 @@ def _run_unchanged(suite: Suite, report: Report, version: str, release: str) -> 
         check(testbed, "separate Applications in one region", separate)
         check(testbed, "separate Applications in two regions", replace(separate, regions=(EAST, WEST)))
         check(testbed, "shared Applications in two regions", replace(shared, regions=(EAST, WEST)))
-        if release == RELEASE_3_4:  # earlier releases require the installation before the merge
+        # Earlier releases require the installation before the merge.
+        if release in (RELEASE_3_4, RELEASE_3_5):
             report.step(
                 f"upgrade: from {version}, with argocd/install/ applied after the merge, nothing is deleted",
                 partial(_check_late_installation, testbed, release, replace(separate, regions=(EAST, WEST))),
