@@ -43,7 +43,9 @@ def apply_script(redis_cli: str) -> str:
     record_all = f'for password in "$current" "$startup" "$REDISCLI_AUTH"; do {record}; done'
 
     rules = f"$(ls {_HISTORY_DIRECTORY}/ | sed 's/^/#/')"
-    accept_all = f'REDISCLI_AUTH="${{startup:-$REDISCLI_AUTH}}" {redis_cli} acl setuser default {rules}'
+    # Flux would substitute the shell's syntax for a default value.
+    fall_back = '[ -n "$startup" ] || startup=$REDISCLI_AUTH'
+    accept_all = f'{fall_back}; REDISCLI_AUTH="$startup" {redis_cli} acl setuser default {rules}'
 
     # An established replication link stays up, even if the master has not seen the new password yet.
     replicate = f'[ -z "$current" ] || printf %s "$current" | {redis_cli} -x config set masterauth'
