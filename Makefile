@@ -186,6 +186,15 @@ e2e-platform: $(ENV) ## Test a production region with its real add-ons, as root 
 	$(BIN)/python -m images build
 	$(BIN)/python -m tests.platform $(E2E_OPTIONS)
 
+.PHONY: e2e-production
+e2e-production: $(ENV) ## Test what clients see while a region behind Istio changes, as root and on idle cores
+	$(BIN)/python -m tests.pods.prerequisites
+	$(BIN)/python -m tests.platform.images
+	$(BIN)/python -m tests.production.downloads
+	$(SUITES) --build-tools production
+	$(BIN)/python -m images build
+	$(BIN)/python -m tests.production $(E2E_OPTIONS)
+
 RELEASE ?= 847cab96
 RELEASE_DIR := .novacron/releases/$(RELEASE)
 

@@ -219,6 +219,11 @@ GROUPS = {
         *("kube-router", "helm", "versitygw", "cloudnative-pg", "cert-manager", "barman-cloud"),
         *("velero", "velero-plugin-for-aws", "velero-restore-helper"),
     ),
+    "production": (
+        *("kube-router", "helm", "cert-manager", "pilot-discovery", "pilot-agent", "istio-cni", "porcupine"),
+        *("prometheus-kubernetes", "prometheus-operator", "prometheus-config-reloader"),
+        *("rollouts-controller", "metrics-server", "external-secrets"),
+    ),
     "pods": (
         # Build it first, because it is the only one that can fail for lack of a C library.
         "runc",

@@ -97,5 +97,11 @@ class Fleet:
         git(self.root, "push", "--quiet", "origin", BRANCH)
         return self.head()
 
+    def revert(self, commit: str) -> str:
+        """Revert a commit and push. Return the new commit's hash."""
+        git(self.root, "revert", "--no-edit", commit)
+        git(self.root, "push", "--quiet", "origin", BRANCH)
+        return self.head()
+
     def head(self) -> str:
         return git(self.root, "rev-parse", "HEAD").strip()

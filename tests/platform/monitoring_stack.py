@@ -97,6 +97,8 @@ class Stack:
     def _prometheus(self) -> list[Object]:
         """Return Prometheus. By default, the chart makes it select only the release's own objects."""
         settings = dict(self.values["prometheus"]["prometheusSpec"])
+        if "storageSpec" in settings:
+            settings["storage"] = settings.pop("storageSpec")
         for kind in _SELECTED_KINDS:
             only_this_release = settings.pop(f"{kind}SelectorNilUsesHelmValues", True)
             selector = {"matchLabels": {"release": self.release}} if only_this_release else {}

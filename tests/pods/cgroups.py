@@ -30,6 +30,14 @@ def create(name: str, root: Path = ROOT) -> None:
             directory.mkdir(exist_ok=True)
 
 
+def multiply_cpu_weight(name: str, factor: int, root: Path = ROOT) -> None:
+    """Give the cgroup a larger share of the CPU time for which it competes with other processes."""
+    for hierarchy in hierarchies(root):
+        for setting in (hierarchy / name / "cpu.shares", hierarchy / name / "cpu.weight"):
+            if setting.exists():
+                setting.write_text(str(factor * int(setting.read_text())))
+
+
 def remove(name: str, root: Path = ROOT, *, seconds: float = 20) -> None:
     """Remove the cgroup and its descendants, waiting until their processes have exited."""
     wait_until(f"control group {name} is empty", lambda: _try_remove(name, root), seconds=seconds)

@@ -1,0 +1,45 @@
+"""Download what the suite does not build: `python -m tests.production.downloads`.
+
+The suite itself runs in a network without a route to the outside.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from typing import Final
+
+from tests.harness.toolchain import CHECKOUT, MissingToolError, tool_source
+from tests.istio import envoy
+from tests.platform import images
+
+VAULT_VERSION: Final = "2.0.1"
+_VAULT_PREFIX: Final = CHECKOUT / ".novacron" / f"vault-{VAULT_VERSION}"
+VAULT: Final = _VAULT_PREFIX / "bin" / "vault"
+
+
+def check() -> None:
+    if not (VAULT.exists() and envoy.is_downloaded() and images.is_downloaded()):
+        raise MissingToolError("Envoy, Vault or the base image is not downloaded; run `make e2e-production`")
+
+
+def download() -> None:
+    envoy.download()
+    # The modules have the charts and manifests.
+    for tool in ("metrics-server", "external-secrets", "rollouts-controller"):
+        tool_source(tool)
+    if VAULT.exists():
+        return
+    if not shutil.which("micromamba"):
+        raise MissingToolError("micromamba is not on PATH; it installs Vault from conda-forge")
+    print("downloading Vault (first run only)", flush=True)
+    package = ("-c", "conda-forge", "--override-channels", f"vault={VAULT_VERSION}")
+    subprocess.run(["micromamba", "create", "-q", "-y", "-p", _VAULT_PREFIX, *package], check=True)
+
+
+if __name__ == "__main__":
+    try:
+        download()
+    except (MissingToolError, subprocess.CalledProcessError) as error:
+        sys.exit(f"error: {error}")
