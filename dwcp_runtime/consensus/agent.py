@@ -257,7 +257,7 @@ class Agent:
                 ca_digest=self._ca_digest(),
             )
             planned = await self._supervise(process)
-            code = await process.stop()
+            code = await self._stop_etcd(process)
             state.record_exit()
             await self._record_exit(ready)
             if self._stop.is_set():
@@ -274,6 +274,11 @@ class Agent:
             exited_early = self._clock() - started_at < MIN_UPTIME_SECONDS
             backoff = min(MAX_BACKOFF_SECONDS, backoff * 2 or 0.5) if exited_early else 0.0
             await self._sleep(backoff)
+
+    async def _stop_etcd(self, process: EtcdProcess) -> int:
+        # With an open watch, etcd would wait seven seconds before it exits, and serve no requests meanwhile.
+        with self.etcd.without_streams():
+            return await process.stop()
 
     async def _wait_until_ready(self) -> StartConfig | None:
         """Run `Startup` steps until etcd can start. Return None if the agent is stopped first."""
@@ -327,7 +332,7 @@ class Agent:
             if self._stop.is_set():
                 self._state.phase = Phase.STOPPING
                 await self._run_until(self._kill, transfer_leadership(self._state.view, self.etcd))
-                await self._run_until(self._kill, process.stop())
+                await self._run_until(self._kill, self._stop_etcd(process))
                 if self._kill.is_set():
                     await process.stop(seconds=0.0)
             return self._stop.is_set()

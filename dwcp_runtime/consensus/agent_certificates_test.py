@@ -1,5 +1,6 @@
 """Test mutual TLS and certificate rotation with agent processes and a real etcd."""
 
+import asyncio
 import socket
 import ssl
 import time
@@ -7,6 +8,7 @@ import urllib.error
 import urllib.request
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from itertools import pairwise
 
 import pytest
 import trustme
@@ -133,6 +135,30 @@ def test_single_member_restarts_when_its_certificate_changes_name(lab, ca):
             lab.wait(0, lambda _: restarted(lab, 0, pids))
             lab.wait_for_voters(0, 0)
         pids.append(lab.etcd_pid(0))
+
+
+@pytest.mark.long(seconds=10)
+async def test_open_watch_does_not_prolong_a_restart_of_etcd(lab, ca):
+    lab.trust(ca)
+    lab.issue(ca, 0)
+    lab.start(0)
+    lab.wait_for_voters(0, 0)
+    pids = [lab.etcd_pid(0)]
+    async with ConsensusClient([lab.client_endpoint(0)[0]], tls=lab.directory(0)) as client:
+        watch = client.watch("a", after=await client.put("a", b"0") - 1)
+        await anext(watch)
+        lab.trust(ca, trustme.CA())
+        answered_at = [time.monotonic()]
+        has_restarted = False
+        while not has_restarted:
+            has_restarted = restarted(lab, 0, pids)
+            await client.get("a")
+            answered_at.append(time.monotonic())
+            await asyncio.sleep(0.1)
+        revision = await client.put("a", b"1")
+        assert (await anext(watch)).revision == revision
+    # etcd waits seven seconds for an open stream.
+    assert max(later - earlier for earlier, later in pairwise(answered_at)) < 6
 
 
 @pytest.mark.long(seconds=15)

@@ -97,6 +97,8 @@ class EtcdClient:
         self._contexts = contexts
         self._grpc = grpc
         self._session: aiohttp.ClientSession | None = None
+        self._streams: set[aiohttp.ClientResponse] = set()
+        self._refuses_streams = False
 
     async def __aenter__(self) -> Self:
         return self
@@ -111,6 +113,17 @@ class EtcdClient:
             # A concurrent request must get a new session instead of the one that is closing.
             session, self._session = self._session, None
             await session.close()
+
+    @contextmanager
+    def without_streams(self) -> Iterator[None]:
+        """End all watches and snapshots, and refuse new ones during the block. Other requests continue."""
+        for response in self._streams:
+            response.close()
+        self._refuses_streams = True
+        try:
+            yield
+        finally:
+            self._refuses_streams = False
 
     async def range(
         self,
@@ -325,7 +338,7 @@ class EtcdClient:
     ) -> AsyncIterator[ResponseT]:
         timeouts = aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_SECONDS, sock_read=stall)
         with _as_etcd_error(self.url):
-            async with self._post(path, body, timeouts) as response:
+            async with self._open_stream(path, body, timeouts) as response:
                 if response.status != 200:
                     _parse_response(response.status, await response.read(), kind, self.url)
                 lines = LineSplitter()
@@ -334,6 +347,19 @@ class EtcdClient:
                         yield _parse_stream_line(line, kind, self.url)
                 if rest := lines.flush():
                     yield _parse_stream_line(rest, kind, self.url)
+
+    @asynccontextmanager
+    async def _open_stream(
+        self, path: str, body: Json, timeouts: aiohttp.ClientTimeout
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
+        async with self._post(path, body, timeouts) as response:
+            if self._refuses_streams:
+                raise NoResponseError(f"{self.url} is stopping")
+            self._streams.add(response)
+            try:
+                yield response
+            finally:
+                self._streams.remove(response)
 
     def _post(
         self, path: str, body: Json, timeouts: aiohttp.ClientTimeout
@@ -415,6 +441,9 @@ def error_from_response(error_response: ErrorResponse) -> EtcdError:
         return CompactedError(message, 0)
     if "requested lease not found" in message:
         return LeaseEndedError(message)
+    if "transport: Error while dialing" in message:
+        # While etcd stops, its JSON gateway can outlive the gRPC server to which it forwards requests.
+        return UnreachableError(message)
     error = RejectedError(error_response.code or error_response.grpc_code or _GRPC_UNKNOWN, message)
     if messages.NO_SPACE in message:
         error.outcome_unknown = True

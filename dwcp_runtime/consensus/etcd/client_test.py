@@ -1,17 +1,17 @@
 import asyncio
 import json
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 
 import pytest
 
-from dwcp_runtime.consensus.etcd.client import EtcdClient
+from dwcp_runtime.consensus.etcd.client import EtcdClient, error_from_response
 from dwcp_runtime.consensus.etcd.errors import (
     CompactedError,
     NoResponseError,
     RejectedError,
     UnreachableError,
 )
-from dwcp_runtime.consensus.etcd.formats.messages import put_op
+from dwcp_runtime.consensus.etcd.formats.messages import ErrorResponse, put_op
 
 
 async def test_bulk_reader_raises_the_same_errors_as_other_requests(etcd):
@@ -103,3 +103,26 @@ async def test_watch_yields_to_the_event_loop_once_per_batch():
             await anext(changes)
         counter.cancel()
     assert 10 < turns - before < 100
+
+
+async def test_without_streams_ends_watches_but_not_other_requests(client):
+    watch = client.watch(b"a")
+    await anext(watch)
+    with client.without_streams():
+        for refused in (watch, client.watch(b"a")):
+            with pytest.raises(NoResponseError):
+                await anext(refused)
+        revision = await client.put(b"a", b"1")
+    async with aclosing(client.watch(b"a")) as later:
+        assert await anext(later) == (revision, ())
+
+
+@pytest.mark.parametrize(
+    ("message", "outcome_unknown"),
+    [
+        ('connection error: desc = "transport: Error while dialing: dial unix grpc.sock: connect"', False),
+        ("error reading from server: EOF", True),
+    ],
+)
+def test_write_is_not_done_only_if_the_gateway_could_not_forward_it(message, outcome_unknown):
+    assert error_from_response(ErrorResponse(code=14, message=message)).outcome_unknown is outcome_unknown
