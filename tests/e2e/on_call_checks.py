@@ -59,7 +59,7 @@ def check_release_controls(kubectl: Kubectl) -> None:
     kubectl("patch", *ROLLOUT_STATUS, "--type=merge", "-p", json.dumps(other_template), *OPERATOR)
     check_equal("workload", names.API, kubectl.get(*ROLLOUT)["spec"]["workloadRef"]["name"])
 
-    _run_as_operator(kubectl, "canary-releases.md", "--subresource=status")
+    _run_as_operator(kubectl, "canary-releases.md", '{"abort":true}')
     check_equal("status", status | {"abort": True}, kubectl.get(*ROLLOUT)["status"])
 
 

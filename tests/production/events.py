@@ -62,7 +62,7 @@ EVENTS: Final = {
     "canary": Event("A canary release of all images", releases.canary, [only_the_store_pauses]),
     "bad-canary": Event("A canary that fails its requests", releases.bad_canary, [only_the_canary_fails]),
     "abort": Event("An operator aborts a canary", on_call.abort_canary, [no_request_fails]),
-    "blue-green": Event("A blue-green switch", releases.blue_green, [no_request_fails]),
+    "blue-green": Event("A blue-green switch and its revert", releases.blue_green, [no_request_fails]),
     "rolling": Event("A rolling release of all images", releases.rolling, [only_the_store_pauses]),
     "drain": Event("A node drain", disruptions.drain, [writes_continue]),
     "member-down": Event(

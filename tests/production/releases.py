@@ -53,9 +53,18 @@ def bad_canary(platform: Platform, _: Clients) -> None:
 def blue_green(platform: Platform, _: Clients) -> None:
     use_strategy(platform, "blueGreen")
     old_pods, earlier_runs = pod_uids(platform, names.API), _analysis_runs(platform)
-    platform.wait_until_synced(merge_api_change(platform))
+    change = merge_api_change(platform)
+    platform.wait_until_synced(change)
     _check_analysis(platform, earlier_runs, "Successful")
     wait_for("the old pods are gone", lambda: old_pods.isdisjoint(pod_uids(platform, names.API)))
+    _revert_without_analysis(platform, change)
+
+
+def _revert_without_analysis(platform: Platform, change: str) -> None:
+    old_pods, earlier_runs = pod_uids(platform, names.API), _analysis_runs(platform)
+    platform.wait_until_synced(platform.fleet.revert(change))
+    check_equal("the analyses of the revert", set(), _analysis_runs(platform).keys() - earlier_runs.keys())
+    wait_for("the reverted pods are gone", lambda: old_pods.isdisjoint(pod_uids(platform, names.API)))
 
 
 def rolling(platform: Platform, _: Clients) -> None:
@@ -118,6 +127,8 @@ def use_strategy(platform: Platform, strategy: str) -> None:
         wait_for("the autoscaler targets the Deployment", lambda: platform.kubectl(*target) == "Deployment")
         platform.kubectl.shell(guides.command("canary-releases", "--cascade=orphan"))
     platform.wait_until_synced(revision)
+    if previous == "canary" and strategy == "blueGreen":
+        platform.kubectl.shell(guides.command("canary-releases", '{"weights":null}'))
 
 
 def _analysis_runs(platform: Platform) -> dict[str, Object]:

@@ -39,6 +39,7 @@ def manifests(region: Region) -> list[Manifest]:
         *(certificates.for_app(region, names.API, component=COMPONENT) if _has_client_cert(region) else []),
         # Argo Rollouts sets the selector of the canary or preview Service.
         *([] if new_version is None else [_service(new_version)]),
+        *_all_versions_service(region),
         # In a federation, Karmada provides the pods and scales them.
         *([] if region.federation is not None else [workload(region), autoscaler(region)]),
         *api_rollout.manifests(region),
@@ -46,6 +47,17 @@ def manifests(region: Region) -> list[Manifest]:
         # 10% is rounded up, so a drain can always make progress. Unhealthy pods never block a drain.
         disruption_budget(names.API, component=COMPONENT, maxUnavailable="10%"),
     ]
+
+
+def _all_versions_service(region: Region) -> list[Manifest]:
+    """Return a Service without clients, which keeps the sidecars of every version configured.
+
+    Istio removes a sidecar's inbound route as soon as no Service selects its pod. When Argo Rollouts switches
+    a selector, the old pods would answer 503 to the requests that the gateway still sends them.
+    """
+    if not (region.api.is_judged and in_mesh(region, names.API)):
+        return []
+    return [_service(names.API_ALL_VERSIONS, selector=labels.selector(names.API))]
 
 
 def _has_client_cert(region: Region) -> bool:

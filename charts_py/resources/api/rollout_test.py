@@ -49,3 +49,13 @@ def test_switching_to_a_rollout_keeps_the_deployment_and_its_pod_template(strate
 def test_quota_fits_old_and_new_version_during_a_rollout() -> None:
     rolling, canary = (parse(namespaces.quota(region)["pods"]).nano // 10**9 for region in (LAB, CANARY))
     assert canary - rolling >= LAB.api.max_replicas - 1
+
+
+@pytest.mark.parametrize("strategy", ["canary", "blueGreen"])
+def test_pods_with_sidecars_keep_a_service_that_the_rollout_never_switches(strategy: Strategy) -> None:
+    without_mesh = replace(LAB, api=Api(strategy=strategy, host="api.example.com"))
+    region = replace(without_mesh, service_mesh=ServiceMesh(enabled=True))
+    objects = objects_by_name(region)
+    assert objects["Service/novacron-api-all-versions"]["spec"] == objects["Service/novacron-api"]["spec"]
+    assert "novacron-api-all-versions" not in rollout_strategy(region)[strategy].values()
+    assert "Service/novacron-api-all-versions" not in objects_by_name(without_mesh)
