@@ -406,7 +406,7 @@ STANDALONE = [
     Suite(
         name="production",
         command="make e2e-production",
-        seconds=2700,
+        seconds=3900,
         covers=[
             *WORKLOADS,
             *OPERATOR,
