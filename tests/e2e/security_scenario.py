@@ -15,6 +15,7 @@ from tests.e2e.admission_scenario import restricted_pod
 from tests.e2e.region_scenario import Suite
 from tests.harness import apply
 from tests.harness.control_plane import start_control_plane
+from tests.harness.crds import external_secrets_crds
 from tests.harness.kubectl import Kubectl, Object, as_list
 from tests.harness.region_tree import read_regions
 from tests.harness.report import CheckError, Report, check_equal
@@ -130,8 +131,8 @@ def _start(suite: Suite, log: Path) -> Kubectl:
     account = {"metadata": {"name": "default", "namespace": names.NAMESPACE}}
     kubectl.apply([{"apiVersion": "v1", "kind": "ServiceAccount", **account}])
     kubectl.apply([restricted_pod("older")])
-    crds = suite.load_crds(apply.third_party_groups([tree], kubectl))
-    apply.apply_crds(kubectl, list(crds.objects.values()))
+    crds = suite.load_crds(apply.third_party_groups([tree], kubectl) - {"external-secrets.io"})
+    apply.apply_crds(kubectl, [*crds.objects.values(), *external_secrets_crds()])
     apply.create_addon_namespaces(kubectl, tree)
     apply.apply_tree(kubectl, tree)
     # An admission policy takes effect shortly after it is created.

@@ -14,6 +14,7 @@ from typing import Any
 import yaml
 
 from tests.harness.kubectl import CommandError, run
+from tests.harness.toolchain import tool_source
 
 _GROUP = re.compile(r"^ {2}group: (\S+)$", re.MULTILINE)
 
@@ -56,6 +57,16 @@ def load_third_party_crds(groups: Collection[str], *, mirror: Path | None, go: P
             "with --crds or NOVACRON_CRDS"
         )
     return CrdSet(source=source, objects=objects)
+
+
+def external_secrets_crds() -> list[dict[str, Any]]:
+    """Return the CRDs of the tests' External Secrets, which is older than the add-on."""
+    bundle = (tool_source("external-secrets") / "deploy/crds/bundle.yaml").read_text()
+    crds = list(_parse_crds(bundle, {"external-secrets.io", "generators.external-secrets.io"}))
+    for crd in crds:
+        # NovaCron uses only the stored version, so nothing needs the conversion webhook.
+        crd["spec"].pop("conversion", None)
+    return crds
 
 
 def available_groups(groups: Collection[str], *, mirror: Path | None) -> set[str]:

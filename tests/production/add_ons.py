@@ -12,6 +12,7 @@ import yaml
 from charts_py.contract import names, third_party
 from images import file_tree
 from tests.harness.apply import apply_crds
+from tests.harness.crds import external_secrets_crds
 from tests.harness.kubectl import Kubectl, Object, as_list, run
 from tests.harness.toolchain import BINARIES, tool_source
 from tests.istio.proxies import BOOTSTRAP_TEMPLATE
@@ -77,11 +78,7 @@ def install_external_secrets(platform: Platform) -> None:
     name = "external-secrets"
     _load_program(platform, name, image=name)
     deploy = tool_source(name) / "deploy"
-    crds = _parse((deploy / "crds" / "bundle.yaml").read_text())
-    for crd in crds:
-        # NovaCron uses only the stored version, so nothing needs the conversion webhook.
-        crd["spec"].pop("conversion", None)
-    apply_crds(platform.kubectl, crds)
+    apply_crds(platform.kubectl, external_secrets_crds())
 
     # The module lacks the optional subchart for Bitwarden, and Helm refuses a chart with a missing one.
     chart = shutil.copytree(deploy / "charts" / name, platform.supervisor.directory / name)
