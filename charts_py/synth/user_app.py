@@ -165,9 +165,12 @@ class UserApp:
 
     def unload(self, known_modules: set[str]) -> None:
         """Unload the user's modules, so that a later run in this process reads them again."""
-        for name in sys.modules.keys() - known_modules:
-            file = getattr(sys.modules[name], "__dict__", {}).get("__file__")
-            if isinstance(file, str) and self._relative(file):
+        # A package without `__init__.py` has only a `__path__`, and reading that needs its parent package.
+        for name in sorted(sys.modules.keys() - known_modules, reverse=True):
+            loaded = getattr(sys.modules[name], "__dict__", {})
+            file = loaded.get("__file__")
+            locations = [file] if isinstance(file, str) else list(loaded.get("__path__") or ())
+            if locations and all(map(self._relative, locations)):
                 del sys.modules[name]
 
 

@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from charts_py.charts import workloads
+from charts_py.synth.user_app import user_app
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import ROOT, Repository, changed_paths, git, program_output, write_program
 
@@ -459,3 +460,12 @@ def test_only_an_app_that_removes_the_core_layer_is_told_about_runtime_false(qui
     write_app(quick, removal)
     messages = [finding["message"] for finding in findings(quick)]
     assert {"set runtime: false" in message for message in messages} == {is_suggested}
+
+
+def test_package_without_an_init_file_is_unloaded_with_the_app(tmp_path):
+    (tmp_path / "imports/com").mkdir(parents=True)
+    (tmp_path / "fleet/app").mkdir(parents=True)
+    (tmp_path / "fleet/app/main.py").write_text("import imports.com\nbuild = print\n")
+    with user_app(tmp_path):
+        assert "imports.com" in sys.modules
+    assert not {"imports", "imports.com"} & sys.modules.keys()
