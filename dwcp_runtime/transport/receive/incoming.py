@@ -60,6 +60,14 @@ class SharedResources:
     super_user: bool
 
 
+async def refuse_late_stream(connection: FrameConnection) -> None:
+    """Tell the sender that its transfer has ended, without reporting a failure on this side.
+
+    A short transfer can finish while some of its data connections are still in their handshake.
+    """
+    await connection.send_error(DwcpError(ErrorCode.UNKNOWN_TRANSFER, "the transfer has already ended"))
+
+
 class IncomingTransfer:
     """A transfer that is being received. `token` is the secret with which data connections attach to it."""
 
@@ -304,9 +312,8 @@ class IncomingTransfer:
         A connection error ends only this connection, while a disk error ends the transfer.
         """
         if self._intake is None or self._work.stopped:
-            raise DwcpError(
-                ErrorCode.UNKNOWN_TRANSFER, "the transfer has not started or has already finished"
-            )
+            await refuse_late_stream(connection)
+            return
         await self._streams.run(connection, self._intake)
 
     async def _on_stored(self, sink: BlockSink, result: StoreResult) -> None:

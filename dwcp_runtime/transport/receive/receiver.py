@@ -30,7 +30,7 @@ from dwcp_runtime.transport.receive.budgets import DiskSpace, MemoryBudget
 from dwcp_runtime.transport.receive.connection_reuse import is_bundle_in_series, wait_for_next
 from dwcp_runtime.transport.receive.file_system import disk_error
 from dwcp_runtime.transport.receive.image_indexer import ImageIndexer
-from dwcp_runtime.transport.receive.incoming import IncomingTransfer, SharedResources
+from dwcp_runtime.transport.receive.incoming import IncomingTransfer, SharedResources, refuse_late_stream
 from dwcp_runtime.transport.receive.point_handler import PointHandler, handler_for
 from dwcp_runtime.transport.receive.resume import remove_stale
 from dwcp_runtime.transport.receive.staging import INCOMING, BaselineChanges
@@ -124,6 +124,7 @@ class Receiver:
         """
         self._running: dict[bytes, IncomingTransfer] = {}
         self._ended: deque[Progress] = deque(maxlen=_MAX_FINISHED_TRANSFERS)
+        self._ended_tokens: deque[bytes] = deque(maxlen=_MAX_FINISHED_TRANSFERS)
         self._draining = False
         self._idle = asyncio.Event()
         self._idle.set()
@@ -330,6 +331,7 @@ class Receiver:
                 self._images.enqueue_received(incoming.published)
             final = incoming.progress()
             self._ended.append(final)
+            self._ended_tokens.append(incoming.token)
             spans.record_received(final, incoming.trace_context)
             if not self._running:
                 self._idle.set()
@@ -339,9 +341,12 @@ class Receiver:
 
     async def _attach(self, connection: FrameConnection, attach: Attach) -> None:
         incoming = self._running.get(attach.transfer)
-        if incoming is None or not hmac.compare_digest(incoming.token, attach.token):
+        if incoming is not None and hmac.compare_digest(incoming.token, attach.token):
+            await incoming.serve_stream(connection)
+        elif attach.token in self._ended_tokens:
+            await refuse_late_stream(connection)
+        else:
             raise DwcpError(ErrorCode.UNKNOWN_TRANSFER, "no running transfer has this ID and token")
-        await incoming.serve_stream(connection)
 
     def drain(self) -> None:
         """Refuse new transfers, and let the running ones finish."""

@@ -198,6 +198,28 @@ async def test_attach_with_a_wrong_token_or_stream_number_is_refused(ends):
         assert refused.value.code is code
 
 
+@pytest.mark.slow
+async def test_data_connection_after_the_end_of_its_transfer_is_refused_but_not_reported(ends, monkeypatch):
+    content = random_bytes(MIN_BLOCK)
+    connection, token = await control(ends, len(content))
+    await send(await data(ends, token), 0, content)
+    await connection.send(Finish(root=blocks_and_root(content)[1]))
+    await finished(connection)
+    await until(lambda: bool(ends.ended))
+
+    serve, served = ends.receiver.serve, []
+
+    def serve_in_task(*arguments, **options):
+        served.append(asyncio.create_task(serve(*arguments, **options)))
+        return served[-1]
+
+    monkeypatch.setattr(ends.receiver, "serve", serve_in_task)
+    with pytest.raises(DwcpError) as refused:
+        await data(ends, token)
+    assert refused.value.code is ErrorCode.UNKNOWN_TRANSFER
+    assert await asyncio.gather(*served, return_exceptions=True) == [None]
+
+
 async def test_receiver_at_its_transfer_or_memory_limit_is_busy(ends, monkeypatch):
     for patch_args in ((receiver_module, "MAX_TRANSFERS", 0), (MemoryBudget, "admit", lambda *_: None)):
         with monkeypatch.context() as patched:
