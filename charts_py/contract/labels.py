@@ -128,6 +128,12 @@ ORDER_SHARD: Final = "novacron.io/order-shard"
 SOAK: Final = "novacron.io/soak"
 """On a region's Application: how long the previous wave must have been healthy after a change."""
 
+OVERRIDE: Final = "novacron.io/override"
+"""On a region's Application: the commit that it runs, regardless of the order and the soak."""
+
+HELD_BY: Final = "novacron.io/held-by"
+"""On a region's Application in Git: the earlier regions whose overrides keep new commits from it."""
+
 HAS_HOOKS: Final = "novacron.io/has-hooks"
 """Marks an Application that can be Synced before its Sync or PostSync hooks have passed."""
 

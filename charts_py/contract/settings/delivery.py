@@ -39,6 +39,11 @@ class LayerSettings:
         "Patch for the layer's Application in each region.", default_factory=dict
     )
     project: Mapping[str, Any] = setting("Patch for the layer's AppProject.", default_factory=dict)
+    overrides: Mapping[str, str] = setting(
+        "The commit that the layer runs in a region, regardless of the order and the soak, by region. "
+        "`novacron override` writes it.",
+        default_factory=dict,
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
