@@ -11,13 +11,14 @@ from charts_py.hub.client import open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
+from charts_py.hub.selection import Selection, select
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.kubectl import Kubectl
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
 HELP = "show the commit and health of each region, and what each rollout is waiting for"
-EXAMPLE = "novacron status --context hub\nnovacron status --wait --timeout 7200"
+EXAMPLE = "novacron status --context hub\nnovacron status --wait --layer app/shop --environment production"
 EXIT_CODES = (
     exit_codes.failed_if(
         "with --wait: the timeout expired, or the hub lacks the generated validating policies"
@@ -31,11 +32,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="wait until every region is healthy, and runs the checked-out commit or a later one",
     )
+    parser.add_argument(
+        "--layer",
+        action="append",
+        default=[],
+        help="show and wait for only this layer, such as core or app/shop; repeatable (default: all)",
+    )
+    parser.add_argument(
+        "--environment",
+        action="append",
+        default=[],
+        help="show and wait for only this environment; repeatable (default: all)",
+    )
     hub_options.add_arguments(parser, timeout_help="with --wait: give up after this long")
 
 
 def run(arguments: argparse.Namespace) -> int:
     files = read_hub_files(arguments.root, arguments.region)
+    selection = Selection(layers=arguments.layer, environments=arguments.environment)
     goal = None
     if arguments.wait:
         checkout = Checkout(arguments.root)
@@ -43,17 +57,19 @@ def run(arguments: argparse.Namespace) -> int:
 
     with open_hub(Kubectl(arguments.root, arguments.context), files.namespace) as hub:
 
-        def read() -> list[Rollout]:
+        def read_all() -> list[Rollout]:
             return find_rollouts(files.applications, hub.applications(), datetime.now(UTC), goal)
 
-        rollouts = read()
+        rollouts = read_all()
+        selection.validate(rollouts)
+        rollouts = select(rollouts, selection, goal)
         results = checks.check_hub(files, hub.get)
         warnings = _warnings(files, results, rollouts)
         for warning in warnings:
             print_diagnostic(f"warning: {warning}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
         if goal and is_reliable:
-            rollouts = wait_for_rollouts(read, arguments.timeout)
+            rollouts = wait_for_rollouts(lambda: select(read_all(), selection, goal), arguments.timeout)
 
     waiting = report.waiting_lines(rollouts)
     is_complete = is_reliable and not waiting
@@ -61,7 +77,7 @@ def run(arguments: argparse.Namespace) -> int:
         entries = [report.to_json(rollout) for rollout in rollouts]
         print_json({"complete": is_complete, "warnings": warnings, "rollouts": entries})
     else:
-        summary = _summary(goal, is_waiting=bool(waiting), is_reliable=is_reliable)
+        summary = _summary(goal, selection, is_waiting=bool(waiting), is_reliable=is_reliable)
         print_output("\n".join([report.region_table(rollouts), "", *waiting, summary]).rstrip())
     return exit_codes.CHECK_FAILED if goal and not is_complete else exit_codes.OK
 
@@ -80,11 +96,11 @@ def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollo
     return warnings
 
 
-def _summary(goal: Goal | None, *, is_waiting: bool, is_reliable: bool) -> str:
+def _summary(goal: Goal | None, selection: Selection, *, is_waiting: bool, is_reliable: bool) -> str:
     if not is_reliable:
         return "Without the generated validating policies, Argo CD can report a rejected commit as Synced."
     if goal is None:
-        return "" if is_waiting else "No rollout is waiting."
+        return "" if is_waiting else f"No rollout{selection.description} is waiting."
     if is_waiting:
-        return f"The timeout expired before commit {goal.commit[:8]} was rolled out."
-    return f"Commit {goal.commit[:8]} is rolled out."
+        return f"The timeout expired before commit {goal.commit[:8]} was rolled out{selection.description}."
+    return f"Commit {goal.commit[:8]} is rolled out{selection.description}."

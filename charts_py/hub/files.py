@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, INSTALL
@@ -53,7 +54,8 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         path = file.relative_to(root).as_posix()
         is_installed = file.is_relative_to(root / ARGOCD / INSTALL)
         if is_argocd_file(path) and instance_of(path) == instance and not is_installed:
-            applications += [each for each in _read(root, file) if _is_generated_application(each)]
+            for manifest in _read(root, file):
+                applications += _applications_of(manifest)
 
     namespace = text(applications[0], "metadata", "namespace") if applications else ""
     installed = []
@@ -79,8 +81,29 @@ def _required_version(root: Path, applications: list[Manifest]) -> tuple[int, ..
     return max(versions, default=ArgoCd().required_version)
 
 
-def _is_generated_application(manifest: Manifest) -> bool:
-    return manifest["kind"] == "Application" and bool(text(manifest, "metadata", "labels", labels.PART))
+def _applications_of(manifest: Manifest) -> list[Manifest]:
+    """Return a generated Application itself, or the regions' Applications that an ApplicationSet creates."""
+    if not text(manifest, "metadata", "labels", labels.PART):
+        return []
+    if manifest["kind"] == "Application":
+        return [manifest]
+    if not text(manifest, "spec", "template", "metadata", "labels", labels.REGION):
+        return []
+
+    applications = []
+    for generator in mappings(manifest, "spec", "generators"):
+        for element in mappings(generator, "list", "elements"):
+            template = json.dumps(manifest["spec"]["template"])
+            for key, value in element.items():
+                template = template.replace("{{." + key + "}}", value)
+            application = {
+                "apiVersion": manifest["apiVersion"],
+                "kind": "Application",
+                **json.loads(template),
+            }
+            application["metadata"]["namespace"] = manifest["metadata"]["namespace"]
+            applications.append(application)
+    return applications
 
 
 def find_instances(root: Path) -> set[str]:

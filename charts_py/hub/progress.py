@@ -31,6 +31,11 @@ class RolloutId(NamedTuple):
     """Empty for a root Application, which serves all environments."""
     layer: str
 
+    @property
+    def part(self) -> str:
+        """The layer without the name of a chart, such as `app` for `app/shop`."""
+        return self.layer.partition("/")[0]
+
 
 @dataclass(frozen=True, kw_only=True)
 class Rollout:
@@ -72,7 +77,7 @@ def _rollout_id(application: LiveApplication) -> RolloutId:
 
 def _obstacle(rollout: Rollout, lost: set[str], now: datetime, goal: Goal | None) -> Obstacle | None:
     parent = rollout.parent
-    if parent and (obstacle := parent.comparison_obstacle() or _commit_obstacle(parent, goal)):
+    if parent and (obstacle := parent.comparison_obstacle() or commit_obstacle(parent, goal)):
         return obstacle
 
     if obstacle := _region_obstacle(rollout, now, goal):
@@ -99,7 +104,7 @@ def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Obst
                 or parent.sync_obstacle()
                 or region.waiting("it has not received the commit yet")
             )
-        if obstacle := region.obstacle() or _commit_obstacle(region, None if region.is_add_on else goal):
+        if obstacle := region.obstacle() or commit_obstacle(region, None if region.is_add_on else goal):
             return obstacle
         finished.append(region)
     return None
@@ -114,7 +119,7 @@ def _awaits_source(region: LiveApplication, parent: LiveApplication, goal: Goal 
     return not goal.is_contained_in(region.target) if goal else region.target != parent.compared
 
 
-def _commit_obstacle(application: LiveApplication, goal: Goal | None) -> Obstacle | None:
+def commit_obstacle(application: LiveApplication, goal: Goal | None) -> Obstacle | None:
     if goal is None or goal.is_contained_in(application.compared):
         return None
     return application.waiting(

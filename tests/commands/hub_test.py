@@ -154,3 +154,14 @@ def test_status_needs_only_permission_to_list_applications(hub, fleet):
     hub.kubectl("create", "rolebinding", "ci", *ARGOCD, "--role=ci", "--serviceaccount=argocd:ci")
     result = json.loads(novacron_output(fleet, "status", "--context=ci", "--json"))
     assert any("could not check" in warning for warning in result["warnings"])
+
+
+def test_status_waits_for_a_selected_layer_whose_application_does_not_exist_yet(hub, fleet):
+    options = ("--wait", "--timeout=0", "--json", "--environment=staging")
+    result = json.loads(novacron_output(fleet, "status", *options, "--layer=core", code=1))
+    assert {each["layer"] for each in result["rollouts"]} == {"core"}
+    assert "does not exist" in result["rollouts"][-1]["waiting_for"]["reason"]
+
+    unknown = novacron(fleet, "status", *options, "--layer=cor")
+    assert unknown.returncode == 2
+    assert "one of: add-ons, core, dwcp" in unknown.stderr
