@@ -131,6 +131,9 @@ SOAK: Final = "novacron.io/soak"
 OVERRIDE: Final = "novacron.io/override"
 """On a region's Application: the commit that it runs, regardless of the order and the soak."""
 
+REGULAR_WAVE: Final = "novacron.io/regular-wave"
+"""On an overridden Application: the sync wave to which it returns."""
+
 HELD_BY: Final = "novacron.io/held-by"
 """On a region's Application in Git: the earlier regions whose overrides keep new commits from it."""
 

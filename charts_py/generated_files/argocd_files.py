@@ -106,7 +106,8 @@ def _rollout_applications(content: bytes) -> dict[ObjectId, Manifest]:
 
 def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool) -> DeployedApplication:
     spec = mapping(manifest, "spec")
-    wave = text(manifest, "metadata", "annotations", labels.SYNC_WAVE)
+    annotations = mapping(manifest, "metadata", "annotations")
+    wave = text(annotations, labels.REGULAR_WAVE) or text(annotations, labels.SYNC_WAVE)
     return DeployedApplication(
         name=text(manifest, "metadata", "name"),
         instance=instance,
@@ -114,8 +115,10 @@ def _application(instance: str, manifest: Mapping[str, Any], *, in_rollout: bool
         destination=Destination.of(mapping(spec, "destination")),
         namespace=text(spec, "destination", "namespace"),
         is_emptied=value_at(spec, "syncPolicy", "automated", "allowEmpty") is True,
-        prunes_removed=labels.PRUNES_REMOVED in mapping(manifest, "metadata", "annotations"),
+        prunes_removed=labels.PRUNES_REMOVED in annotations,
         rollout_wave=int(wave) if in_rollout and wave.isdecimal() else None,
         handovers=frozenset(annotation_values(manifest, labels.HANDOVER)),
+        override=text(annotations, labels.OVERRIDE) or None,
+        held_by=frozenset(annotation_values(manifest, labels.HELD_BY)),
         definition=ArgoApplication(manifest=dict(manifest)),
     )

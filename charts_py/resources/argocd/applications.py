@@ -13,7 +13,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.resources.api import rollout as api_rollout
-from charts_py.resources.argocd import comparison, handover, patches
+from charts_py.resources.argocd import comparison, handover, overrides, patches
 from charts_py.resources.argocd import rollout as argocd_rollout
 from charts_py.resources.argocd.comparison import SERVER_SIDE_DIFF
 from charts_py.resources.argocd.deployed import ADOPTED
@@ -130,7 +130,32 @@ def _region_annotations(argocd: ArgoCd) -> dict[str, str]:
 def application_set(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> Manifest:
     """Return the hub's ApplicationSet that creates one Application for each region of a layer."""
     environment, name = layers[0].region.environment, layers[0].name
-    elements = [{"region": layer.region.name, "cluster": layer.destination.value} for layer in layers]
+    template = _region_template(argocd, layers, namespace)
+    elements = []
+    generators: list[dict[str, Any]] = []
+    for layer in layers:
+        element = {"region": layer.region.name, "cluster": layer.destination.value}
+        if layer.override is None:
+            elements.append(element)
+        else:
+            pinned = overrides.with_override(template, layer)
+            generators.append({"list": {"elements": [element], "template": pinned}})
+    if elements:
+        generators.insert(0, {"list": {"elements": elements}})
+
+    body = {
+        "generators": generators,
+        "template": template,
+        # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
+        "syncPolicy": {"preserveResourcesOnDeletion": True},
+        # The controller removes every other annotation that the template does not have.
+        "preservedFields": {"annotations": [labels.DELETION_APPROVED]},
+    }
+    return _application_set(argocd, environment, name, body)
+
+
+def _region_template(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: str) -> dict[str, Any]:
+    environment, name = layers[0].region.environment, layers[0].name
     destination = Destination.named("{{.cluster}}")
     template = {
         "metadata": {
@@ -140,15 +165,7 @@ def application_set(argocd: ArgoCd, layers: Sequence[RegionLayer], namespace: st
         },
         "spec": _region_spec(argocd, "{{.region}}", destination, namespace, layers),
     }
-    body = {
-        "generators": [{"list": {"elements": elements}}],
-        "template": patches.merged(template, layers[0].settings.application),
-        # Removing a region from the fleet file stops its syncs, but never deletes its workloads.
-        "syncPolicy": {"preserveResourcesOnDeletion": True},
-        # The controller removes every other annotation that the template does not have.
-        "preservedFields": {"annotations": [labels.DELETION_APPROVED]},
-    }
-    return _application_set(argocd, environment, name, body)
+    return patches.merged(template, layers[0].settings.application)
 
 
 def rollout_application_set(argocd: ArgoCd, layers: Sequence[RegionLayer]) -> Manifest:
@@ -233,6 +250,7 @@ def rollout_applications(
     ordering = {}
     if argocd.region_by_region:
         ordering = order.to_annotations(argocd_rollout.group_regions(argocd, regions), argocd.soak_seconds)
+    held = overrides.held_regions(argocd, layers[0].name, regions)
     applications = []
     for layer in layers:
         application = region_application(argocd, layer, namespace)
@@ -252,7 +270,9 @@ def rollout_applications(
             rules = handover.ignore_rules(layer.released)
             spec["ignoreDifferences"] = [*spec.get("ignoreDifferences", ()), *rules]
         del spec["source"]["targetRevision"]
-        applications.append(application)
+        if layer.region.name in held:
+            application = overrides.held_copy(application, held[layer.region.name])
+        applications.append(overrides.with_override(application, layer))
     return applications
 
 

@@ -27,6 +27,7 @@ from charts_py.resources.argocd import (
     install,
     lost_regions,
     order_policy,
+    overrides,
     patches,
     stuck_rollouts,
     sync_policies,
@@ -234,6 +235,8 @@ def _hub_files(
         applications = _chart_applications(argocd, layers, namespace, has_rollout=has_rollout)
         path = f"{argocd_rollout.directory(environment, name)}/applications.yaml"
         result[path] = _after_dependencies(applications, name, order)
+        if not has_rollout:
+            result[path] = list(map(overrides.with_override, result[path], layers))
     elif has_rollout:
         parent = rollout_application_set(argocd, layers)
     else:
@@ -277,7 +280,7 @@ def _cluster_files(argocd: ArgoCd, layer: RegionLayer, order: _ChartOrder) -> Fi
     path = f"{region.path}/{layer.name}/{applications[0]['metadata']['name']}.yaml"
     if names.is_chart_layer(layer.name):
         applications = _after_dependencies(applications, layer.name, order)
-    return result | {path: applications}
+    return result | {path: [overrides.with_override(applications[0], layer)]}
 
 
 class _ChartOrder:

@@ -48,6 +48,11 @@ class RegionLayer:
     def directory(self) -> str:
         return layer_directory(self.region.environment, self.region.name, self.name)
 
+    @property
+    def override(self) -> str | None:
+        """The commit that the Application syncs instead of the newest one."""
+        return self.settings.overrides.get(self.region.name)
+
 
 def application_layer(region: Region, path: str) -> str:
     """Return the layer whose Application syncs a file or directory, given relative to the region."""

@@ -16,6 +16,7 @@ from itertools import repeat
 from typing import Any, Final
 
 from charts_py.contract import labels
+from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.fleet.merge import deep_merge
@@ -94,8 +95,12 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
     """Return a Jsonnet function that takes a commit and returns these Applications, pinned to that commit.
 
     Argo CD evaluates Jsonnet natively. Shared fields are written once, so that changing a setting for many
-    regions changes one line.
+    regions changes one line. An Application with an override keeps its own commit.
     """
+    pinned = "std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}"
+    if any("targetRevision" in mapping(application, "spec", "source") for application in applications):
+        pinned = "std.mergePatch({spec: {source: {targetRevision: commit}}}, std.mergePatch(common, region))"
+
     common = _common(applications)
     differences = [_without(application, common) for application in applications]
     return (
@@ -103,14 +108,14 @@ def to_jsonnet(applications: Sequence[Manifest]) -> str:
         f"local common = {_json(common)};\n"
         f"local regions = {_json(differences)};\n"
         "function(commit) [\n"
-        "  std.mergePatch(common, region) + {spec+: {source+: {targetRevision: commit}}}\n"
+        f"  {pinned}\n"
         "  for region in regions\n"
         "]\n"
     )
 
 
 def from_jsonnet(text: str) -> list[Manifest]:
-    """Parse the output of `to_jsonnet` into Applications without a commit. Return [] for any other text."""
+    """Parse the output of `to_jsonnet`, or return []. Only overridden Applications have a commit."""
     try:
         common, regions = (
             json.JSONDecoder().raw_decode(text.partition(f"local {name} = ")[2])[0]

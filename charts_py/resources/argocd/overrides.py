@@ -1,0 +1,65 @@
+"""Run one commit of a layer in one region, regardless of the order and the soak.
+
+`synth/overrides.py` validates that commit. See `docs/development/rollout-mechanism.md`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from charts_py.contract import labels
+from charts_py.contract.deletion_protection import with_annotation
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.settings.delivery import ArgoCd, LayerSettings
+from charts_py.resources.argocd import handover, patches
+from charts_py.resources.argocd.layers import RegionLayer
+from charts_py.resources.argocd.rollout import region_waves
+
+WAVE: Final = -1
+"""The sync wave of an overridden Application. It precedes every region and every chart."""
+
+
+def held_regions(argocd: ArgoCd, layer: str, regions: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """Return each region that gets no new commits, with the overridden regions of earlier waves.
+
+    `regions` are those that have the layer, in the order of the fleet file.
+    """
+    overrides = argocd.layers.get(layer, LayerSettings()).overrides
+    if argocd.mode != "hub" or not overrides:
+        return {}
+
+    waves = region_waves(argocd, regions, {})
+    overridden = [region for region in regions if region in overrides]
+    held = {}
+    for region in regions:
+        earlier = tuple(other for other in overridden if waves[other] < waves[region])
+        if earlier and region not in overrides:
+            held[region] = earlier
+    return held
+
+
+def held_copy(application: Manifest, holding_regions: Sequence[str]) -> Manifest:
+    """Return a copy that the rollout neither applies nor prunes, and that does not affect its status."""
+    return handover.skipped_copy(with_annotation(application, labels.HELD_BY, ",".join(holding_regions)))
+
+
+def with_override(application: Manifest, layer: RegionLayer) -> Manifest:
+    """Return an Application or its template, pinned to the layer's override if there is one."""
+    if layer.override is None:
+        return application
+
+    pin = {
+        "metadata": {"annotations": {labels.OVERRIDE: layer.override, labels.AWAITED: "false"}},
+        "spec": {"source": {"targetRevision": layer.override}},
+    }
+    result = patches.merged(application, pin)
+
+    annotations = result["metadata"]["annotations"]
+    # The order policy admits an Application that lists no waves.
+    annotations.pop(labels.WAVES, None)
+    annotations.pop(labels.SOAK, None)
+    if labels.SYNC_WAVE in annotations:
+        annotations[labels.REGULAR_WAVE] = annotations[labels.SYNC_WAVE]
+        annotations[labels.SYNC_WAVE] = str(WAVE)
+    return result
