@@ -113,12 +113,15 @@ class Administrator:
             abandoned |= {key for key in removed if key[1].namespace == argo.NAMESPACE}
         return abandoned
 
-    def confirm(self, application: Object, trees: Mapping[str, Objects]) -> dict[Key, Object]:
+    def confirm(
+        self, application: Object, trees: Mapping[str, Objects], desired: Objects
+    ) -> dict[Key, Object]:
         """Do what `argocd app confirm-deletion` does, if a sync waits only for objects that are not in Git.
 
         Args:
             application: Any Application.
-            trees: The manifests by commit, from the oldest to the newest.
+            trees: The manifests by commit.
+            desired: The manifests that the clusters should have now.
 
         Returns:
             The live objects that were waiting for this confirmation.
@@ -128,9 +131,8 @@ class Administrator:
         is_asking = "operation" in application and "pruning confirmation" in operation.get("message", "")
         if not is_asking or approved_at >= operation["startedAt"]:
             return {}
-        newest_tree = list(trees.values())[-1]
-        waiting = self._waiting(application, trees.get(argo.operation_revision(application), newest_tree))
-        if not waiting or waiting.keys() & newest_tree.keys():
+        waiting = self._waiting(application, trees.get(argo.operation_revision(application), desired))
+        if not waiting or waiting.keys() & desired.keys():
             return {}
         now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
         patch = {"metadata": {"annotations": {_APPROVED: now}}}

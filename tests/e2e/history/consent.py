@@ -10,7 +10,7 @@ diff, and the UIDs that Argo CD was waiting for when an administrator confirmed.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
@@ -83,9 +83,12 @@ class Ledger:
                 name = Name(cluster, kind.partition(".")[0], path)
                 self._dangers[name] = " ".join([self._dangers.get(name, ""), *dangers])
 
-    def expire(self) -> None:
-        """Withdraw all consent. When every region is in sync, none of it can apply to a later deletion."""
-        self._dangers.clear()
+    def expire(self, undelivered: Collection[Name] = ()) -> None:
+        """Withdraw all consent. When every region is in sync, none of it can apply to a later deletion.
+
+        A danger stays valid for the `undelivered` objects, whose reviewed change an override has stopped.
+        """
+        self._dangers = {name: text for name, text in self._dangers.items() if name in undelivered}
         self.confirmed.clear()
 
     def violations(self, events: Iterable[Event]) -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
@@ -18,8 +19,9 @@ from tests.e2e.history.clusters import Clusters, optional_objects, read_tree
 from tests.e2e.history.comparison import Key, Objects, Snapshot
 from tests.e2e.history.consent import Ledger, Name
 from tests.e2e.history.disturbances import RolloutMonitor
+from tests.e2e.history.expected_state import ExpectedState
 from tests.e2e.history.invariants import Invariants, version_of
-from tests.e2e.history.model import SEPARATE, Fleet, Item, Pace, PullRequest, Region
+from tests.e2e.history.model import SEPARATE, Fleet, Item, Pace, PullRequest, Region, Target
 from tests.e2e.history.pull_requests import FleetRepository
 from tests.e2e.history.sources import ADD_ON, Setup
 from tests.e2e.history.syncing import Sync, shorten_backoff
@@ -38,7 +40,7 @@ class _Pending:
     """What has been merged since every region was last in sync.
 
     Attributes:
-        trees: The manifests by commit, from the oldest to the newest.
+        trees: The manifests that the clusters should have after each commit, from the oldest to the newest.
         reviews: The verdicts of each pull request, or None for a commit without a review.
         confirmed: The objects that were waiting when the administrator confirmed a deletion.
         abandoned: The Argo CD objects of a layer whose root Application has been deleted.
@@ -72,6 +74,7 @@ class Deployment:
         self.administrator = Administrator(clusters=clusters, not_installed=setup.not_installed)
         self.ledger = Ledger()
         self.invariants = Invariants()
+        self.expected = ExpectedState(repository=self.repository, timeline=self.invariants.timeline)
         self.terminates_syncs = True
         self.shortens_backoff = True
         self.state = Snapshot(tree={}, live={})
@@ -80,6 +83,7 @@ class Deployment:
         self._recorder = recorder
         self._monitor = RolloutMonitor()
         self._pending = _Pending()
+        self._undelivered: set[Key] = set()
         self._synced_fleet = Fleet(regions=setup.regions)
         self._known = _in_clusters(sources.neighbours(), clusters.region_planes)
         live = clusters.read_live(self._known)
@@ -88,8 +92,18 @@ class Deployment:
 
     @property
     def tree(self) -> Objects:
-        """The manifests of the newest commit."""
-        return [self.state.tree, *self._pending.trees.values()][-1]
+        """The manifests that the clusters should have after the newest commit."""
+        return self.expected.tree
+
+    @property
+    def newest_commit(self) -> int:
+        """The number by which an override can name the newest commit."""
+        return len(self.repository.commits) - 1
+
+    def record_push(self, fleet: Fleet) -> None:
+        """Follow a commit that the caller has pushed with its own commands. `fleet` describes that commit."""
+        self.repository.commits.append(self.clusters.git.head)
+        self._record_commit(fleet, None)
 
     def push_directly(self, fleet: Fleet, release: Path | None = None) -> None:
         """Push a commit without a review. `release` has the code of another NovaCron version."""
@@ -113,10 +127,13 @@ class Deployment:
                 # The outage lasts beyond the next poll, at which Argo CD could forget the failure.
                 self._start_sync(confirms=False, releases=False).rest(2 * self.clusters.poll_seconds)
 
-        if request.pace == Pace.SYNCED:
+        self.proceed(request.pace)
+
+    def proceed(self, pace: Pace) -> None:
+        if pace == Pace.SYNCED:
             self.sync()
-        elif request.pace != Pace.UNSEEN:
-            self.rest(confirms=request.pace == Pace.HELD)
+        elif pace != Pace.UNSEEN:
+            self.rest(confirms=pace == Pace.HELD)
 
     def wait_until(self, description: str, probe: Callable[[], bool], seconds: float = 180) -> None:
         """Wait for a state while the continuous checks run. The administrator does nothing."""
@@ -126,11 +143,41 @@ class Deployment:
                 self._attend(application, confirms=False, releases=False)
             return probe()
 
-        def details() -> str:
-            applications = self.clusters.applications()
-            return "\n".join(argo.describe(app, name) for name, app in applications.items())
+        wait_until(
+            description, checked_probe, seconds=seconds, details=self._describe_applications, interval=1
+        )
 
-        wait_until(description, checked_probe, seconds=seconds, details=details, interval=1)
+    def wait_for_override(self, target: Target) -> float:
+        """Wait until a target has exactly the objects of its override, and return the seconds that took.
+
+        The administrator confirms deletions, but no sync is terminated and no backoff is shortened.
+        """
+        started_at = time.monotonic()
+        self.administrator.apply_root_files()
+
+        def has_arrived() -> bool:
+            is_pinned = False
+            for application in self.clusters.applications().values():
+                self._attend(application, confirms=True, releases=False, hurries=False)
+                if self.expected.target_of(application) == target:
+                    revision = value_at(application, "status", "sync", "revision")
+                    is_pinned = revision == self.expected.pinned_revision(application)
+            return is_pinned and not differences()
+
+        def differences() -> list[str]:
+            former, desired = self.expected.possible_objects(target), self.expected.objects_of(target)
+            live = self.clusters.read_live(former)
+            after = Snapshot(tree=desired, live={key: live[key] for key in former if key in live})
+            return list(comparison.differences_from_git(Snapshot(tree=former, live={}), after, self.left))
+
+        def details() -> str:
+            return "\n".join([*differences(), self._describe_applications()])
+
+        wait_until(f"{target} runs the commit of its override", has_arrived, details=details, interval=1)
+        return time.monotonic() - started_at
+
+    def _describe_applications(self) -> str:
+        return "\n".join(argo.describe(app, name) for name, app in self.clusters.applications().items())
 
     def has(self, region: Region, item: Item) -> bool:
         """Return whether the region's live object is at this version."""
@@ -164,7 +211,8 @@ class Deployment:
         self._empty_clusters(self._departed_clusters())
         self.left -= self.tree.keys()
         self._synced_fleet, self._pending = fleet, _Pending()
-        self.ledger.expire()
+        self._undelivered = self.expected.undelivered()
+        self.ledger.expire([_name(key) for key in self._undelivered])
         self._monitor.expire()
         self.invariants.expire()
 
@@ -173,12 +221,14 @@ class Deployment:
         tree = read_tree(root, fleet, self.repository.setup.not_installed)
         if ADD_ON in fleet.features:
             tree |= _in_clusters(sources.add_on_objects(), fleet.clusters)
+        self.invariants.record_commit(fleet)
+        self.expected.record_commit(tree)
+        tree = dict(self.tree)
         self._known |= tree
         self.left |= {key for key in previous_tree.keys() - tree.keys() if _may_stay(previous_tree[key])}
         moved = fleet.moved_since([self._synced_fleet, *self._pending.fleets][-1])
         first_wave = [cluster for cluster in fleet.clusters if not fleet.clusters_before(cluster)]
         self._monitor.record_commit(first_wave, [(item.kind, item.path) for item in moved])
-        self.invariants.record_commit(fleet)
         self._pending.fleets.append(fleet)
         self._pending.trees[self.clusters.git.head] = tree
         self._pending.reviews.append(review)
@@ -192,18 +242,20 @@ class Deployment:
             clusters=self.clusters,
             revision=self.clusters.git.head,
             attend=partial(self._attend, confirms=confirms, releases=releases),
+            pinned_revision=self.expected.pinned_revision,
             stall_seconds=_STALL_SECONDS + 2 * self.clusters.poll_seconds,
         )
 
-    def _attend(self, application: Object, *, confirms: bool, releases: bool) -> None:
+    def _attend(self, application: Object, *, confirms: bool, releases: bool, hurries: bool = True) -> None:
         # Judge the earlier events first, so that a confirmation cannot excuse a deletion that preceded it.
         self._check_events()
-        waiting = self.administrator.confirm(application, self._pending.trees) if confirms else {}
+        self.expected.observe(application)
+        waiting = self.administrator.confirm(application, self.expected.trees, self.tree) if confirms else {}
         self._pending.confirmed |= waiting.keys()
         self.ledger.confirmed |= {live["metadata"]["uid"] for live in waiting.values()}
         if releases and not waiting:
             self.administrator.release(application)
-        if self.shortens_backoff:
+        if hurries and self.shortens_backoff:
             shorten_backoff(self.clusters.hub, application)
 
     def _check_events(self) -> None:
@@ -254,6 +306,8 @@ class Deployment:
         unpredicted = {
             *_in_clusters(sources.add_on_objects(), self.clusters.planes),
             *self._pending.abandoned,
+            *self._undelivered,
+            *self.expected.undelivered(),
         }
         observed = comparison.observed_effects(before, self.state)
         unpredicted |= comparison.changed_repeatedly(observed, reviews)
@@ -285,6 +339,11 @@ def _in_clusters(manifests: Iterable[Object], clusters: Iterable[str]) -> dict[K
     for manifest in manifests:
         objects |= {(cluster, ObjectId.of(manifest)): manifest for cluster in clusters}
     return objects
+
+
+def _name(key: Key) -> Name:
+    cluster, identity = key
+    return Name(cluster, identity.kind, f"{identity.namespace}/{identity.name}".removeprefix("/"))
 
 
 def _may_stay(manifest: Object) -> bool:

@@ -77,6 +77,30 @@ class Region:
 EAST, WEST, NORTH = Region("east", "east"), Region("west", "west"), Region("north", "north")
 
 
+@dataclass(frozen=True)
+class Target:
+    """One layer in one region. With separate Applications, a team is the layer `app/NAME`."""
+
+    layer: str
+    region: Region
+
+    def __str__(self) -> str:
+        return f"{self.layer} in {self.region.name}"
+
+
+@dataclass(frozen=True)
+class Override:
+    """A layer runs this commit in a region. The commits of the main branch are numbered from 0."""
+
+    layer: str
+    region: Region
+    commit: int
+
+    @property
+    def target(self) -> Target:
+        return Target(self.layer, self.region)
+
+
 @dataclass(frozen=True, kw_only=True)
 class Fleet:
     """The user's objects, the features that the fleet file enables, and the regions in rollout order."""
@@ -88,6 +112,7 @@ class Fleet:
     """The regions that have been taken out of the rollout."""
     wave_sizes: tuple[int, ...] = ()
     soak: str = ""
+    overrides: tuple[Override, ...] = ()
     app: str = ""
     """The code of a cdk8s app, for a fleet that has no items in charts."""
 
@@ -106,6 +131,31 @@ class Fleet:
             return order
         wave_starts = accumulate(self.wave_sizes or [1] * len(order), initial=0)
         return order[: max(start for start in wave_starts if start <= order.index(cluster))]
+
+    def layer_of(self, owner: str) -> str:
+        return f"app/{owner.partition('/')[2]}" if SEPARATE in self.features else "app"
+
+    def items_of(self, layer: str) -> list[Item]:
+        return [item for item in self.items if self.layer_of(item.owner) == layer]
+
+    def override_of(self, target: Target) -> Override | None:
+        return next((override for override in self.overrides if override.target == target), None)
+
+    def holds(self, target: Target) -> bool:
+        """Return whether a target gets no commits, because an earlier region is under an override."""
+        overridden = {
+            override.region.cluster for override in self.overrides if override.layer == target.layer
+        }
+        cluster = target.region.cluster
+        return cluster not in overridden and not overridden.isdisjoint(self.clusters_before(cluster))
+
+    def with_override(self, layer: str, region: Region, commit: int) -> Fleet:
+        others = self.without_override(layer, region).overrides
+        return replace(self, overrides=(*others, Override(layer, region, commit)))
+
+    def without_override(self, layer: str, region: Region) -> Fleet:
+        removed = Target(layer, region)
+        return replace(self, overrides=tuple(each for each in self.overrides if each.target != removed))
 
     def moved_since(self, earlier: Fleet) -> list[Item]:
         """Return the objects that had another owner in the earlier fleet."""

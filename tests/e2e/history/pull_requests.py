@@ -6,13 +6,19 @@ import json
 import re
 import shutil
 import sys
+from collections.abc import Mapping
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from unittest import mock
 
+import yaml
+
+from charts_py.contract.manifest import ObjectId
 from tests.e2e.history import sources
-from tests.e2e.history.model import Fleet, PullRequest
+from tests.e2e.history.comparison import Key, Objects
+from tests.e2e.history.model import Fleet, PullRequest, Target
 from tests.harness.git_repository import BRANCH, GitRepository
 from tests.harness.kubectl import Object
 from tests.harness.report import StepSkippedError
@@ -32,6 +38,8 @@ class FleetRepository:
     charts_url: str = ""
     generator: Path | None = None
     """The code of the NovaCron version that runs all commands, if that is not this version."""
+    commits: list[str] = field(default_factory=list)
+    """The hashes of the commits on the main branch, from the oldest to the newest."""
 
     @property
     def root(self) -> Path:
@@ -44,7 +52,7 @@ class FleetRepository:
             self._run_release(release, "synth")
         else:
             self._novacron("synth")
-        self.git.push("Change the fleet without a review")
+        self.commits.append(self.git.push("Change the fleet without a review"))
 
     def review(self, request: PullRequest) -> list[Object]:
         """Create the branch of a pull request, and return the verdicts that `novacron diff` shows for it."""
@@ -61,15 +69,31 @@ class FleetRepository:
             self._git("revert", "--no-edit", "--mainline=1", f"{BRANCH}~{age}")
         self._commit(request.fleet, str(request), *(["--forget-removed"] if request.forgets_removed else []))
         report = json.loads(self._novacron("diff", "--json"))
-        return list(report["verdicts"])
+        # A change that an override keeps from a region is neither a prediction nor a consent.
+        return [verdict for verdict in report["verdicts"] if not verdict.get("kept_by_override")]
 
     def merge(self, request: PullRequest) -> None:
         """Merge and push the pull request that has just been reviewed."""
         self._git("checkout", "--quiet", BRANCH)
         self._git("merge", "--quiet", "--no-ff", "--message", f"Merge: {request}", _TOPIC)
         self._git("push", "--quiet", "origin", BRANCH)
+        self.commits.append(self.git.head)
         if request.drafts or request.reverts or request.forgets_removed:
             self._novacron("synth", "--check")
+
+    def read_target(self, target: Target, commit: int) -> Objects:
+        """Return the manifests that a commit has for one layer in one region."""
+        return _read_target(self.root, target, self.commits[commit])
+
+    def with_pins(self, tree: Objects, pins: Mapping[Target, int]) -> dict[Key, Object]:
+        """Return the manifests of the newest commit, with the pinned targets at their own commits."""
+        pinned = dict(tree)
+        for target in pins:
+            for key in self.read_target(target, -1):
+                pinned.pop(key, None)
+        for target, commit in pins.items():
+            pinned |= self.read_target(target, commit)
+        return pinned
 
     def _delete_unlisted_files(self, fleet: Fleet) -> None:
         """Delete the obsolete generated files that a merge has left, if `novacron synth` asks for that."""
@@ -91,7 +115,8 @@ class FleetRepository:
 
     def _write_sources(self, fleet: Fleet) -> None:
         shutil.rmtree(self.root / "fleet", ignore_errors=True)
-        for name, text in sources.source_files(fleet, self.setup, self.git.url, self.charts_url).items():
+        files = sources.source_files(fleet, self.setup, self.git.url, self.charts_url, self.commits)
+        for name, text in files.items():
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             (self.root / name).write_text(text)
 
@@ -111,6 +136,18 @@ class FleetRepository:
 
     def _git(self, *arguments: str) -> None:
         git(self.root, *arguments)
+
+
+@cache
+def _read_target(root: Path, target: Target, commit: str) -> Objects:
+    objects = {}
+    for path in git(
+        root, "ls-tree", "-r", "--name-only", commit, sources.generated_directory(target)
+    ).split():
+        if path.endswith(".yaml"):
+            manifest = yaml.load(git(root, "show", f"{commit}:{path}"), yaml.CSafeLoader)
+            objects[target.region.cluster, ObjectId.of(manifest)] = manifest
+    return objects
 
 
 def _without_determinism_check() -> AbstractContextManager[object]:

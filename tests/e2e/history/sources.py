@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -18,6 +19,7 @@ from tests.e2e.history.model import (
     Fleet,
     Item,
     Region,
+    Target,
 )
 from tests.harness.kubectl import Object
 from tests.harness.toolchain import BINARIES
@@ -94,9 +96,19 @@ class Setup:
     argocd_version: str = ""
 
 
-def source_files(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> dict[str, str]:
-    """Return the content of every file under `fleet/`, by its path in the repository."""
-    files = {f"fleet/{ENVIRONMENT}.yaml": yaml.safe_dump(_fleet_file(fleet, setup, git_url, charts_url))}
+def source_files(
+    fleet: Fleet, setup: Setup, git_url: str, charts_url: str, commits: Sequence[str] = ()
+) -> dict[str, str]:
+    """Return the content of every file under `fleet/`, by its path in the repository.
+
+    `commits` has the hash of each commit that an override can name.
+    """
+    settings = _fleet_file(fleet, setup, git_url, charts_url)
+    for override in fleet.overrides:
+        layer = settings["argocd"].setdefault("layers", {}).setdefault(override.layer, {"overrides": {}})
+        layer["overrides"][override.region.name] = commits[override.commit]
+
+    files = {f"fleet/{ENVIRONMENT}.yaml": yaml.safe_dump(settings)}
     if fleet.app:
         files["fleet/app/main.py"] = fleet.app
     items_by_path: dict[str, list[Item]] = {}
@@ -116,6 +128,10 @@ def source_files(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> d
         autoscalers = [_autoscaler(item) for item in items if item.autoscaled]
         files[path] = yaml.safe_dump_all([*map(manifest, items), *autoscalers])
     return files
+
+
+def generated_directory(target: Target) -> str:
+    return f"generated/{ENVIRONMENT}/{target.region.name}/{target.layer}"
 
 
 def _fleet_file(fleet: Fleet, setup: Setup, git_url: str, charts_url: str) -> Object:

@@ -37,12 +37,14 @@ class Sync:
 
     Attributes:
         attend: Called with each Application at every check. It can act on the Application, or raise an error.
+        pinned_revision: Returns the commit of an Application that is not meant to get the newest one.
         stall_seconds: Fail early if neither an Application nor a problem changes for this long.
     """
 
     clusters: Clusters
     revision: str
     attend: Callable[[Object], None] = lambda application: None
+    pinned_revision: Callable[[Object], str | None] = lambda application: None
     stall_seconds: float = math.inf
     _seen_states: set[str] = field(default_factory=set)
     _changed_at: float = 0
@@ -98,11 +100,13 @@ class Sync:
         return unfinished
 
     def _has_compared(self, application: Object) -> bool:
-        """Return whether Argo CD has compared the Application with the newest commit."""
+        """Return whether Argo CD has compared the Application with the commit that it should run."""
         sync, source = value_at(application, "status", "sync") or {}, application["spec"]["source"]
         if value_at(sync, "comparedTo", "source") != source:
             return False
-        return "chart" in source or sync.get("revision") == self.revision
+        return "chart" in source or sync.get("revision") == (
+            self.pinned_revision(application) or self.revision
+        )
 
     def _is_synced(self, application: Object) -> bool:
         if "operation" in application or "deletionTimestamp" in application["metadata"]:
@@ -129,7 +133,7 @@ def _seconds_since(timestamp: str) -> float:
 
 
 def _is_pinned(application: Object) -> bool:
-    """Return whether a rollout sets the commit."""
+    """Return whether a rollout or an override sets the commit."""
     return len(application["spec"]["source"].get("targetRevision", "")) == _COMMIT_LENGTH
 
 
