@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, Final
 
-from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract import names
+from charts_py.contract.accessors import mapping, mappings, text, value_at
 from charts_py.fleet.settings_rules import BrokenRule
 from charts_py.inputs.positions import KeyPath
 
+_COMMIT: Final = re.compile("[0-9a-f]{40}")
 _RESERVED_METADATA: Final = ("argocd.argoproj.io/*", "novacron.io/*", "app", "app.kubernetes.io/*")
 _METADATA: Final = {"annotations": dict, "labels": dict}
 
@@ -68,6 +71,21 @@ def layer_findings(data: Mapping[str, Any]) -> Iterator[BrokenRule]:
         if value_at(settings, "project") and argocd.get("project"):
             message = "argocd.project replaces the generated AppProjects; edit that project instead"
             yield BrokenRule(("argocd", "layers", layer, "project"), message)
+        for region, commit in mapping(settings, "overrides").items():
+            if message := _override_message(data, layer, region, commit):
+                yield BrokenRule(("argocd", "layers", layer, "overrides", region), message)
+
+
+def _override_message(data: Mapping[str, Any], layer: str, region: str, commit: object) -> str:
+    """Return what is wrong with an override, if anything. `synth/overrides.py` checks its commit in Git."""
+    regions = [text(each, "name") for each in mappings(data, "regions")]
+    if layer == names.ADD_ONS:
+        return "add-ons run a chart version instead of a commit; change the region's addOns instead"
+    if region not in regions:
+        return f"unknown region; remove the override, or use one of: {', '.join(regions)}"
+    if isinstance(commit, str) and not _COMMIT.fullmatch(commit):
+        return "expected a full commit hash of 40 lowercase characters; `novacron override` writes it for you"
+    return ""
 
 
 def _patch_findings(

@@ -16,7 +16,7 @@ from charts_py.inputs.text import MAX_FILE_BYTES, oversized_content, read_limite
 
 _MAX_LOOKUPS_BY_PATH: Final = 200
 _REGULAR_FILE_MODE: Final = "100"
-_MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", "master")
+MAIN_BRANCHES: Final = ("origin/HEAD", "origin/main", "main", "origin/master", "master")
 
 
 def find_git_root(directory: Path) -> Path | None:
@@ -39,10 +39,10 @@ def resolve_base(root: Path, ref: str | None) -> str:
         if result.returncode != 0:
             raise UserError(
                 result.stderr.decode(errors="replace").strip()
-                or f"no such commit: {ref}; {_shallow_advice(root) or 'name a branch, tag or commit'}"
+                or f"no such commit: {ref}; {shallow_advice(root) or 'name a branch, tag or commit'}"
             )
         return result.stdout.decode().strip()
-    for main in _MAIN_BRANCHES:
+    for main in MAIN_BRANCHES:
         result = run_git(root, "merge-base", "HEAD", main)
         if result.returncode == 0:
             return result.stdout.decode().strip()
@@ -51,12 +51,12 @@ def resolve_base(root: Path, ref: str | None) -> str:
             f"{root.absolute()} is not in a Git repository, or the repository has no commits; commit the "
             "current state so that later changes can be compared with it"
         )
-    if advice := _shallow_advice(root):
+    if advice := shallow_advice(root):
         raise UserError(f"found no commit that HEAD shares with the main branch; {advice}")
     raise UserError("found no main or master branch to compare with; name a commit: novacron diff COMMIT")
 
 
-def _shallow_advice(root: Path) -> str:
+def shallow_advice(root: Path) -> str:
     """Return how to get the missing history of a shallow clone, or nothing if the clone is complete."""
     if run_git(root, "rev-parse", "--is-shallow-repository").stdout.strip() != b"true":
         return ""
@@ -64,6 +64,11 @@ def _shallow_advice(root: Path) -> str:
         "this is a shallow clone, so run `git fetch --unshallow` and fetch the branch to compare with, or "
         "set `fetch-depth: 0` in GitHub Actions or `GIT_DEPTH: 0` in GitLab CI"
     )
+
+
+def branch_refs(branch: str) -> tuple[str, ...]:
+    """Return the refs under which a clone can have a branch, with the remote branch first."""
+    return f"{branch}@{{upstream}}", f"origin/{branch}", branch
 
 
 def file_at(root: Path, base: str, path: str) -> bytes | None:

@@ -103,7 +103,7 @@ def _read_history(root: Path, branches: Collection[str]) -> _History:
 def _merge_bases(root: Path, branches: Collection[str]) -> Iterator[str]:
     """Yield the merge base of HEAD with each branch that this clone has, preferring the remote branch."""
     for branch in sorted(branches):
-        for ref in (f"{branch}@{{upstream}}", f"origin/{branch}", branch):
+        for ref in git.branch_refs(branch):
             result = git.run_git(root, "merge-base", "--", "HEAD", ref)
             if result.returncode == 0:
                 yield result.stdout.decode().strip()
@@ -155,19 +155,50 @@ def _without_records(version: Version) -> Version:
     An object that the next commit removes is among them, so Argo CD can still prune it.
     """
     deployed = version.deployed
-    paths = [path for path in version.paths if not is_moved_copy(path)]
+    unsynced = _unsynced_directories(version)
+    paths = [
+        path for path in version.paths if not is_moved_copy(path) or deployed.directory_of(path) in unsynced
+    ]
     objects = _objects_by_directory(deployed, paths)
 
     applications = {}
     for directory in objects:
         applications[directory] = replace(deployed.applications[directory], handovers=frozenset())
 
+    projects = _needed_projects(deployed, objects)
+    for directory in sorted(unsynced):
+        application = applications[directory] = deployed.applications[directory]
+        key = application.instance, application.project
+        projects[key] = deployed.grants(*key)
+
     needed = Deployed(
         applications=applications,
         add_ons={name: add_on for name, add_on in deployed.add_ons.items() if not add_on.is_emptied},
-        projects=_needed_projects(deployed, objects),
+        projects=projects,
     )
     return replace(version, deployed=needed, paths=paths)
+
+
+def _unsynced_directories(version: Version) -> set[str]:
+    """Return the directories that keep their records, because an override has kept commits from a cluster."""
+    deployed = version.deployed
+    behind = {name for name, each in deployed.applications.items() if each.override or each.held_by}
+    if not behind:
+        return set()
+
+    objects = _objects_by_directory(deployed, version.paths)
+    maybe_not_adopted = set()
+    for directory in behind:
+        for identity in objects.get(directory, ()):
+            maybe_not_adopted.add((deployed.applications[directory].cluster, identity))
+
+    # The previous owner of a moved object would prune it without its copy.
+    previous_owners = set()
+    for directory, moved in _objects_by_directory(deployed, filter(is_moved_copy, version.paths)).items():
+        cluster = deployed.applications[directory].cluster
+        if any((cluster, identity) in maybe_not_adopted for identity in moved):
+            previous_owners.add(directory)
+    return behind | previous_owners
 
 
 def _objects_by_directory(deployed: Deployed, paths: Iterable[str]) -> dict[str, list[ObjectId]]:

@@ -30,6 +30,7 @@ from charts_py.resources.argocd.layers import (
 from charts_py.resources.argocd.patches import refuse_unknown_layers
 from charts_py.synth.committed import Committed, forgotten_text
 from charts_py.synth.delete_hooks import refuse_delete_hooks
+from charts_py.synth.overrides import Overrides
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.progress import Progress
 from charts_py.synth.region_build import RegionResult
@@ -105,6 +106,7 @@ def build_tree(
     today: datetime.date,
     progress: Progress,
     committed: Committed,
+    overrides: Overrides,
 ) -> Tree:
     """Synthesize and validate every region and the Argo CD chart. This loads cdk8s.
 
@@ -119,13 +121,14 @@ def build_tree(
     findings_by_cluster = _findings_with_neighbors(regions, results, session)
     fleet = _BuiltFleet(environments=environments, regions=regions, builds=builds)
 
-    layers = _find_layers(fleet, committed)
+    layers = _find_layers(fleet, committed, overrides)
     for finding in _placement_findings(fleet, layers):
         findings_by_cluster[finding.cluster].append(finding)
 
     _refuse_unsafe_removals(fleet, layers, committed)
     removals = find_removals(layers, fleet.objects_by_file, committed)
     layers = _with_hooks_and_handovers(fleet, layers, committed, removals)
+    layers = overrides.with_pinned_content(layers)
 
     argocd = _build_and_check_argocd(fleet, layers, committed, session)
     findings_by_cluster[ARGOCD] = argocd.findings
@@ -157,11 +160,12 @@ def _findings_with_neighbors(
     return findings
 
 
-def _find_layers(fleet: _BuiltFleet, committed: Committed) -> list[RegionLayer]:
+def _find_layers(fleet: _BuiltFleet, committed: Committed, overrides: Overrides) -> list[RegionLayer]:
     """Return the layers of all regions. Argo CD syncs each one with its own Application."""
     layers = []
     for environment in fleet.environments:
         own_layers = region_layers(environment, fleet.layer_objects, committed.deployed)
+        overrides.refuse_missing_layers(environment.name, own_layers)
         refuse_unknown_layers(environment, own_layers)
         layers += own_layers
     return layers

@@ -31,6 +31,7 @@ from charts_py.synth.editor_schema import create_editor_schema, update_editor_sc
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
 from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
+from charts_py.synth.overrides import OverrideError, Overrides
 from charts_py.synth.parallelism import region_processes
 from charts_py.synth.pins import pin_warnings, refuse_deletions_by_another_commit
 from charts_py.synth.progress import Progress
@@ -71,7 +72,9 @@ def run_pipeline(
 
     installation_warnings = pin_warnings(request.root)
     wait_for_cdk8s()
-    tree, failures = _build(request, progress, environments, committed, session or BuildSession(request.root))
+    commit_overrides = Overrides(request.root, sources, committed.deployed)
+    session = session or BuildSession(request.root)
+    tree, failures = _build(request, progress, environments, committed, commit_overrides, session)
     unusable = (*unusable, *failures)
     if unusable and shares_a_cluster(request.environment, sources, committed.deployed):
         # Without its neighbor, an object that has moved there would look removed, and would be pruned.
@@ -87,7 +90,11 @@ def run_pipeline(
 
     selected_warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
     warnings = RunWarnings(
-        skipped_steps=[*installation_warnings, *skipped_validation_warnings(request.root)],
+        skipped_steps=[
+            *installation_warnings,
+            *sorted(commit_overrides.warnings),
+            *skipped_validation_warnings(request.root),
+        ],
         findings=with_causes(map(overrides.with_cause, selected_warnings), sources),
     )
     if not outcome.blocked:
@@ -116,20 +123,31 @@ def _build(
     progress: Progress,
     environments: Sequence[Environment],
     committed: Committed,
+    overrides: Overrides,
     session: BuildSession,
 ) -> tuple[Tree, list[Problem]]:
-    """Build the tree. With `--environment`, leave out any other environment for which the app fails."""
+    """Build the tree. With `--environment`, leave out any other environment whose app or override fails."""
     problems: list[Problem] = []
     while True:
         try:
             return build_tree(
-                environments, session=session, today=request.today, progress=progress, committed=committed
+                environments,
+                session=session,
+                today=request.today,
+                progress=progress,
+                committed=committed,
+                overrides=overrides,
             ), problems
         except AppError as error:
             if error.region is None or request.environment in (None, error.region.environment):
                 raise
             problems += error.problems
             environments = [each for each in environments if each.name != error.region.environment]
+        except OverrideError as error:
+            if request.environment in (None, error.environment):
+                raise
+            problems += error.problems
+            environments = [each for each in environments if each.name != error.environment]
 
 
 def _write_tree(

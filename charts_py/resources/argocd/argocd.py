@@ -329,7 +329,8 @@ def _needed_grants(layers: Sequence[RegionLayer]) -> Grants:
     namespace = destination_namespace(layers)
     grants = Grants(namespaces=frozenset((layer.destination, namespace) for layer in layers))
     for layer in layers:
-        grants |= Grants.of_objects(layer.destination, layer.objects)
+        objects = [*layer.objects, *layer.pinned.objects, *layer.pinned.released]
+        grants |= Grants.of_objects(layer.destination, objects)
         if layer.has_delete_hooks and layer.instance == HUB:
             grants |= Grants(delete_hook_clusters=frozenset({layer.destination}))
         if layer.objects and creates_namespace(layer.name):

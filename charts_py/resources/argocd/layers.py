@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from charts_py.contract import names
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
@@ -19,6 +20,16 @@ LayerObjects = Mapping[tuple[str, str, str], Collection[ObjectId]]
 """The IDs of the generated objects, by (environment, region, layer). A chart that has its own Application
 counts as the layer `app/NAME`.
 """
+
+
+@dataclass(frozen=True, kw_only=True)
+class PinnedContent:
+    """What a layer has in the commit of its override."""
+
+    objects: Mapping[ObjectId, str] = field(default_factory=dict)
+    """The file of each object."""
+    released: Collection[ObjectId] = ()
+    application: ArgoApplication | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,6 +54,13 @@ class RegionLayer:
     """The objects that have moved from this Application to another one."""
     handovers: frozenset[str] = frozenset()
     """The value of `DeployedApplication.handovers` if a rollout has the Application."""
+    pinned: PinnedContent = field(default_factory=PinnedContent)
+    """Empty without an override."""
+
+    @property
+    def cluster(self) -> tuple[str, Destination]:
+        """See `DeployedApplication.cluster`."""
+        return self.instance, self.destination
 
     @property
     def directory(self) -> str:

@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Any, Final
 
 from charts_py.contract import labels
+from charts_py.contract.accessors import value_at
+from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.deletion_protection import with_annotation
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.delivery import ArgoCd, LayerSettings
@@ -54,12 +56,30 @@ def with_override(application: Manifest, layer: RegionLayer) -> Manifest:
         "spec": {"source": {"targetRevision": layer.override}},
     }
     result = patches.merged(application, pin)
+    if layer.pinned.application is not None:
+        result = patches.merged(result, _content_settings(layer.pinned.application))
 
     annotations = result["metadata"]["annotations"]
     # The order policy admits an Application that lists no waves.
     annotations.pop(labels.WAVES, None)
     annotations.pop(labels.SOAK, None)
+    # A refresh would renew the time of the last apply, which shows the age of the override.
+    annotations.pop(labels.REFRESH, None)
     if labels.SYNC_WAVE in annotations:
         annotations[labels.REGULAR_WAVE] = annotations[labels.SYNC_WAVE]
         annotations[labels.SYNC_WAVE] = str(WAVE)
     return result
+
+
+def _content_settings(application: ArgoApplication) -> dict[str, Any]:
+    """Return a patch with the fields of an Application that depend on the objects that it syncs."""
+    policy: dict[str, Any] = {"syncOptions": application.sync_options}
+    if value_at(application.manifest, "spec", "syncPolicy", "automated", "allowEmpty"):
+        policy["automated"] = {"allowEmpty": True}
+
+    patch: dict[str, Any] = {"spec": {"syncPolicy": policy}}
+    if ignored := value_at(application.manifest, "spec", "ignoreDifferences"):
+        patch["spec"]["ignoreDifferences"] = ignored
+    if value_at(application.manifest, "metadata", "annotations", labels.HAS_HOOKS):
+        patch["metadata"] = {"annotations": {labels.HAS_HOOKS: "true"}}
+    return patch

@@ -76,14 +76,14 @@ def placement_findings(layers: Sequence[RegionLayer], argocd: ArgoCd) -> Iterato
     """Yield the findings for the objects that the layers sync to the wrong namespace or cluster."""
     for layer in layers:
         for identity in layer.objects:
-            if message := _undeclared_message(layer, identity):
+            if message := undeclared_message(layer, identity):
                 yield Finding(NAMESPACE_NOT_DECLARED, layer.region.path, identity, "metadata", message)
             if message := _unread_message(layer, identity, argocd):
                 finding = Finding(APPLICATION_UNREAD, layer.region.path, identity, "metadata", message)
                 yield replace(finding, severity=_UNREAD_RULE.level(layer.region.checks))
 
 
-def _undeclared_message(layer: RegionLayer, identity: ObjectId) -> str:
+def undeclared_message(layer: RegionLayer, identity: ObjectId) -> str:
     declared = layer.settings.namespaces
     namespace = identity.name if (identity.group, identity.kind) == ("", "Namespace") else identity.namespace
     if declared is None or not namespace or namespace in declared:

@@ -1,0 +1,195 @@
+"""Validate the commit of each override, and read what its Application needs to sync that commit.
+
+The manifests come from the override's commit, but the Application and its AppProject come from this run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from charts_py.contract.deletion_protection import lacks_prune_option
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.repository import is_moved_copy
+from charts_py.fleet.check import FleetSource
+from charts_py.fleet.problem import FleetError, Problem
+from charts_py.inputs import git
+from charts_py.output.file_names import identity_of_file
+from charts_py.resources.argocd.deployed import Deployed
+from charts_py.resources.argocd.layers import PinnedContent, RegionLayer
+from charts_py.synth.generated_version import Version, read_commit
+from charts_py.validation.checks.synced_objects import undeclared_message
+
+
+class OverrideError(FleetError):
+    """An override of one environment is invalid."""
+
+    def __init__(self, environment: str, problem: Problem) -> None:
+        super().__init__([problem])
+        self.environment = environment
+
+
+def commit_problem(root: Path, revision: str, directory: str, commit: str) -> str | None:
+    """Return why an Application cannot sync `directory` at `commit`, or None if it can.
+
+    `revision` is the value of `argocd.revision`. `directory` is relative to the fleet's `root`.
+    """
+    if problem := _history_problem(root, revision, commit):
+        return problem
+    if not git.git_paths(root, "ls-tree", "--name-only", commit, "--", f"{directory}/"):
+        return f"commit {commit} has no directory {directory}; choose a commit that deploys this layer there"
+    return None
+
+
+def _history_problem(root: Path, revision: str, commit: str) -> str | None:
+    if git.find_git_root(root) is None:
+        return f"cannot read commit {commit}, because the fleet is not in a Git repository; use a clone"
+
+    if not git.existing_commits(root, [commit]):
+        advice = git.shallow_advice(root) or "run `git fetch`, or correct the hash"
+        return f"unknown commit {commit}; {advice}"
+
+    branch = _synced_ref(root, revision)
+    if branch is None:
+        return f"cannot check that commit {commit} is merged, because this clone lacks {revision}; fetch it"
+    if git.run_git(root, "merge-base", "--is-ancestor", "--", commit, branch).returncode != 0:
+        advice = git.shallow_advice(root) or "merge it, run `git fetch`, and use the hash that it has there"
+        return f"commit {commit} is not merged into {revision}; {advice}"
+    return None
+
+
+def _synced_ref(root: Path, revision: str) -> str | None:
+    """Return the ref that Argo CD syncs. The remote branch comes first, because it has no local commits."""
+    for ref in git.MAIN_BRANCHES if revision == "HEAD" else git.branch_refs(revision):
+        if git.run_git(root, "rev-parse", "--verify", "--quiet", "--end-of-options", ref).returncode == 0:
+            return ref
+    return None
+
+
+def _has_history(root: Path, revision: str) -> bool:
+    if git.find_git_root(root) is None or git.shallow_advice(root):
+        return False
+    return _synced_ref(root, revision) is not None
+
+
+class Overrides:
+    """The overrides of a fleet. Each method raises OverrideError for an invalid one."""
+
+    def __init__(self, root: Path, sources: Sequence[FleetSource], deployed: Deployed) -> None:
+        self._root = root.absolute()
+        self._sources = {source.environment.name: source for source in sources}
+        self._deployed = deployed
+        self.warnings: set[str] = set()
+
+    def refuse_missing_layers(self, environment: str, layers: Sequence[RegionLayer]) -> None:
+        """Check that each override of the environment refers to one of its `layers`."""
+        for name, settings in self._sources[environment].environment.argocd.layers.items():
+            for region in settings.overrides:
+                known = sorted(layer.name for layer in layers if layer.region.name == region)
+                if name not in known:
+                    choices = ", ".join(known) or "none"
+                    message = f"{region} has no layer {name}; remove the override, or use one of: {choices}"
+                    raise OverrideError(environment, self._problem(environment, name, region, message))
+
+    def with_pinned_content(self, layers: Sequence[RegionLayer]) -> list[RegionLayer]:
+        """Return the layers of the whole fleet, each with the content of its override's commit."""
+        result = []
+        for layer in layers:
+            if layer.override is None:
+                result.append(layer)
+            else:
+                result.append(replace(layer, pinned=self._read(layer, layer.override)))
+
+        for layer in result:
+            if conflict := next(_shared_objects(layer, result), None):
+                raise self._error(layer, conflict)
+        return result
+
+    def _read(self, layer: RegionLayer, commit: str) -> PinnedContent:
+        revision = self._sources[layer.region.environment].environment.argocd.revision
+        if problem := commit_problem(self._root, revision, layer.directory, commit):
+            committed = self._deployed.applications.get(layer.directory)
+            error = self._error(layer, problem)
+            if committed is None or committed.override != commit or _has_history(self._root, revision):
+                raise error
+            # A shallow CI checkout must not fail every team's pull requests. The run that generated the
+            # committed Application has validated the commit, and its grants are carried forward.
+            self.warnings.add(f"an override was not validated: {error.problems[0].headline()}")
+            return PinnedContent(application=committed.definition)
+
+        version = read_commit(self._root, commit)
+        content = _content(layer, version)
+        if problem := next(_unsafe_objects(layer, content, version), None):
+            raise self._error(layer, problem)
+        return content
+
+    def _error(self, layer: RegionLayer, message: str) -> OverrideError:
+        environment = layer.region.environment
+        return OverrideError(environment, self._problem(environment, layer.name, layer.region.name, message))
+
+    def _problem(self, environment: str, layer: str, region: str, message: str) -> Problem:
+        return self._sources[environment].problem(("argocd", "layers", layer, "overrides", region), message)
+
+
+def _content(layer: RegionLayer, version: Version) -> PinnedContent:
+    objects: dict[ObjectId, str] = {}
+    released = set()
+    for path in version.paths:
+        identity = identity_of_file(path) if path.startswith(f"{layer.directory}/") else None
+        if identity is None:
+            continue
+        if is_moved_copy(path):
+            released.add(identity)
+        else:
+            objects[identity] = path
+
+    deployed = version.deployed.applications.get(layer.directory)
+    application = deployed.definition if deployed else None
+    return PinnedContent(objects=objects, released=released, application=application)
+
+
+def _unsafe_objects(layer: RegionLayer, content: PinnedContent, version: Version) -> Iterator[str]:
+    """Yield a message for each object that the commit must not restore or prune."""
+    restored = sorted(content.objects.keys() - layer.objects)
+    for identity in restored:
+        if message := undeclared_message(layer, identity):
+            yield f"this commit has {identity}, but {message}"
+
+    for name, manifest in version.objects([content.objects[identity] for identity in restored]):
+        if lacks_prune_option(manifest):
+            yield (
+                f"this commit has {name} without the sync option Prune=confirm, so removing the override "
+                "would delete its data without confirmation; choose a newer commit"
+            )
+
+    # Git does not show whether the next owner has adopted a released object yet.
+    for identity in sorted(set(layer.released).difference(content.released)):
+        yield _moved(identity, f"has moved out of {layer.name} since this commit")
+
+    pruned = set(layer.objects).difference(content.objects)
+    for path in sorted(version.paths) if pruned else ():
+        owner = version.deployed.application_of(path)
+        if owner is None or owner.cluster != layer.cluster or is_moved_copy(path):
+            continue
+        moved = identity_of_file(path)
+        if moved is not None and moved in pruned:
+            yield _moved(moved, f"has moved to {layer.name} since this commit")
+
+
+def _shared_objects(layer: RegionLayer, layers: Sequence[RegionLayer]) -> Iterator[str]:
+    """Yield a message for each object that the override restores although another Application syncs it."""
+    if not layer.pinned.objects:
+        return
+    restored = layer.pinned.objects.keys() - layer.objects
+    for other in layers:
+        if other is not layer and other.cluster == layer.cluster:
+            for identity in sorted(restored & {*other.objects, *other.pinned.objects}):
+                yield _moved(identity, f"now belongs to {other.directory}")
+
+
+def _moved(identity: ObjectId, change: str) -> str:
+    return (
+        f"{identity} {change}, so the override could delete or overwrite it; choose a commit after the move, "
+        "such as a merged revert of the bad change, or move the object after you remove the override"
+    )

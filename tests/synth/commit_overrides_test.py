@@ -1,0 +1,179 @@
+"""An override pins one layer in one region, and synth refuses a commit that Argo CD cannot sync safely."""
+
+import pytest
+import yaml
+
+from charts_py.contract import labels
+from charts_py.contract.argocd.objects import is_skipped
+from charts_py.contract.manifest import ObjectId
+from charts_py.synth.generated_version import read_disk
+from charts_py.synth.overrides import commit_problem
+from tests.fakes.team_fleet import TeamFleet, claim, cluster_role, config_map
+from tests.in_process_cli import novacron
+from tests.repository import git
+
+pytestmark = pytest.mark.slow
+
+SHOP = "app/shop"
+MOVED = config_map("default", "moved")
+ROLE = cluster_role("reader")
+
+
+def create(tmp_path, *objects, regions=("one",), **settings):
+    fleet = TeamFleet.create(tmp_path / "fleet", regions=regions, applications="separate", **settings)
+    fleet.set_directory("", config_map("default", "platform"))
+    fleet.set_directory("shop", config_map("default"), *objects)
+    return fleet
+
+
+def set_argocd(fleet, **argocd):
+    settings = fleet.read("fleet/lab.yaml")
+    settings["argocd"] |= argocd
+    fleet.write("fleet/lab.yaml", yaml.safe_dump(settings))
+
+
+def override(fleet, *layers, **commits):
+    set_argocd(fleet, layers={layer: {"overrides": dict(commits)} for layer in layers})
+
+
+def application(fleet, region, layer=SHOP):
+    return read_disk(fleet.root).deployed.applications[f"generated/lab/{region}/{layer}"]
+
+
+def is_allowed(fleet, region, manifest):
+    return read_disk(fleet.root).deployed.can_prune(application(fleet, region), ObjectId.of(manifest))
+
+
+def refusal(fleet):
+    result = novacron(fleet, "synth")
+    assert result.returncode == 2, result.stdout + result.stderr
+    assert "fleet/lab.yaml:" in result.stderr
+    return result.stderr
+
+
+def clone(fleet, *options):
+    git(fleet.root, "clone", "--quiet", *options, fleet.root.as_uri(), "../clone")
+    return TeamFleet(root=fleet.root.parent / "clone")
+
+
+@pytest.mark.parametrize(
+    ("argocd", "holds"),
+    [({}, True), ({"regionByRegion": False}, False), ({"mode": "per-cluster"}, False)],
+    ids=["rollout", "all-at-once", "per-cluster"],
+)
+def test_override_pins_one_region_and_its_removal_leaves_no_trace(tmp_path, argocd, holds):
+    fleet = create(tmp_path, regions=("one", "two"))
+    set_argocd(fleet, **argocd)
+    good = fleet.commit()
+
+    override(fleet, SHOP, "core", one=good)
+    fleet.commit()
+    for layer in (SHOP, "core"):
+        first, second = (application(fleet, region, layer) for region in ("one", "two"))
+        assert first.override == first.definition.manifest["spec"]["source"]["targetRevision"] == good
+        assert labels.WAVES not in first.definition.manifest["metadata"]["annotations"]
+        assert good not in str(second.definition.manifest)
+        assert is_skipped(second.definition.manifest) == (second.held_by == {"one"}) == holds
+
+    override(fleet)
+    fleet.commit()
+    assert git(fleet.root, "diff", "--name-only", good).split() == ["fleet/lab.yaml"]
+
+
+def test_rollback_restores_forgotten_grants_and_passes_in_a_shallow_clone(tmp_path):
+    fleet = create(tmp_path, ROLE)
+    ignored = {"ignoreDifferences": [{"kind": "ConfigMap", "jsonPointers": ["/data"]}]}
+    set_argocd(fleet, layers={SHOP: {"application": {"spec": ignored}}})
+    good = fleet.commit()
+    fleet.set_directory("shop", claim("default"))
+    override(fleet)
+    fleet.commit()
+    fleet.commit("--forget-removed")
+    assert not is_allowed(fleet, "one", ROLE)
+
+    override(fleet, SHOP, one=good)
+    fleet.commit()
+    assert is_allowed(fleet, "one", ROLE)
+    assert is_allowed(fleet, "one", claim("default"))
+    assert ignored.items() <= application(fleet, "one").definition.manifest["spec"].items()
+
+    shallow = clone(fleet, "--depth=2")
+    result = novacron(shallow, "synth", "--check")
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "an override was not validated" in result.stderr
+    override(shallow, SHOP, one="a" * 40)
+    assert "git fetch --unshallow" in refusal(shallow)
+
+
+def test_forget_removed_keeps_what_a_held_region_may_still_run(tmp_path):
+    fleet = create(tmp_path, ROLE, regions=("one", "two"))
+    fleet.set_directory("", config_map("default", "platform"), MOVED)
+    fleet.commit()
+    fleet.set_directory("", config_map("default", "platform"))
+    fleet.set_directory("shop", MOVED)
+    override(fleet, SHOP, one=fleet.commit())
+    fleet.commit()
+
+    fleet.commit("--forget-removed")
+    assert is_allowed(fleet, "two", ROLE)
+    assert list(fleet.root.glob("generated/lab/two/core/**/*moved.jsonnet"))
+
+
+def test_override_across_a_move_between_layers_is_refused(tmp_path):
+    fleet = create(tmp_path, MOVED)
+    before = fleet.commit()
+    fleet.set_directory("shop", config_map("default"))
+    fleet.set_directory("", MOVED)
+    fleet.commit()
+
+    for layer, message in {
+        SHOP: "moved out of app/shop",
+        "core": "moved to core",
+        "dwcp": "no layer",
+    }.items():
+        override(fleet, layer, one=before)
+        assert message in refusal(fleet)
+
+    override(fleet)
+    fleet.commit("--forget-removed")
+    override(fleet, SHOP, one=before)
+    assert "now belongs to generated/lab/one/core" in refusal(fleet)
+
+
+@pytest.mark.parametrize(
+    ("layer", "commits", "message"),
+    [
+        (SHOP, {"three": "a" * 40}, "unknown region"),
+        ("add-ons", {"one": "a" * 40}, "chart version"),
+        (SHOP, {"one": "main"}, "full commit hash"),
+        (SHOP, {"one": 1234567}, "full commit hash"),
+        (SHOP, {"one": "a" * 40}, "unknown commit"),
+        (SHOP, {"one": int("1" * 40)}, "1" * 40),
+    ],
+)
+def test_invalid_override_is_reported_at_its_line(tmp_path, layer, commits, message):
+    fleet = create(tmp_path)
+    override(fleet, layer, **commits)
+    error = refusal(fleet)
+    assert "fleet/lab.yaml:6:" in error
+    assert message in error
+
+
+@pytest.mark.parametrize("revision", ["main", "HEAD"])
+def test_only_a_commit_of_the_remote_branch_counts_as_merged(tmp_path, revision):
+    def commit(root):
+        git(root, "add", "--all")
+        git(root, "commit", "--quiet", "--allow-empty", "-m", "change")
+        return git(root, "rev-parse", "HEAD").strip()
+
+    fleet = create(tmp_path)
+    merged = commit(fleet.root)
+    root = clone(fleet).root
+    local = commit(root)
+    assert "is not merged" in commit_problem(root, revision, "fleet", local)
+
+    git(root, "checkout", "--quiet", "--detach")
+    git(root, "branch", "-D", "main")
+    assert "is not merged" in commit_problem(root, revision, "fleet", local)
+    assert commit_problem(root, revision, "fleet", merged) is None
+    assert "has no directory generated" in commit_problem(root, revision, "generated", merged)
