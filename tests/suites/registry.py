@@ -173,6 +173,9 @@ SCENARIOS = [
         covers=[*ARGOCD, "charts_py/synth", "charts_py/review"],
     ),
     scenario(
+        "incidents", "history.incidents:run_incidents", seconds=600, covers=[*ARGOCD, "charts_py/review"]
+    ),
+    scenario(
         "upgrade",
         "history.upgrade_scenario:run_upgrade",
         seconds=420,

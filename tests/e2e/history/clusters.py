@@ -8,7 +8,7 @@ import sys
 import tarfile
 import tempfile
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -153,6 +153,20 @@ def read_tree(root: Path, fleet: Fleet, not_installed: Collection[str] = ()) -> 
             if manifest["kind"] not in not_installed and ObjectId.of(manifest) not in optional:
                 tree[EAST.cluster, ObjectId.of(manifest)] = manifest
     return tree
+
+
+def verdicts_by_key(root: Path, verdicts: Iterable[Object]) -> dict[Key, Object]:
+    optional = optional_objects(root)
+    by_key = {}
+    for verdict in verdicts:
+        identity = ObjectId.read(verdict["object"])
+        assert identity, verdict["object"]
+        if identity in optional:
+            continue
+        is_on_hub = verdict["clusters"] == ["argocd"]
+        for cluster in [EAST.cluster] if is_on_hub else verdict["places"]:
+            by_key[cluster, identity] = verdict
+    return by_key
 
 
 def _list(plane: ControlPlane, api_version: str, kind: str) -> list[Object]:

@@ -117,3 +117,13 @@ def test_object_changes_its_application_once_for_each_commit_and_is_taken_back_o
     moved = [("Deployment", "shop/web")]
     assert not monitor_problems(shop, billing, shop, billing, moved=moved)
     assert monitor_problems(shop, billing, shop, billing, shop, moved=moved)
+
+
+@pytest.mark.parametrize(
+    ("undelivered", "expected"), [([], [NO_DANGER, UNCONFIRMED]), ([DELETED_CLAIM.name], [UNCONFIRMED])]
+)
+def test_only_the_danger_of_an_undelivered_change_outlasts_a_sync(undelivered, expected):
+    ledger = Ledger(confirmed={"uid-orders"})
+    ledger.record_review([CLAIM_DANGER])
+    ledger.expire(undelivered)
+    assert [message.partition(": ")[2] for message in ledger.violations([DELETED_CLAIM])] == expected

@@ -15,7 +15,7 @@ from charts_py.contract.accessors import value_at
 from charts_py.contract.manifest import ObjectId
 from tests.e2e.history import cleanup, comparison, faults, sources
 from tests.e2e.history.administrator import Administrator
-from tests.e2e.history.clusters import Clusters, optional_objects, read_tree
+from tests.e2e.history.clusters import Clusters, read_tree, verdicts_by_key
 from tests.e2e.history.comparison import Key, Objects, Snapshot
 from tests.e2e.history.consent import Ledger, Name
 from tests.e2e.history.disturbances import RolloutMonitor
@@ -116,10 +116,11 @@ class Deployment:
             if request.outage:
                 stack.enter_context(faults.outage(self.clusters, request.outage, request.fleet.clusters[0]))
             verdicts = self.repository.review(request)
-            self.administrator.prepare_merge(self._by_key(verdicts))
+            review = verdicts_by_key(self.repository.root, verdicts)
+            self.administrator.prepare_merge(review)
             self.repository.merge(request)
             self.ledger.record_review(verdicts)
-            self._record_commit(request.fleet, self._by_key(verdicts))
+            self._record_commit(request.fleet, review)
             if request.crash:
                 self.wait_until("Argo CD has noticed the commit", self._has_noticed_commit)
                 faults.crash(self.clusters, request.crash)
@@ -225,7 +226,7 @@ class Deployment:
         self.expected.record_commit(tree)
         tree = dict(self.tree)
         self._known |= tree
-        self.left |= {key for key in previous_tree.keys() - tree.keys() if _may_stay(previous_tree[key])}
+        self.left |= {key for key in previous_tree.keys() - tree.keys() if may_stay(previous_tree[key])}
         moved = fleet.moved_since([self._synced_fleet, *self._pending.fleets][-1])
         first_wave = [cluster for cluster in fleet.clusters if not fleet.clusters_before(cluster)]
         self._monitor.record_commit(first_wave, [(item.kind, item.path) for item in moved])
@@ -320,19 +321,6 @@ class Deployment:
         yield from comparison.wrong_predictions(observed, predicted, switches_layout=len(layouts) > 1)
         yield from comparison.unconfirmed_deletions(observed, self._pending.confirmed, announced)
 
-    def _by_key(self, verdicts: Iterable[Object]) -> dict[Key, Object]:
-        optional = optional_objects(self.repository.root)
-        by_key = {}
-        for verdict in verdicts:
-            identity = ObjectId.read(verdict["object"])
-            assert identity, verdict["object"]
-            if identity in optional:
-                continue
-            is_on_hub = verdict["clusters"] == ["argocd"]
-            for cluster in [self.clusters.hub_name] if is_on_hub else verdict["places"]:
-                by_key[cluster, identity] = verdict
-        return by_key
-
 
 def _in_clusters(manifests: Iterable[Object], clusters: Iterable[str]) -> dict[Key, Object]:
     objects = {}
@@ -346,6 +334,6 @@ def _name(key: Key) -> Name:
     return Name(cluster, identity.kind, f"{identity.namespace}/{identity.name}".removeprefix("/"))
 
 
-def _may_stay(manifest: Object) -> bool:
+def may_stay(manifest: Object) -> bool:
     """Return whether an object is meant to stay in the cluster when it is removed from Git."""
     return "Prune=false" in str(manifest["metadata"].get("annotations"))

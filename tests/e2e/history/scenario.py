@@ -9,6 +9,7 @@ from functools import partial
 from typing import Final
 
 from tests.e2e.history.commits import history
+from tests.e2e.history.deployment import Deployment
 from tests.e2e.history.model import EAST, NORTH, SEPARATE, WEST
 from tests.e2e.history.sources import ACCESS, ADD_ON, FEDERATION, HEALTH_CHECK, LARGER_API, MONITORING, Setup
 from tests.e2e.history.testbed import SIMULATED, Testbed, open_testbed
@@ -49,9 +50,9 @@ def run_history(suite: Suite, report: Report) -> None:
         with open_testbed(suite, f"history-{seeds[0]}", *map(setup_of, seeds)) as testbed:
             for seed in seeds:
                 counts = _run_seed(testbed, report, seed)
-                report.log(f"history {seed}: {_format_counts(counts)}")
+                report.log(f"history {seed}: {format_counts(counts)}")
                 totals += counts
-    report.log(f"all histories: {_format_counts(totals)}")
+    report.log(f"all histories: {format_counts(totals)}")
 
 
 def _run_seed(testbed: Testbed, report: Report, seed: int) -> Counter[str]:
@@ -79,6 +80,12 @@ def _run_seed(testbed: Testbed, report: Report, seed: int) -> Counter[str]:
         partial(check_equal, "a webhook has reached an Application", has_webhook, was_notified),
     )
 
+    counts.update(outcome_counts(deployment))
+    return counts
+
+
+def outcome_counts(deployment: Deployment) -> Counter[str]:
+    counts = Counter[str]()
     counts["changes checked in a later region"] = deployment.invariants.promotions
     counts.update({f"objects {effect}": count for effect, count in deployment.effects.items()})
     counts["objects with data deleted with consent"] = len(deployment.ledger.lost)
@@ -87,5 +94,5 @@ def _run_seed(testbed: Testbed, report: Report, seed: int) -> Counter[str]:
     return counts
 
 
-def _format_counts(counts: Mapping[str, int]) -> str:
+def format_counts(counts: Mapping[str, int]) -> str:
     return ", ".join(f"{name} {count}" for name, count in sorted(counts.items()))
