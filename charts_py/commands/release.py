@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
-import shutil
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -27,7 +25,7 @@ from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, SEM
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.version_order import is_older
-from charts_py.fleet.check import FleetSource, check_document
+from charts_py.fleet.check import FleetSource
 from charts_py.fleet.edit import set_values
 from charts_py.fleet.image_files import IMAGE_KEY, IMAGES_DIR, read_image_files
 from charts_py.fleet.image_promotion import (
@@ -36,11 +34,11 @@ from charts_py.fleet.image_promotion import (
     promoted_references,
     regional_pins,
 )
-from charts_py.fleet.problem import FleetError, format_path
+from charts_py.fleet.problem import format_path
 from charts_py.fleet.promotion_pairs import FilePair, Promotion
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.release import Release, release_values, running_release
-from charts_py.fleet.yaml_reader import read_yaml
+from charts_py.fleet.write import check_edited, write_files
 from charts_py.inputs.positions import KeyPath
 from charts_py.synth.streams import print_diagnostic, print_output
 
@@ -158,7 +156,7 @@ def run(arguments: argparse.Namespace) -> int:
             f"{change.after}). To leave an environment unchanged, select the others with --environment"
         )
     if not arguments.dry_run:
-        _write_files(plan.contents)
+        write_files(plan.contents)
 
     if arguments.json:
         result = {"changes": [*map(asdict, plan.changes)], "pins": [*map(asdict, plan.pins)]}
@@ -403,32 +401,8 @@ def _changes(file: FleetSource, desired: dict[KeyPath, str]) -> Iterable[ValueCh
 
 def _edit_and_validate(path: Path, desired: dict[KeyPath, str]) -> bytes:
     data = set_values(path.read_bytes(), path.as_posix(), desired)
-    checked = check_document(read_yaml(data, path.as_posix()), path.stem)
-    if not isinstance(checked, FleetSource):
-        raise FleetError(checked)
+    check_edited(path, data)
     return data
-
-
-def _write_files(edited: dict[Path, bytes]) -> None:
-    """Write all files to temporary names, then replace each one atomically.
-
-    Symlinks and file modes are preserved.
-    """
-    staged = []
-    try:
-        for path, data in edited.items():
-            target = path.resolve()
-            temporary = target.with_name(f".{target.name}.{os.getpid()}")
-            staged.append((temporary, target))
-            target.parent.mkdir(exist_ok=True)
-            temporary.write_bytes(data)
-            if target.exists():
-                shutil.copymode(target, temporary)
-        for temporary, target in staged:
-            temporary.replace(target)
-    finally:
-        for temporary, _ in staged:
-            temporary.unlink(missing_ok=True)
 
 
 def _left_behind_lines(plan: _Plan) -> list[str]:

@@ -1,4 +1,4 @@
-"""Set values in the text of a fleet file without reformatting it.
+"""Set and remove values in the text of a fleet file without reformatting it.
 
 Comments, quotes, key order, line endings and a byte-order mark are preserved. The result is parsed again and
 compared with the expected data, so a YAML layout that this module does not support causes an error instead of
@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from charts_py.contract.merge_patch import with_value
+from charts_py.contract.merge_patch import merge_patch, with_value
 from charts_py.fleet.problem import FleetError, Problem, format_path
 from charts_py.fleet.yaml_reader import read_yaml
 from charts_py.inputs.positions import KeyPath, Mark, Node
@@ -23,6 +23,13 @@ _BOM: Final = "\ufeff"
 _LINE = re.compile(r"([^\r\n]*)(\r\n|\r|\n|\Z)")
 _ANCHOR = re.compile(r"&\S+\s+")
 """Matches a YAML anchor in front of a value."""
+_WORD = re.compile(r"[^\s,}]+")
+_FLOW_START = re.compile(rf"(?:{_ANCHOR.pattern})?\{{")
+_COMMENT_LINE = re.compile(r"(?:\r\n|\r|\n) *#[^\r\n]*")
+_LAST_LINE_BREAK = re.compile(r"(?:\r\n|\r|\n) *\Z")
+_REST_OF_LINE = re.compile(r"\A[^\r\n]*")
+_LEADING_COMMA = re.compile(r"\s*, ?")
+_TRAILING_COMMA = re.compile(r",\s*\Z")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -47,14 +54,11 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
     Raises:
         FleetError: The file must be edited manually.
     """
-    document = read_yaml(data, file)
-    if document.root is None or document.problems:
-        raise FleetError(document.problems)
+    root = _read_root(data, file)
     encoding = detect_encoding(data)
     text = data.decode(encoding)
     lines = [list(line_parts) for line_parts in _LINE.findall(text.removeprefix(_BOM))]
     newline = lines[0][1] or "\n"
-    root = document.root
     edits = [
         _replacement(entry.node, text, lines) for path, text in values.items() if (entry := root.find(path))
     ]
@@ -68,6 +72,64 @@ def set_values(data: bytes, file: str, values: Mapping[KeyPath, str]) -> bytes:
     edited = (_BOM if text.startswith(_BOM) else "") + "".join(itertools.chain.from_iterable(lines))
     _verify_edit(edited.encode(encoding), file, root, values)
     return edited.encode(encoding)
+
+
+def remove_value(data: bytes, file: str, path: KeyPath) -> bytes:
+    """Return the file's bytes without the word at `path`, and without the mappings that this empties.
+
+    Raises:
+        FleetError: The file must be edited manually.
+    """
+    root = _read_root(data, file)
+    if not root.find(path):
+        return data
+    removed = path
+    while (parent := root.find(removed[:-1])) and len(parent.node.entries) == 1:
+        removed = removed[:-1]
+
+    encoding = detect_encoding(data)
+    edited = _without_entry(data.decode(encoding), root, removed).encode(encoding)
+    expected = merge_patch(root.value, with_value({}, removed, None))
+    _require_content(edited, file, expected, f"remove this value manually: {format_path(path)}")
+    return edited
+
+
+def _read_root(data: bytes, file: str) -> Node:
+    document = read_yaml(data, file)
+    if document.root is None or document.problems:
+        raise FleetError(document.problems)
+    return document.root
+
+
+def _without_entry(text: str, root: Node, path: KeyPath) -> str:
+    """Cut out an entry whose value is one word, which can be nested in mappings with one key each."""
+    entry = root.find(path)
+    assert entry is not None
+    start, end = _offset(text, entry.mark), _end_of(text, entry.node)
+    before, after = text[:start], text[end:]
+
+    if not _FLOW_START.match(text, _offset(text, root.mark_of(path[:-1]))):
+        comments = "".join(_COMMENT_LINE.findall(text[start:end]))
+        return _LAST_LINE_BREAK.sub("", before) + comments + _REST_OF_LINE.sub("", after)
+    if comma := _LEADING_COMMA.match(after):
+        return before + after[comma.end() :]
+    return _TRAILING_COMMA.sub("", before) + after
+
+
+def _end_of(text: str, node: Node) -> int:
+    """Return the offset after a word, or after a mapping whose only value ends with one."""
+    start = _offset(text, node.mark)
+    if not node.entries:
+        word = _WORD.match(text, start)
+        return word.end() if word else start
+    (entry,) = node.entries.values()
+    end = _end_of(text, entry.node)
+    return text.find("}", end) + 1 if _FLOW_START.match(text, start) else end
+
+
+def _offset(text: str, mark: Mark) -> int:
+    lines = list(_LINE.finditer(text, 1 if text.startswith(_BOM) else 0))
+    return lines[mark.line - 1].start() + mark.column - 1
 
 
 def _start_of(node: Node, lines: list[list[str]]) -> tuple[Mark, str]:
@@ -140,7 +202,9 @@ def _nest_paths(values: Mapping[KeyPath, str]) -> dict[str, Any]:
 
 def _flow_style(value: Any) -> str:
     if isinstance(value, dict):
-        return "{" + ", ".join(f"{key}: {_flow_style(each)}" for key, each in value.items()) + "}"
+        return (
+            "{" + ", ".join(f"{format_scalar(key)}: {_flow_style(each)}" for key, each in value.items()) + "}"
+        )
     return format_scalar(value)
 
 
@@ -154,10 +218,10 @@ def format_scalar(value: str) -> str:
 def _block_style(value: dict[str, Any]) -> Iterable[str]:
     for key, child in value.items():
         if isinstance(child, dict):
-            yield f"{key}:"
+            yield f"{format_scalar(key)}:"
             yield from (f"  {line}" for line in _block_style(child))
         else:
-            yield f"{key}: {format_scalar(child)}"
+            yield f"{format_scalar(key)}: {format_scalar(child)}"
 
 
 def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, str]) -> None:
@@ -165,11 +229,12 @@ def _verify_edit(data: bytes, file: str, before: Node, values: Mapping[KeyPath, 
     expected = before.value
     for path, value in values.items():
         expected = with_value(expected, path, value)
+    assignments = ", ".join(f"{format_path(path)}: {value}" for path, value in values.items())
+    _require_content(data, file, expected, f"set these values manually: {assignments}")
+
+
+def _require_content(data: bytes, file: str, expected: Any, remedy: str) -> None:
     after = read_yaml(data, file)
     if after.problems or after.mapping != expected:
-        assignments = ", ".join(f"{format_path(path)}: {value}" for path, value in values.items())
-        message = (
-            "cannot edit this file automatically because of its YAML layout; set these values manually: "
-            f"{assignments}"
-        )
+        message = f"cannot edit this file automatically because of its YAML layout; {remedy}"
         raise FleetError([Problem(file=file, message=message)])

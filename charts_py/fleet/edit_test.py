@@ -1,8 +1,9 @@
+from itertools import permutations
 from pathlib import Path
 
 import pytest
 
-from charts_py.fleet.edit import set_values
+from charts_py.fleet.edit import remove_value, set_values
 from charts_py.fleet.problem import FleetError
 from charts_py.fleet.yaml_reader import read_yaml
 
@@ -122,3 +123,41 @@ def test_repository_fleet_files_can_be_edited_twice(file):
     root = read_yaml(twice, file.name).root
     assert root.value["version"] == "5.0.0"
     assert root.value["images"] == {"registry": "ghcr.io/novacron", "api": {"digest": "sha256:b"}}
+
+
+OVERRIDES = ("argocd", "layers", "app/shop", "overrides")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "argocd: {mode: hub}  # ours\n",
+        "argocd: { mode: hub, layers: { core: {overrides: {west: a}} } }",
+        "argocd: {\n  mode: hub,  # größer\n}\n",
+        "argocd:\t# ours\n    # one hub\n    mode: hub\n\n# next\nregions: []",
+        "argocd:\n  layers:\n    # the shop\n    app/shop:\n      namespaces: [shop]\n",
+        "argocd:\n  layers:\n    app/shop:\n      overrides:\n        east: a  # incident\n",
+    ],
+)
+@pytest.mark.parametrize(
+    ("start", "newline", "encoding"), [("", "\n", "utf-8"), ("\ufeff", "\r\n", "utf-16-le")]
+)
+def test_removing_new_values_in_any_order_restores_the_bytes(text, start, newline, encoding):
+    original = (start + text.replace("\n", newline)).encode(encoding)
+    values = {(*OVERRIDES, "west"): "1" * 40, (*OVERRIDES, "no"): "b", (*OVERRIDES, "north"): "c"}
+    for paths in permutations(values):
+        data = set_values(original, "x.yaml", values)
+        for path in paths:
+            data = remove_value(data, "x.yaml", path)
+        assert data == original
+
+
+def test_removal_keeps_comments_that_have_their_own_line():
+    data = b"a:\n  b:\n    # inside\n    c: x  # about c\n  # about d\n  d: x\n"
+    assert remove_value(data, "x.yaml", ("a", "b", "c")) == b"a:\n    # inside\n  # about d\n  d: x\n"
+
+
+@pytest.mark.parametrize("key", ["a", "b"])
+def test_removal_refuses_a_value_that_an_alias_shares(key):
+    with pytest.raises(FleetError, match=f"remove this value manually: {key}.c"):
+        remove_value(b"a: &shared {c: x, d: x}\nb: *shared\n", "x.yaml", (key, "c"))
