@@ -124,6 +124,7 @@ nav:
           - reference/metrics.md
           - reference/alerts.md
       - Runbooks:
+          - runbooks/bad-release.md
           - runbooks/novacron-api-down.md
           - runbooks/novacron-api-error-budget.md
           - runbooks/novacron-api-error-rate.md

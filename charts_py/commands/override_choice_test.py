@@ -1,0 +1,111 @@
+import pytest
+
+from charts_py.commands.override_choice import Target, choose_current, choose_previous
+from charts_py.contract import labels
+from charts_py.contract.program.user_error import UserError
+from charts_py.hub.application import LiveApplication
+from charts_py.hub.layer_history import LayerHistory
+from tests.repository import git
+
+CONTENTS = {"old": 0, "good": 1, "skipped": 2, "bad": 3, "unrelated": 3, "revert": 1, "fix": 4}
+"""The manifests of the layer after each commit."""
+
+
+class Region:
+    """A region of a fleet that is in a subdirectory of its repository."""
+
+    def __init__(self, directory):
+        root = directory / "platform"
+        (root / "shop").mkdir(parents=True)
+        git(directory, "init", "--quiet")
+        self.git = LayerHistory(root=root, directory="shop")
+        self.commits = {"unknown": "f" * 40, "main": "main"}
+        for name, content in CONTENTS.items():
+            (root / "shop/web.yaml").write_text(str(content))
+            git(root, "add", "--all")
+            git(root, "commit", "--allow-empty", "--message", name)
+            self.commits[name] = git(root, "rev-parse", "HEAD").strip()
+
+    def choose(self, choose, history, *, sync="Synced", override=None, live_override=None, **state):
+        ids = [self.commits[name] for name in history.split()]
+        attempt = self.commits.get(state.get("attempt"), ids[-1] if ids else "")
+        compared = self.commits.get(state.get("compared"), attempt)
+        manifest = {
+            "metadata": {"annotations": {labels.OVERRIDE: self.commits.get(live_override)}},
+            "spec": {"source": {"targetRevision": self.commits.get(state.get("target"), compared)}},
+            "status": {
+                "sync": {"status": sync, "revision": compared},
+                "operationState": {"syncResult": {"revision": attempt}},
+                "history": [{"revision": commit} for commit in ids],
+            },
+        }
+        target = Target(region="west", application="shop", override=self.commits.get(override), git=self.git)
+        return choose(target, LiveApplication(manifest=manifest))
+
+
+@pytest.fixture(scope="module")
+def region(tmp_path_factory):
+    return Region(tmp_path_factory.mktemp("fleet"))
+
+
+@pytest.mark.parametrize(
+    ("history", "state"),
+    [
+        pytest.param("old good bad", {}, id="skipped commit"),
+        pytest.param("old good bad unrelated", {}, id="sync of an unrelated commit"),
+        pytest.param("old good bad", {"compared": "fix"}, id="commit that needed no sync"),
+        pytest.param("old good", {"attempt": "bad"}, id="hook still running"),
+        pytest.param("old good", {"attempt": "bad", "sync": "OutOfSync"}, id="stuck sync"),
+        pytest.param("old good", {"attempt": "bad", "sync": "OutOfSync", "target": "main"}, id="one region"),
+        pytest.param("old good", {"target": "bad", "sync": "Unknown"}, id="rejected release"),
+        pytest.param("unknown good bad", {}, id="oldest commit missing"),
+        pytest.param("old good bad", {"override": "good"}, id="again before the merge"),
+        pytest.param("old good bad good", {"override": "good"}, id="again after the sync"),
+        pytest.param("old good", {"override": "good"}, id="again after a rejected release"),
+        pytest.param("old good bad good", {"live_override": "good"}, id="again in an older checkout"),
+        pytest.param("old good bad good fix", {"override": "fix"}, id="bad urgent fix"),
+    ],
+)
+def test_previous_is_the_release_that_the_region_ran_before(region, history, state):
+    assert region.choose(choose_previous, history, **state).commit == region.commits["good"]
+
+
+@pytest.mark.parametrize("history", ["old good bad good", "old good bad good revert"])
+def test_previous_skips_a_release_that_was_rolled_back(region, history):
+    assert region.choose(choose_previous, history).commit == region.commits["old"]
+
+
+def test_previous_says_how_to_go_back_past_an_override(region):
+    choice = region.choose(choose_previous, "old good bad good", override="good")
+    assert f"--commit {region.commits['old'][:12]}" in choice.warning
+
+
+def test_previous_warns_if_the_region_already_runs_that_release(region):
+    choice = region.choose(choose_previous, "old good", target="bad", sync="Unknown")
+    assert "keeps the release that it runs" in choice.warning
+
+
+@pytest.mark.parametrize(
+    ("history", "message"),
+    [("", "no earlier release"), ("bad unrelated", "no earlier release"), ("old unknown bad", "git pull")],
+)
+def test_previous_does_not_guess(region, history, message):
+    with pytest.raises(UserError, match=message):
+        region.choose(choose_previous, history)
+
+
+@pytest.mark.parametrize(
+    ("state", "expected"),
+    [
+        ({}, "good"),
+        ({"compared": "bad", "sync": "OutOfSync"}, "good"),
+        ({"attempt": "bad", "sync": "OutOfSync"}, "bad"),
+        ({"override": "old"}, "old"),
+    ],
+)
+def test_current_neither_starts_nor_undoes_a_release(region, state, expected):
+    assert region.choose(choose_current, "old good", **state).commit == region.commits[expected]
+
+
+def test_release_is_described_by_the_commit_that_changed_the_layer(region):
+    assert region.git.last_change(region.commits["unrelated"]).subject == "bad"
