@@ -209,6 +209,17 @@ SCENARIOS = [
         on_request=True,
     ),
     scenario("rollout-order", "history.fixed_scenarios:run_rollout_order", seconds=350, covers=[*ARGOCD]),
+    scenario(
+        "overrides",
+        "history.fixed_scenarios:run_overrides",
+        seconds=600,
+        covers=[
+            *ARGOCD,
+            "charts_py/hub",
+            "charts_py/commands/override.py",
+            "charts_py/commands/override_choice.py",
+        ],
+    ),
     scenario("existing-hubs", "history.fixed_scenarios:run_existing_hubs", seconds=500, covers=[*ARGOCD]),
     scenario(
         "oldest-argocd",

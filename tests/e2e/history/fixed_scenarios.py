@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from tests.e2e.history import existing_hubs, failed_releases, procedures, removals, rollout_order
+from tests.e2e.history import bad_release, existing_hubs, failed_releases, procedures, removals, rollout_order
 from tests.e2e.history.team_fleets import BOTH, HUB, THREE
 from tests.e2e.history.testbed import SIMULATED, open_testbed
 from tests.e2e.region_scenario import Suite
@@ -15,7 +15,12 @@ from tests.harness import argo
 from tests.harness.report import Report
 
 CASES: Final = (
-    removals.CASES | failed_releases.CASES | procedures.CASES | rollout_order.CASES | existing_hubs.CASES
+    removals.CASES
+    | failed_releases.CASES
+    | procedures.CASES
+    | rollout_order.CASES
+    | existing_hubs.CASES
+    | bad_release.CASES
 )
 """The histories by `--case` value."""
 
@@ -45,6 +50,10 @@ def run_rollout_order(suite: Suite, report: Report) -> None:
     _run_cases(suite, report, "rollout-order", rollout_order.CASES)
 
 
+def run_overrides(suite: Suite, report: Report) -> None:
+    _run_cases(suite, report, "overrides", bad_release.CASES)
+
+
 def run_existing_hubs(suite: Suite, report: Report) -> None:
     _run_cases(suite, report, "existing-hubs", existing_hubs.CASES)
 
@@ -57,7 +66,7 @@ def run_oldest_argocd(suite: Suite, report: Report) -> None:
 def _run_cases(suite: Suite, report: Report, scenario: str, default_cases: Collection[str]) -> None:
     report.simulated.update(SIMULATED)
     names = suite.cases or default_cases
-    regions = THREE if rollout_order.WITH_THREE_REGIONS.keys() & names else BOTH
+    regions = THREE if (rollout_order.WITH_THREE_REGIONS | bad_release.CASES).keys() & names else BOTH
     with open_testbed(suite, scenario, replace(HUB, regions=regions)) as testbed:
         for name in names:
             case = CASES[name]
