@@ -100,7 +100,7 @@ def test_rollback_restores_forgotten_grants_and_passes_in_a_shallow_clone(tmp_pa
     shallow = clone(fleet, "--depth=2")
     result = novacron(shallow, "synth", "--check")
     assert result.returncode == 0, result.stdout + result.stderr
-    assert "an override was not validated" in result.stderr
+    assert "an override was not validated" in result.stdout
     override(shallow, SHOP, one="a" * 40)
     assert "git fetch --unshallow" in refusal(shallow)
 
