@@ -13,12 +13,11 @@ data:
     return {status = "Healthy", message = "Not assessed"}
     end
 
+    local HAS_MUTATING_POLICIES = true
+
     -- Makes a sync wave wait for the Applications of the previous wave, and reports why it waits.
     local os = require("os")
 
-    -- A region that is Progressing for this long is reported as Degraded. It continues to sync, and later regions
-    -- still wait. Without the mutating policies, only this makes the rollout check for a newer commit.
-    local SLOW_AFTER_MINUTES = 3
     local COMMIT_LENGTH = 40
 
     local metadata = obj.metadata or {}
@@ -37,19 +36,36 @@ data:
     local operation = status.operationState or {}
     local region = labels["novacron.io/region"]
 
+    -- A region that is Progressing for this long is reported as Degraded. It continues to sync, and later regions
+    -- still wait. Without the mutating policies, only this makes the rollout check for an override.
+    local slow_after = {seconds = 180, text = "3 minutes"}
+    if not HAS_MUTATING_POLICIES and labels["novacron.io/part"] ~= "add-ons" then
+      slow_after = {seconds = 30, text = "30 seconds"}
+    end
+
     local function report(state, reason)
       return {status = state, message = (region and region .. ": " or "") .. reason}
     end
 
     -- Degraded makes the waiting Application show the reason, and retry.
-    local function waiting(since, reason)
+    local function waiting(since, reason, state)
       -- Status timestamps are UTC strings, but os.date formats in the local time zone.
       local ahead = os.time() - os.time(os.date("!*t"))
-      local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - 60 * SLOW_AFTER_MINUTES - ahead)
+      local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - slow_after.seconds - ahead)
       if since ~= nil and since < long_ago then
-        return report("Degraded", reason .. " (for over " .. SLOW_AFTER_MINUTES .. " minutes)")
+        return report("Degraded", reason .. " (for over " .. slow_after.text .. ")")
       end
-      return report("Progressing", reason)
+      return report(state or "Progressing", reason)
+    end
+
+    local function waiting_for_comparison()
+      local last_apply = nil
+      for _, entry in ipairs(metadata.managedFields or {}) do
+        if entry.operation == "Apply" and (entry.time or "") > (last_apply or "") then
+          last_apply = entry.time
+        end
+      end
+      return waiting(last_apply, "waiting for the comparison with Git")
     end
 
     -- Argo CD omits empty values when it copies the source to the status.
@@ -65,12 +81,15 @@ data:
       return true
     end
 
+    if annotations["novacron.io/override"] then
+      return report("Healthy", "under an override, so no sync waits for its health")
+    end
     local awaited = annotations["novacron.io/awaited"]
     if awaited == "false" then
       return {status = "Healthy", message = "No other chart waits for this chart"}
     end
     if health.status == nil then
-      return report("Progressing", "waiting for the comparison with Git")
+      return waiting_for_comparison()
     end
 
     local is_pinned = #(source.targetRevision or "") == COMMIT_LENGTH
@@ -97,7 +116,7 @@ data:
     local compared = (sync.comparedTo or {}).source or {}
     local is_compared = contains(compared, source) and contains(source, compared)
     if not is_compared or (is_pinned and sync.revision ~= source.targetRevision) then
-      return report("Progressing", "waiting for the comparison with Git")
+      return waiting_for_comparison()
     end
     problem = find_error("ComparisonError") or find_error("UnknownError")
     if problem then
@@ -143,7 +162,10 @@ data:
       return report("Healthy", reason)
     end
     reason = reason .. "; see `argocd app get " .. (metadata.name or "") .. "`"
-    if health.status == "Degraded" or health.status == "Suspended" then
+    if health.status == "Suspended" then
+      return waiting(health.lastTransitionTime, reason, "Suspended")
+    end
+    if health.status == "Degraded" then
       return report(health.status, reason)
     end
     return waiting(health.lastTransitionTime, reason)

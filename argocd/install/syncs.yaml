@@ -387,16 +387,14 @@ spec:
     expression: object.metadata.?labels[?'novacron.io/part'].hasValue()
   - name: not-a-dry-run
     expression: '!request.dryRun'
-  - name: automated
-    expression: object.?status.?operationState.?operation.?initiatedBy.?automated.orValue(false) && !object.status.operationState.operation.?retry.?refresh.orValue(false)
   - name: waiting
     expression: object.?status.?operationState.?phase.orValue('') == 'Running' && (has(object.status.operationState.finishedAt) || object.status.operationState.?message.orValue('').matches('^(waiting for (healthy state|deletion) of|Sync operation blocked)'))
   - name: superseded
-    expression: has(object.metadata.deletionTimestamp) || (object.spec.source != object.status.operationState.operation.sync.source && object.status.sync.comparedTo.source != object.status.operationState.operation.sync.source) || (object.status.sync.revision != object.status.operationState.operation.sync.revision && object.status.sync.revision.matches('^[0-9a-f]{40}$') && timestamp(object.status.reconciledAt) > timestamp(object.status.operationState.startedAt))
+    expression: (object.?status.?operationState.?operation.?initiatedBy.?automated.orValue(false) && !object.status.operationState.operation.?retry.?refresh.orValue(false) && (has(object.metadata.deletionTimestamp) || (object.spec.source != object.status.operationState.operation.sync.source && object.status.sync.comparedTo.source != object.status.operationState.operation.sync.source) || (object.status.sync.revision != object.status.operationState.operation.sync.revision && object.status.sync.revision.matches('^[0-9a-f]{40}$') && timestamp(object.status.reconciledAt) > timestamp(object.status.operationState.startedAt)))) || (object.?status.?operationState.?operation.?retry.?refresh.orValue(false) && object.metadata.labels['novacron.io/part'] != 'add-ons' && size(object.status.operationState.?syncResult.?revision.orValue('')) == 40 && (has(object.status.operationState.operation.sync.resources) || object.status.operationState.?syncResult.?revision.orValue('') != object.status.sync.revision) && object.status.?resources.orValue([]).exists(each, each.?syncWave.orValue(0) == -1 && each.kind == 'Application' && each.?status.orValue('') == 'OutOfSync'))
   mutations:
   - patchType: JSONPatch
     jsonPatch:
-      expression: '[JSONPatch{op: ''replace'', path: ''/status/operationState/phase'', value: ''Terminating''}]'
+      expression: '!object.?status.?operationState.?operation.?retry.?refresh.orValue(false) ? [JSONPatch{op: ''replace'', path: ''/status/operationState/phase'', value: ''Terminating''}] : has(object.status.operationState.operation.sync.resources) ? [JSONPatch{op: ''add'', path: ''/status/operationState/finishedAt'', value: ''2000-01-01T00:00:00Z''}, JSONPatch{op: ''remove'', path: ''/status/operationState/operation/sync/resources''}] : [JSONPatch{op: ''add'', path: ''/status/operationState/finishedAt'', value: ''2000-01-01T00:00:00Z''}]'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding

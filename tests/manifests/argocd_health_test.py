@@ -78,6 +78,7 @@ def report(
     state=None,
     metadata=None,
     custom_check=None,
+    has_mutating_policies=True,
     **fields,
 ):
     """Return the health of an Application that has been in this state for `since` seconds.
@@ -98,7 +99,11 @@ def report(
     spec = {"source": {"targetRevision": target}}
     metadata = {"name": "shop", "labels": LABELS, **(metadata or {})}
     return health(
-        checks.application_script(custom_check), metadata=metadata, spec=spec, status=status, **fields
+        checks.application_script(custom_check, has_mutating_policies=has_mutating_policies),
+        metadata=metadata,
+        spec=spec,
+        status=status,
+        **fields,
     )
 
 
@@ -159,6 +164,22 @@ def test_application_that_progresses_too_long_is_degraded_in_any_time_zone(monke
 )
 def test_application_that_starts_no_sync_lets_the_rollout_check_for_a_newer_commit(operation, expected):
     assert application(sync="OutOfSync", since=3600, **operation) == expected
+
+
+@pytest.mark.parametrize("state", ["Progressing", "Suspended"])
+def test_wait_ends_within_a_minute_on_a_hub_without_mutating_policies(state):
+    assert application(app_health=state, since=40) == state
+    assert application(app_health=state, since=40, has_mutating_policies=False) == "Degraded"
+
+
+@pytest.mark.parametrize(("year", "expected"), [(2020, "Degraded"), (2999, "Progressing")])
+def test_wait_for_a_comparison_counts_from_the_last_apply(year, expected):
+    metadata = {"managedFields": [{"operation": "Apply", "time": f"{year}-01-01T00:00:00Z"}]}
+    assert application(compared=OLD, metadata=metadata) == expected
+
+
+def test_overridden_region_holds_up_no_wave():
+    assert application(app_health="Degraded", metadata={"annotations": {labels.OVERRIDE: NEW}}) == "Healthy"
 
 
 def test_application_that_tracks_a_branch_keeps_the_health_of_its_resources() -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from charts_py.contract import labels
 from charts_py.fleet.merge import deep_merge
-from charts_py.resources.argocd import sync_policies
+from charts_py.resources.argocd import overrides, sync_policies
 from charts_py.resources.argocd.applications import SYNC_POLICY
 from tests.fakes.argocd_hub import APPLICATION_CRD
 from tests.harness.apply import apply_crds
@@ -162,6 +162,31 @@ def test_self_heal_covers_all_objects_only_after_it_has_failed(write):
 )
 def test_newer_commit_terminates_only_a_sync_that_is_safe_to_end(write, initial, patch, phase):
     assert write(initial, patch)["status"]["operationState"]["phase"] == phase
+
+
+@pytest.mark.parametrize(
+    ("state", "resource", "retries"),
+    [
+        ({}, {}, True),
+        ({"finishedAt": LATER, "message": "denied"}, {}, True),
+        ({"syncResult": {"revision": NEW}, "operation": {"sync": {"resources": [{"name": "a"}]}}}, {}, True),
+        ({"syncResult": {"revision": NEW}}, {}, False),
+        ({"syncResult": {"revision": ""}}, {}, False),
+        ({}, {"status": "Synced"}, False),
+        ({}, {"syncWave": 1}, False),
+    ],
+    ids=["waiting", "backoff", "self-heal", "same-commit", "no-git", "applied", "no-override"],
+)
+def test_rollout_retries_immediately_only_for_a_pending_override(write, state, resource, retries):
+    operation = {**OPERATION, "retry": SYNC_POLICY["retry"]}
+    attempt = {"message": WAITING, "operation": operation, "syncResult": {"revision": OLD}}
+    pending = {"kind": "Application", "status": "OutOfSync", "syncWave": overrides.WAVE, **resource}
+    compared = deep_merge(NEW_COMMIT, {"status": {"resources": [{"kind": "Application"}, pending]}})
+
+    result = write(syncing(**deep_merge(attempt, state)), compared)["status"]["operationState"]
+
+    assert (result["phase"], result["operation"]) == ("Running", operation)
+    assert (result.get("finishedAt", LATER) < EARLIER) == retries
 
 
 def test_terminated_sync_is_repeated_without_pruning_if_the_newer_commit_is_already_synced(write):

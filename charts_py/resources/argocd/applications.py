@@ -48,6 +48,9 @@ EMPTIED_SYNC_POLICY: Final[dict[str, Any]] = {
 }
 """The policy of an Application whose objects were all removed. Otherwise Argo CD refuses to prune them."""
 
+_QUICK_RETRY: Final = {**RETRY, "backoff": {**RETRY["backoff"], "maxDuration": "20s"}}
+"""The retry policy of a rollout whose backoff no mutating policy ends when an override arrives."""
+
 _REGION_RETRY: Final = {"limit": 10, "backoff": RETRY["backoff"]}
 """The retry policy of a region's Application, which retries the commit that the sync started with.
 
@@ -231,7 +234,7 @@ def _parent_spec(
         "project": argocd.project or names.rollout_project(layer.partition("/")[0]),
         "source": source,
         "destination": Destination.of_applications(argocd).manifest(argocd.namespace),
-        "syncPolicy": SYNC_POLICY,
+        "syncPolicy": SYNC_POLICY if argocd.has_mutating_policies else {**SYNC_POLICY, "retry": _QUICK_RETRY},
     }
     if not argocd.has_mutating_policies:
         spec["ignoreDifferences"] = [argocd_rollout.IGNORE_REFRESH]

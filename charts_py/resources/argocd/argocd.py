@@ -179,7 +179,10 @@ def _health_checks(environments: Sequence[Environment], layers: Sequence[RegionL
     health_checks = {}
     if any(map(_needs_application_health, environments)):
         custom_check = environments[0].argocd.custom_health_check
-        health_checks[health.APPLICATION_KEY] = health.application_script(custom_check)
+        synced = [each.argocd for each in environments if each.argocd.mode != "none"]
+        health_checks[health.APPLICATION_KEY] = health.application_script(
+            custom_check, has_mutating_policies=synced[0].has_mutating_policies
+        )
     if any(region.runtime for environment in environments for region in environment.regions):
         health_checks |= dict.fromkeys(health.RUNTIME_KEYS, health.script("runtime"))
     if any(layer.region.redis is not None for layer in layers):

@@ -20,6 +20,7 @@ from typing import Final
 from charts_py.contract import labels, names
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import match_writes, mutating_policy, validating_policy
+from charts_py.resources.argocd import overrides
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
 from charts_py.resources.argocd.rollout import COMMIT_LENGTH
 
@@ -57,6 +58,19 @@ _HAS_NEWER_COMMIT: Final = (
     f"&& timestamp(object.status.reconciledAt) > timestamp({_STATE}.startedAt)"
 )
 _IS_SUPERSEDED: Final = f"({_HAS_NEWER_SOURCE}) || ({_HAS_NEWER_COMMIT})"
+
+_RETRIES_NEWEST: Final = "object.?status.?operationState.?operation.?retry.?refresh.orValue(false)"
+_IS_PARTIAL: Final = f"has({_SYNC}.resources)"
+_ATTEMPTED: Final = f"{_STATE}.?syncResult.?revision.orValue('')"
+_DELAYS_OVERRIDE: Final = (
+    f"{_RETRIES_NEWEST} && object.metadata.labels['{labels.PART}'] != '{names.ADD_ONS}' "
+    # While Git is unreachable, an attempt has no commit, and keeps its backoff.
+    f"&& size({_ATTEMPTED}) == {COMMIT_LENGTH} "
+    f"&& ({_IS_PARTIAL} || {_ATTEMPTED} != object.status.sync.revision) "
+    f"&& object.status.?resources.orValue([]).exists(each, each.?syncWave.orValue(0) == {overrides.WAVE} "
+    "&& each.kind == 'Application' && each.?status.orValue('') == 'OutOfSync')"
+)
+"""Whether the last comparison has found an override that the running attempt will not apply."""
 
 _INTERRUPTIBLE_WAITS: Final = "^(waiting for (healthy state|deletion) of|Sync operation blocked)"
 """A sync that waits for a hook or for a confirmation is not listed. Termination would kill a database
@@ -197,18 +211,27 @@ def _reinstall_with_hooks(namespace: str) -> list[Manifest]:
 
 
 def _end_superseded_syncs(namespace: str) -> list[Manifest]:
-    """Terminate a waiting sync when there is a newer commit, as `argocd app terminate-op` does."""
+    """Terminate a waiting sync when there is a newer commit, as `argocd app terminate-op` does.
+
+    If a rollout delays an override, only its attempt ends, and it retries immediately with the newest commit.
+    Termination could hit an attempt that has just fetched that commit, which Argo CD would never repeat.
+    """
     is_waiting = (
         f"has({_STATE}.finishedAt) || {_STATE}.?message.orValue('').matches('{_INTERRUPTIBLE_WAITS}')"
     )
+    # Argo CD also runs the finalizers of a deleted Application only after its sync has ended.
+    is_superseded = f"has(object.metadata.deletionTimestamp) || {_IS_SUPERSEDED}"
     conditions = {
-        "automated": _IS_AUTOMATED,
         "waiting": f"{_PHASE} == 'Running' && ({is_waiting})",
-        # Argo CD also runs the finalizers of a deleted Application only after its sync has ended.
-        "superseded": f"has(object.metadata.deletionTimestamp) || {_IS_SUPERSEDED}",
+        "superseded": f"({_IS_AUTOMATED} && ({is_superseded})) || ({_DELAYS_OVERRIDE})",
     }
-    patch = "op: 'replace', path: '/status/operationState/phase', value: 'Terminating'"
-    return _policy("end-superseded", namespace, conditions, [patch])
+
+    terminate = "JSONPatch{op: 'replace', path: '/status/operationState/phase', value: 'Terminating'}"
+    # Argo CD retries a running sync that has `finishedAt`, and counts the backoff from that time.
+    retry = "JSONPatch{op: 'add', path: '/status/operationState/finishedAt', value: '2000-01-01T00:00:00Z'}"
+    widen = "JSONPatch{op: 'remove', path: '/status/operationState/operation/sync/resources'}"
+    patches = f"!{_RETRIES_NEWEST} ? [{terminate}] : {_IS_PARTIAL} ? [{retry}, {widen}] : [{retry}]"
+    return _policy("end-superseded", namespace, conditions, patches)
 
 
 def _finish_ended_syncs(namespace: str) -> list[Manifest]:

@@ -18,8 +18,9 @@ def script(name: str) -> str:
     return files(__name__).joinpath(f"{name}.lua").read_text(encoding="utf-8")
 
 
-def application_script(custom_check: str | None = None) -> str:
+def application_script(custom_check: str | None = None, *, has_mutating_policies: bool = True) -> str:
     """Return the check for Applications. Argo CD has one check per kind, so it includes the user's own."""
     # The body is not indented, because that would change its multi-line strings.
     body = (custom_check or script("other_application")).rstrip()
-    return f"local function check_other_application()\n{body}\nend\n\n{script('application')}"
+    setting = f"local HAS_MUTATING_POLICIES = {str(has_mutating_policies).lower()}"
+    return f"local function check_other_application()\n{body}\nend\n\n{setting}\n\n{script('application')}"
