@@ -177,6 +177,13 @@ class Kubectl:
             # kubectl goes on to recommend --force-conflicts, which would overwrite the user's values.
             raise RequestFailedError(result.stderr.partition("Please review the fields")[0].strip())
 
+    def patch(self, resource: str, namespace: str, operations: Sequence[Mapping[str, Any]]) -> None:
+        """Apply a JSON patch to `resource`, which has the form `KIND/NAME`."""
+        patch = f"--patch={json.dumps(operations)}"
+        result = self._run_in_context("patch", resource, f"--namespace={namespace}", "--type=json", patch)
+        if result.returncode != 0:
+            raise RequestFailedError(_error_message(result))
+
     def delete(self, path: str) -> None:
         result = self._run_in_context("delete", "--raw", path)
         if result.returncode != 0:

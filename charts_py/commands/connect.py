@@ -70,6 +70,7 @@ def run(arguments: argparse.Namespace) -> int:
         _require(results)
         for unknown in (result for result in results if not result.known):
             print_diagnostic(f"warning: {checks.describe(unknown)}")
+        _hand_over_to_helm(files, hub, kubectl)
         installation = _installation_steps(files, hub)
         roots = _root_steps(files)
         for step in (*installation, *roots):
@@ -124,6 +125,32 @@ def _location(application: Manifest) -> str:
     return f"{text(source, 'path')} of {text(source, 'repoURL')}"
 
 
+def _hand_over_to_helm(files: HubFiles, hub: HubClient, kubectl: Kubectl) -> None:
+    """Stop owning keys in Helm's `argocd-cm`, because Helm 4 refuses to change another manager's fields.
+
+    Applying the ConfigMap without the keys would delete them, and a running rollout would stop waiting.
+    """
+    settings = checks.live_settings(files, hub.get)
+    index = checks.own_manager_index(settings)
+    if index is None or not checks.helm_release(settings):
+        return
+
+    entry = f"/metadata/managedFields/{index}"
+    operations = [
+        {"op": "test", "path": f"{entry}/manager", "value": names.PRODUCT},
+        {"op": "remove", "path": entry},
+    ]
+    try:
+        kubectl.patch(f"configmap/{files.settings['metadata']['name']}", files.namespace, operations)
+    except RequestFailedError as error:
+        print_diagnostic(
+            f"warning: could not hand the health checks in argocd-cm over to Helm: {error}. If Helm reports "
+            f'a conflict with "{names.PRODUCT}", upgrade with --force-conflicts'
+        )
+    else:
+        print_diagnostic("handed the health checks in argocd-cm over to Helm")
+
+
 def _installation_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
     """Return the parts of `argocd/install/` that are outdated. Helm or an operator may manage the others."""
     steps = []
@@ -138,12 +165,9 @@ def _installation_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
     result = checks.check_settings(files, hub.get)
     if not result.ok:
         settings = checks.live_settings(files, hub.get)
-        if settings is None or checks.operator_resource(settings):
+        if settings is None or checks.operator_resource(settings) or checks.helm_release(settings):
             _require([result])
-        advice = (
-            "If argocd-cm has your own health check for Applications, move it to argocd.customHealthCheck. "
-            f"If Helm manages argocd-cm, {checks.HELM_ADVICE}"
-        )
+        advice = f"{checks.CUSTOM_CHECK_ADVICE}. If Helm manages argocd-cm, {checks.HELM_ADVICE}"
         steps.append(
             _Step(name="health checks", objects=[files.settings], options=_SERVER_SIDE, advice=advice)
         )

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.argocd.order import MIN_WAVE_DELAY_SECONDS
 from charts_py.contract.grouping import group_by
@@ -14,13 +15,18 @@ from charts_py.contract.repository import ARGOCD
 from charts_py.contract.third_party import MIN_ARGOCD_VERSION
 from charts_py.hub.controller import Lookup, config_map_path, find_container, find_variable, find_version
 from charts_py.hub.files import HubFiles
-from charts_py.resources.argocd import install
+from charts_py.hub.hidden_checks import find_hidden_check
+from charts_py.resources.argocd import health, install
 from charts_py.resources.prerequisites.add_ons import YOU
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult, Prerequisite
 
 WAVE_DELAY: Final = "ARGOCD_SYNC_WAVE_DELAY"
 
 HELM_ADVICE: Final = f"add {ARGOCD}/{install.HELM_VALUES_FILE} to the values of your Argo CD chart"
+
+CUSTOM_CHECK_ADVICE: Final = (
+    "If argocd-cm has your own health check for Applications, first move it to argocd.customHealthCheck"
+)
 
 VALIDATING_POLICIES: Final = "validating policies"
 
@@ -50,6 +56,7 @@ def check_argocd(files: HubFiles, get: Lookup) -> list[Prerequisite]:
     return [
         _check_version(find_version(controller, get), files.required_version),
         _check_wave_delay(controller, files.namespace, get),
+        _check_own_health_checks(files, get),
     ]
 
 
@@ -87,6 +94,16 @@ def _check_wave_delay(controller: Mapping[str, Any], namespace: str, get: Lookup
     return _result(name, f"{value} s" if is_short else "", advice)
 
 
+def _check_own_health_checks(files: HubFiles, get: Lookup) -> Prerequisite:
+    name = "your own health checks still run"
+    live = live_settings(files, get)
+    if isinstance(live, AccessDenied):
+        return _result(name, live.reason, "ask for permission to get argocd-cm", known=False)
+    if hidden := find_hidden_check(mapping(files.settings, "data"), mapping(live, "data")):
+        return _result(name, f"NovaCron's check hides {hidden.location} in argocd-cm", hidden.advice)
+    return _result(name, "", "")
+
+
 def live_settings(files: HubFiles, get: Lookup) -> LookupResult:
     return get(config_map_path(files.namespace, files.settings["metadata"]["name"]))
 
@@ -95,6 +112,17 @@ def operator_resource(settings: LookupResult) -> str:
     """Return the name of the ArgoCD resource that owns `argocd-cm`, or "". Its operator reverts changes."""
     owners = mappings(settings, "metadata", "ownerReferences")
     return next((text(owner, "name") for owner in owners if owner.get("kind") == "ArgoCD"), "")
+
+
+def helm_release(settings: LookupResult) -> str:
+    """Return the Helm release that owns `argocd-cm`, or "". `helm template` sets only the chart's labels."""
+    return text(settings, "metadata", "annotations", "meta.helm.sh/release-name")
+
+
+def own_manager_index(settings: LookupResult) -> int | None:
+    """Return the position of NovaCron's field manager in `managedFields`, or None if it owns no field."""
+    managers = [text(entry, "manager") for entry in mappings(settings, "metadata", "managedFields")]
+    return managers.index(names.PRODUCT) if names.PRODUCT in managers else None
 
 
 def check_settings(files: HubFiles, get: Lookup) -> Prerequisite:
@@ -112,8 +140,15 @@ def check_settings(files: HubFiles, get: Lookup) -> Prerequisite:
     if owner := operator_resource(live):
         patch = f"--type merge --patch-file {ARGOCD}/{install.OPERATOR_PATCH_FILE}"
         advice = f"run `kubectl patch argocd {owner} -n {files.namespace} {patch}`"
+    elif release := helm_release(live):
+        upgrade = f"{HELM_ADVICE}, and upgrade the Helm release {release}"
+        is_shared = own_manager_index(live) is not None
+        advice = f"{advice} to hand the keys over to Helm. Then {upgrade}" if is_shared else upgrade
     elif text(live, "metadata", "labels", "app.kubernetes.io/managed-by") == "Helm":
         advice += f", or {HELM_ADVICE}"
+    key = health.APPLICATION_KEY
+    if key in expected and key in actual and names.PRODUCT not in actual[key]:
+        advice += f". {CUSTOM_CHECK_ADVICE}"
     return _result(name, _differences(expected, actual), advice)
 
 

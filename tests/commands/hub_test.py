@@ -4,10 +4,12 @@ No controller runs here. `tests/e2e/status_scenario.py` has the real Argo CD.
 """
 
 import json
+import subprocess
 
 import pytest
 
 from charts_py.resources.argocd.health import APPLICATION_KEY
+from charts_py.resources.argocd.install import health_config_map
 from tests.harness.apply import apply_crds
 from tests.harness.argo import APPLICATIONS, NEWEST, application_crds, source_directory
 from tests.harness.control_plane import start_control_plane, start_etcd
@@ -123,6 +125,57 @@ def test_connect_leaves_argocd_cm_to_the_operator(hub, fleet):
     assert "kubectl patch argocd main" in refusal(hub, fleet)
 
 
+def test_connect_does_not_hide_a_health_check_under_the_older_key(hub, fleet):
+    own = json.dumps({"argoproj.io/Application": {"health.lua": "return {}"}})
+    hub.request(SETTINGS, {"data": {"resource.customizations": own}})
+    assert "argocd.customHealthCheck" in refusal(hub, fleet)
+    assert APPLICATION_KEY not in hub.request(SETTINGS)["data"]
+
+
+@pytest.fixture
+def helm_upgrade(hub, tmp_path):
+    """Install a release that owns argocd-cm, and return a function that upgrades it."""
+    (tmp_path / "templates").mkdir()
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: hub, version: 0.1.0}")
+    (tmp_path / "values.yaml").write_text("configs: {cm: {url: ours}}")
+    (tmp_path / "templates/settings.yaml").write_text(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: argocd-cm\n"
+        "data: {{- .Values.configs.cm | toYaml | nindent 2 }}"
+    )
+
+    def upgrade(*options, values=""):
+        command = [BINARIES / "helm", "upgrade", "main", tmp_path, *ARGOCD, "--values=-", *options]
+        return subprocess.run(command, input=values, capture_output=True, text=True, check=False)
+
+    hub.kubectl("delete", "--raw", SETTINGS)
+    upgrade("--install").check_returncode()
+    yield upgrade
+    hub.kubectl("delete", "--raw", "/api/v1/namespaces/argocd/secrets")
+
+
+@pytest.mark.tools
+@pytest.mark.parametrize("owners", ["neither", "novacron", "both"])
+def test_helm_can_update_the_health_checks_after_connect(hub, fleet, helm_upgrade, owners):
+    generated = (fleet.root / "argocd/install/helm.values").read_text()
+    older = {APPLICATION_KEY: "return {} -- novacron 3.5.0"}
+    if owners != "neither":
+        # This is how `connect` of release 3.5.0 applied the checks.
+        manifest = json.dumps(health_config_map("argocd", older))
+        hub.kubectl("apply", "--server-side", "--field-manager=novacron", "-f", "-", stdin=manifest)
+    if owners == "both":
+        helm_upgrade(values=json.dumps({"configs": {"cm": older}})).check_returncode()
+        assert 'conflict with "novacron"' in helm_upgrade(values=generated).stderr
+    before = hub.request(SETTINGS)["data"]
+
+    assert "upgrade the Helm release main" in refusal(hub, fleet)
+    assert hub.request(SETTINGS)["data"] == before
+
+    helm_upgrade(values=generated).check_returncode()
+    result = json.loads(novacron_output(fleet, "connect", "--timeout=0", "--json", code=1))
+    assert result["applied"] == ["admission policies", "novacron-add-ons"]
+    assert [each["manager"] for each in hub.request(SETTINGS)["metadata"]["managedFields"]] == ["helm"]
+
+
 def test_connect_does_not_replace_another_fleet(hub, fleet):
     hub.kubectl("apply", "-f", fleet.root / "argocd/novacron-core.yaml")
     hub.request(f"{APPLICATIONS}/novacron-core", {"spec": {"source": {"repoURL": "file:///other"}}})
@@ -164,4 +217,4 @@ def test_status_waits_for_a_selected_layer_whose_application_does_not_exist_yet(
 
     unknown = novacron(fleet, "status", *options, "--layer=cor")
     assert unknown.returncode == 2
-    assert "one of: add-ons, core, dwcp" in unknown.stderr
+    assert "one of: add-ons, core, dwcp" in json.loads(unknown.stdout)["error"]

@@ -1,0 +1,64 @@
+"""Find the user's health checks that NovaCron's keys in `argocd-cm` would hide. No I/O.
+
+Argo CD runs one check per kind. The key of a kind overrides wildcards and the older, combined key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from typing import Final
+
+import yaml
+
+from charts_py.contract.accessors import text
+from charts_py.resources.argocd import health
+
+_COMBINED_KEY: Final = "resource.customizations"
+_ALL_KINDS_KEY: Final = "resource.customizations.health.all"
+
+
+@dataclass(frozen=True, kw_only=True)
+class HiddenCheck:
+    location: str
+    advice: str
+
+
+def find_hidden_check(generated: Mapping[str, str], live: Mapping[str, str]) -> HiddenCheck | None:
+    """Compare the generated and the live `data` of `argocd-cm`."""
+    patterns = _combined_patterns(live)
+    lacks_custom_check = health.script("other_application").strip() in generated.get(health.APPLICATION_KEY, "")
+    if lacks_custom_check and (location := _application_check(live, patterns)):
+        advice = "copy that Lua script to argocd.customHealthCheck, and run `novacron synth`"
+        return HiddenCheck(location=location, advice=advice)
+
+    redis = _group_and_kind(health.REDIS_KEY)
+    if health.REDIS_KEY in generated and redis in patterns:
+        advice = "remove that script if NovaCron's check may assess your other RedisClusters"
+        return HiddenCheck(location=f"{_COMBINED_KEY} ({redis})", advice=advice)
+    return None
+
+
+def _application_check(live: Mapping[str, str], patterns: list[str]) -> str | None:
+    """Return the location of the user's check for Applications."""
+    kind = _group_and_kind(health.APPLICATION_KEY)
+    for pattern in [kind] if kind in patterns else patterns:
+        if fnmatchcase(kind, pattern):
+            return f"{_COMBINED_KEY} ({pattern})"
+    return _ALL_KINDS_KEY if live.get(_ALL_KINDS_KEY) else None
+
+
+def _combined_patterns(live: Mapping[str, str]) -> list[str]:
+    """Return the `GROUP/KIND` patterns that have a health check under the combined key."""
+    try:
+        entries = yaml.safe_load(live.get(_COMBINED_KEY, ""))
+    except (yaml.YAMLError, ValueError):
+        return []  # Argo CD cannot run these checks either, and reports the error on every Application.
+    if not isinstance(entries, dict):
+        return []
+    return [str(pattern) for pattern, entry in entries.items() if text(entry, "health.lua")]
+
+
+def _group_and_kind(key: str) -> str:
+    return key.removeprefix(f"{_COMBINED_KEY}.health.").replace("_", "/")

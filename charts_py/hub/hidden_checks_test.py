@@ -1,0 +1,45 @@
+import pytest
+
+from charts_py.hub.hidden_checks import find_hidden_check
+from charts_py.resources.argocd.health import APPLICATION_KEY, REDIS_KEY, application_script
+
+GENERATED = {APPLICATION_KEY: application_script()}
+
+
+def combined(pattern, field="health.lua"):
+    return {"resource.customizations": f"'{pattern}':\n  {field}: return own"}
+
+
+@pytest.mark.parametrize("installed", [{}, GENERATED])
+@pytest.mark.parametrize(
+    "live",
+    [
+        combined("argoproj.io/Application"),
+        combined("argoproj.io/*"),
+        combined("*"),
+        {"resource.customizations.health.all": "return own"},
+    ],
+)
+def test_own_application_check_is_hidden_until_the_fleet_includes_it(installed, live):
+    assert "customHealthCheck" in find_hidden_check(GENERATED, installed | live).advice
+    assert find_hidden_check({APPLICATION_KEY: application_script("return own")}, installed | live) is None
+    assert find_hidden_check({}, live) is None
+
+
+@pytest.mark.parametrize(
+    "live",
+    [
+        GENERATED,
+        combined("argoproj.io/ApplicationSet"),
+        combined("argoproj.io/Application", "actions"),
+        *({"resource.customizations": value} for value in ("", "[", "- a", "1: 2")),
+    ],
+)
+def test_other_customizations_are_not_hidden(live):
+    assert find_hidden_check(GENERATED, live) is None
+
+
+def test_own_redis_check_is_hidden_only_by_a_fleet_with_redis():
+    live = combined("redis.redis.opstreelabs.in/RedisCluster")
+    assert "RedisCluster" in find_hidden_check({REDIS_KEY: "return ours"}, live).location
+    assert find_hidden_check(GENERATED, live) is None
