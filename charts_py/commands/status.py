@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import argparse
 from datetime import UTC, datetime
+from functools import partial
 
 from charts_py.commands import exit_codes, hub_options
 from charts_py.hub import checks, report
-from charts_py.hub.client import open_hub
+from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.files import HubFiles, read_hub_files
+from charts_py.hub.override_history import OverrideHistory
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.selection import Selection, select
 from charts_py.hub.wait import wait_for_rollouts
@@ -30,7 +32,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--wait",
         action="store_true",
-        help="wait until every region is healthy, and runs the checked-out commit or a later one",
+        help="wait until every region is healthy, and runs the checked-out commit, a later one or its "
+        "override. Lost regions and regions that an override holds are skipped",
     )
     parser.add_argument(
         "--layer",
@@ -56,10 +59,7 @@ def run(arguments: argparse.Namespace) -> int:
         goal = Goal(checkout.head, checkout.is_contained_in)
 
     with open_hub(Kubectl(arguments.root, arguments.context), files.namespace) as hub:
-
-        def read_all() -> list[Rollout]:
-            return find_rollouts(files.applications, hub.applications(), datetime.now(UTC), goal)
-
+        read_all = partial(_read_rollouts, files, hub, OverrideHistory(arguments.root, files), goal)
         rollouts = read_all()
         selection.validate(rollouts)
         rollouts = select(rollouts, selection, goal)
@@ -71,15 +71,41 @@ def run(arguments: argparse.Namespace) -> int:
         if goal and is_reliable:
             rollouts = wait_for_rollouts(lambda: select(read_all(), selection, goal), arguments.timeout)
 
+    now = datetime.now(UTC)
     waiting = report.waiting_lines(rollouts)
+    skipped = report.skipped_lines(rollouts)
     is_complete = is_reliable and not waiting
     if arguments.json:
-        entries = [report.to_json(rollout) for rollout in rollouts]
-        print_json({"complete": is_complete, "warnings": warnings, "rollouts": entries})
+        entries = [report.to_json(rollout, now) for rollout in rollouts]
+        print_json(
+            {
+                "complete": is_complete,
+                "everywhere": is_complete and not skipped,
+                "warnings": warnings,
+                "rollouts": entries,
+            }
+        )
     else:
-        summary = _summary(goal, selection, is_waiting=bool(waiting), is_reliable=is_reliable)
-        print_output("\n".join([report.region_table(rollouts), "", *waiting, summary]).rstrip())
+        summary = _summary(goal, selection, skipped, is_waiting=bool(waiting), is_reliable=is_reliable)
+        overrides = report.override_lines(rollouts, now)
+        print_output("\n".join([report.region_table(rollouts), "", *overrides, *waiting, summary]).rstrip())
     return exit_codes.CHECK_FAILED if goal and not is_complete else exit_codes.OK
+
+
+def _read_rollouts(
+    files: HubFiles, hub: HubClient, history: OverrideHistory, goal: Goal | None
+) -> list[Rollout]:
+    find = partial(
+        find_rollouts,
+        live=hub.applications(),
+        now=datetime.now(UTC),
+        goal=goal,
+        has_mutating_policies=files.has_mutating_policies,
+    )
+    rollouts = find(files.applications)
+    if newer := history.newer_applications(rollouts):
+        rollouts = find([*files.applications, *newer])
+    return [history.with_starts(rollout, rollouts) for rollout in rollouts]
 
 
 def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollout]) -> list[str]:
@@ -96,11 +122,16 @@ def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollo
     return warnings
 
 
-def _summary(goal: Goal | None, selection: Selection, *, is_waiting: bool, is_reliable: bool) -> str:
+def _summary(
+    goal: Goal | None, selection: Selection, skipped: list[str], *, is_waiting: bool, is_reliable: bool
+) -> str:
     if not is_reliable:
         return "Without the generated validating policies, Argo CD can report a rejected commit as Synced."
     if goal is None:
         return "" if is_waiting else f"No rollout{selection.description} is waiting."
     if is_waiting:
         return f"The timeout expired before commit {goal.commit[:8]} was rolled out{selection.description}."
+    if skipped:
+        heading = f"No rollout{selection.description} is waiting, but commit {goal.commit[:8]} did not reach:"
+        return "\n".join([heading, *skipped])
     return f"Commit {goal.commit[:8]} is rolled out{selection.description}."

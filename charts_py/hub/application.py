@@ -9,6 +9,8 @@ from typing import Any
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.argocd.application import ArgoApplication
+from charts_py.contract.argocd.objects import sync_wave
+from charts_py.contract.manifest import Manifest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -21,8 +23,26 @@ class Obstacle:
     """An RFC 3339 time, or None if Argo CD does not record one."""
 
 
+@dataclass(frozen=True, kw_only=True, eq=False)
 class LiveApplication(ArgoApplication):
     """An Application from the cluster, or its generated manifest if it does not exist yet."""
+
+    generated: Manifest | None = None
+    """The Application in Git, if Git has it."""
+    is_unreachable: bool = False
+    """Whether any Application has failed to connect to the cluster since this one last synced."""
+    unanswered_since: str = ""
+    """The time of a refresh that should have finished by now."""
+
+    def annotation(self, key: str) -> str:
+        return text(self.manifest, "metadata", "annotations", key)
+
+    def annotated_at(self, key: str) -> str:
+        """Return a time since which the Application has had an annotation, or ""."""
+        for entry in mappings(self.manifest, "metadata", "managedFields"):
+            if f"f:{key}" in mapping(entry, "fieldsV1", "f:metadata", "f:annotations"):
+                return text(entry, "time")
+        return ""
 
     def label(self, key: str) -> str:
         return text(self.manifest, "metadata", "labels", key)
@@ -45,7 +65,29 @@ class LiveApplication(ArgoApplication):
 
     @property
     def is_lost(self) -> bool:
-        return text(self.manifest, "metadata", "annotations", labels.IGNORE_HEALTH) == "true"
+        return self.annotation(labels.IGNORE_HEALTH) == "true"
+
+    @property
+    def wave(self) -> int:
+        """The position in the rollout order, regardless of an override."""
+        regular = self.annotation(labels.REGULAR_WAVE)
+        return int(regular) if regular.isdecimal() else sync_wave(self.manifest)
+
+    @property
+    def override(self) -> str:
+        """The commit of the override that the Application has in the cluster, or ""."""
+        return self.annotation(labels.OVERRIDE) if self.exists else ""
+
+    @property
+    def desired_override(self) -> str:
+        """The commit of the override in Git, or ""."""
+        return text(self.generated or self.manifest, "metadata", "annotations", labels.OVERRIDE)
+
+    @property
+    def held_by(self) -> list[str]:
+        """The earlier regions whose overrides keep new commits from this one."""
+        regions = text(self.generated, "metadata", "annotations", labels.HELD_BY)
+        return regions.split(",") if regions else []
 
     @property
     def target(self) -> str:
@@ -68,6 +110,15 @@ class LiveApplication(ArgoApplication):
 
     @property
     def health(self) -> str:
+        """The health, which is Unknown if only Argo CD's cache says that the region is healthy."""
+        is_compared = (
+            self.status("sync", "status") != "Unknown" and self._error().get("type") != "ComparisonError"
+        )
+        is_cached = not is_compared or self.is_unreachable or self.unanswered_since
+        return "Unknown" if is_cached and self._reported_health == "Healthy" else self._reported_health
+
+    @property
+    def _reported_health(self) -> str:
         return self.status("health", "status") or "Unknown"
 
     @property
@@ -87,6 +138,9 @@ class LiveApplication(ArgoApplication):
             return self.waiting("the Application does not exist yet")
         if error := self._error():
             return self.waiting(text(error, "message"), text(error, "lastTransitionTime"))
+        if self.unanswered_since:
+            reason = "Argo CD has not finished a refresh, so the cluster may be unreachable"
+            return self.waiting(reason, self.unanswered_since)
         source = mapping(self.manifest, "spec", "source")
         compared = mapping(self.manifest, "status", "sync", "comparedTo", "source")
         if _without_empty_values(source) != _without_empty_values(compared):
@@ -102,7 +156,7 @@ class LiveApplication(ArgoApplication):
             return self.waiting("a sync is starting")
 
         is_current = text(operation, "syncResult", "revision") == self.compared
-        has_hooks = text(self.manifest, "metadata", "annotations", labels.HAS_HOOKS)
+        has_hooks = self.annotation(labels.HAS_HOOKS)
         if phase in ("Failed", "Error") and (is_current or has_hooks):
             return self.waiting(f"the sync failed: {_operation_message(operation)}", started)
         state = self.status("sync", "status")
@@ -113,8 +167,9 @@ class LiveApplication(ArgoApplication):
 
     def _health_obstacle(self) -> Obstacle | None:
         finished = self.status("operationState", "finishedAt")
-        if self.health != "Healthy":
-            reason = f"its objects are {self.health}; see `argocd app get {self.name}`"
+        # `is_unreachable` is no obstacle, because the error of another team can outlast the outage.
+        if self._reported_health != "Healthy":
+            reason = f"its objects are {self._reported_health}; see `argocd app get {self.name}`"
             return self.waiting(reason, self.status("health", "lastTransitionTime"))
         if self.status("reconciledAt") < finished:
             return self.waiting("Argo CD has not checked its health since the sync", finished)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import mappings, text
+from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, INSTALL
@@ -32,6 +32,12 @@ class HubFiles:
     """The root Application of each layer and its AppProject."""
     applications: list[Manifest]
     """Every Application, including those that Argo CD creates."""
+    paths: Mapping[str, str]
+    """The file that defines each Application, by the Application's name."""
+
+    @property
+    def has_mutating_policies(self) -> bool:
+        return any(policy["kind"].startswith("Mutating") for policy in self.policies)
 
     def command(self, name: str) -> str:
         """Return the `novacron` command line that addresses this Argo CD."""
@@ -50,12 +56,15 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
                 roots[layer] = objects
 
     applications = []
+    paths = {}
     for file in sorted(directory.rglob("*")):
         path = file.relative_to(root).as_posix()
         is_installed = file.is_relative_to(root / ARGOCD / INSTALL)
         if is_argocd_file(path) and instance_of(path) == instance and not is_installed:
             for manifest in _read(root, file):
-                applications += _applications_of(manifest)
+                for application in _applications_of(manifest):
+                    applications.append(application)
+                    paths[application["metadata"]["name"]] = path
 
     namespace = text(applications[0], "metadata", "namespace") if applications else ""
     installed = []
@@ -72,6 +81,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         policies=[each for each in installed if "Admission" in each["kind"]],
         roots=roots,
         applications=applications,
+        paths=paths,
     )
 
 
@@ -81,19 +91,30 @@ def _required_version(root: Path, applications: list[Manifest]) -> tuple[int, ..
     return max(versions, default=ArgoCd().required_version)
 
 
+def parse_applications(path: str, content: bytes) -> list[Manifest]:
+    """Return the Applications that a version of a generated file defines, or none if it is invalid."""
+    applications = []
+    for manifest in (argocd_objects(path, content) or {}).values():
+        applications += _applications_of(manifest)
+    return applications
+
+
 def _applications_of(manifest: Manifest) -> list[Manifest]:
     """Return a generated Application itself, or the regions' Applications that an ApplicationSet creates."""
     if not text(manifest, "metadata", "labels", labels.PART):
         return []
     if manifest["kind"] == "Application":
-        return [manifest]
+        # The previous owner of an Application keeps a skipped copy, which has no override.
+        annotations = mapping(manifest, "metadata", "annotations")
+        is_copy = labels.HOOK in annotations and labels.HELD_BY not in annotations
+        return [] if is_copy else [manifest]
     if not text(manifest, "spec", "template", "metadata", "labels", labels.REGION):
         return []
 
     applications = []
     for generator in mappings(manifest, "spec", "generators"):
         for element in mappings(generator, "list", "elements"):
-            template = json.dumps(manifest["spec"]["template"])
+            template = json.dumps(mapping(generator, "list", "template") or manifest["spec"]["template"])
             for key, value in element.items():
                 template = template.replace("{{." + key + "}}", value)
             application = {

@@ -28,7 +28,9 @@ class HiddenCheck:
 def find_hidden_check(generated: Mapping[str, str], live: Mapping[str, str]) -> HiddenCheck | None:
     """Compare the generated and the live `data` of `argocd-cm`."""
     patterns = _combined_patterns(live)
-    lacks_custom_check = health.script("other_application").strip() in generated.get(health.APPLICATION_KEY, "")
+    lacks_custom_check = health.script("other_application").strip() in generated.get(
+        health.APPLICATION_KEY, ""
+    )
     if lacks_custom_check and (location := _application_check(live, patterns)):
         advice = "copy that Lua script to argocd.customHealthCheck, and run `novacron synth`"
         return HiddenCheck(location=location, advice=advice)

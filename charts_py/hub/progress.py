@@ -13,10 +13,11 @@ from typing import NamedTuple
 
 from charts_py.contract import labels, names
 from charts_py.contract.argocd import order
-from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
 from charts_py.hub.application import LiveApplication, Obstacle
+from charts_py.hub.override_status import Override, find_overrides
+from charts_py.hub.reachability import with_reachability
 
 
 class Goal(NamedTuple):
@@ -47,23 +48,42 @@ class Rollout:
     parent: LiveApplication | None
     """The Application that gives the regions their sources, or None if they follow the branch themselves."""
     obstacle: Obstacle | None = None
+    overrides: Sequence[Override] = ()
+    skipped: Sequence[LiveApplication] = ()
+    """The overridden, held and lost regions that do not run the awaited commit."""
 
 
 def find_rollouts(
-    generated: Sequence[Manifest], live: Sequence[Manifest], now: datetime, goal: Goal | None = None
+    generated: Sequence[Manifest],
+    live: Sequence[Manifest],
+    now: datetime,
+    goal: Goal | None = None,
+    *,
+    has_mutating_policies: bool = True,
 ) -> list[Rollout]:
     """Return each rollout with its obstacle. Without a goal, that refers to the commit that Argo CD sees."""
-    by_name = {each["metadata"]["name"]: LiveApplication(manifest=each) for each in (*generated, *live)}
+    in_git = {each["metadata"]["name"]: each for each in generated}
+    manifests = in_git | {each["metadata"]["name"]: each for each in live}
+    applications = [
+        LiveApplication(manifest=each, generated=in_git.get(name)) for name, each in manifests.items()
+    ]
+    by_name = {each.name: each for each in with_reachability(applications, now)}
     lost = {name for name, application in by_name.items() if application.is_lost}
 
     rollouts = []
     for identity, members in sorted(group_by(by_name.values(), _rollout_id).items()):
         regions = [each for each in members if each.region]
-        regions.sort(key=lambda each: sync_wave(each.manifest))
+        regions.sort(key=lambda each: each.wave)
         parent = next((each for each in members if not each.region), None)
         if identity.layer == names.ADD_ONS:
             parent = by_name.get(names.argocd_application(names.ADD_ONS))
-        rollout = Rollout(identity=identity, regions=regions, parent=parent)
+        rollout = Rollout(
+            identity=identity,
+            regions=regions,
+            parent=parent,
+            overrides=find_overrides(regions, parent, has_mutating_policies=has_mutating_policies),
+            skipped=[region for region in regions if _is_skipped(region, goal)],
+        )
         rollouts.append(replace(rollout, obstacle=_obstacle(rollout, lost, now, goal)))
     return rollouts
 
@@ -75,12 +95,24 @@ def _rollout_id(application: LiveApplication) -> RolloutId:
     return RolloutId(application.label(labels.ENVIRONMENT), layer)
 
 
+def _is_skipped(region: LiveApplication, goal: Goal | None) -> bool:
+    if region.is_lost:
+        commit = region.applied
+    elif region.desired_override:
+        commit = region.desired_override
+    elif region.held_by:
+        commit = region.target
+    else:
+        return False
+    return goal is None or not goal.is_contained_in(commit)
+
+
 def _obstacle(rollout: Rollout, lost: set[str], now: datetime, goal: Goal | None) -> Obstacle | None:
     parent = rollout.parent
     if parent and (obstacle := parent.comparison_obstacle() or commit_obstacle(parent, goal)):
         return obstacle
 
-    if obstacle := _region_obstacle(rollout, now, goal):
+    if obstacle := _override_obstacle(rollout) or _region_obstacle(rollout, now, goal):
         if parent and obstacle.since is None and parent.status("operationState", "phase") == "Running":
             return replace(obstacle, since=parent.status("operationState", "startedAt"))
         return obstacle
@@ -92,12 +124,26 @@ def _obstacle(rollout: Rollout, lost: set[str], now: datetime, goal: Goal | None
     return parent.sync_obstacle()
 
 
+def _override_obstacle(rollout: Rollout) -> Obstacle | None:
+    """An override does not wait for earlier regions, so their problems must not hide its own."""
+    for region in rollout.regions:
+        if region.is_lost or not region.desired_override:
+            continue
+        if region.override != region.desired_override or region.target != region.override:
+            return region.waiting(f"it has not received the override {region.desired_override[:8]} yet")
+        if obstacle := region.obstacle():
+            return obstacle
+    return None
+
+
 def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Obstacle | None:
     parent = rollout.parent
     finished: list[LiveApplication] = []
     for region in rollout.regions:
-        if region.is_lost:
+        if region.is_lost or region.desired_override or region in rollout.skipped:
             continue
+        if region.override and not parent:
+            return region.waiting("Argo CD has not removed its override yet")
         if parent and _awaits_source(region, parent, goal):
             return (
                 _soak_obstacle(region, finished, now)
@@ -112,7 +158,7 @@ def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Obst
 
 def _awaits_source(region: LiveApplication, parent: LiveApplication, goal: Goal | None) -> bool:
     """Return whether the parent has yet to give the commit to a region."""
-    if not region.exists:
+    if not region.exists or region.override:
         return True
     if region.is_add_on:
         return region.name in parent.unsynced_objects

@@ -4,20 +4,44 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import asdict
-from typing import Any
+from datetime import datetime
+from typing import Any, Final
 
 from charts_py.contract import labels
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.commits import COMMIT
+from charts_py.hub.override_status import Override, Start
 from charts_py.hub.progress import Rollout
 
+_OVERRIDE_STATES: Final = {
+    "pending": "is not in effect yet",
+    "active": "is in effect",
+    "removed": "is removed, and the region keeps that commit until its turn",
+}
 
-def to_json(rollout: Rollout) -> dict[str, Any]:
+
+def to_json(rollout: Rollout, now: datetime) -> dict[str, Any]:
     return {
         "environment": rollout.identity.environment or None,
         "layer": rollout.identity.layer,
         "waiting_for": asdict(rollout.obstacle) if rollout.obstacle else None,
         "regions": [_region_json(region) for region in rollout.regions],
+        "overrides": [_override_json(override, now) for override in rollout.overrides],
+        "skipped_regions": list(dict.fromkeys(region.region for region in rollout.skipped)),
+    }
+
+
+def _override_json(override: Override, now: datetime) -> dict[str, Any]:
+    start = override.start
+    return {
+        "region": override.application.region,
+        "commit": override.commit,
+        "state": override.state,
+        "since": f"{start.time:%Y-%m-%dT%H:%M:%SZ}" if start else None,
+        "age_seconds": _age_seconds(start, now) if start else None,
+        "age_is_exact": bool(start and start.is_exact),
+        "holds": override.holds,
+        "manual_step": override.manual_step,
     }
 
 
@@ -46,17 +70,70 @@ def _row(rollout: Rollout, region: LiveApplication) -> list[str]:
     if region.is_add_on:
         layer += "/" + region.name.partition(f"-{environment}-{region.region}-")[2]
     revision = region.applied[:8] if COMMIT.fullmatch(region.applied) else region.applied
-    health = f"{region.health} (lost region)" if region.is_lost else region.health
+    remark = _remark(region)
+    health = f"{region.health} ({remark})" if remark else region.health
     sync = region.status("sync", "status") or "Unknown"
     return [layer, f"{environment}/{region.region}", revision or "-", sync, health]
 
 
+def _remark(region: LiveApplication) -> str:
+    if region.is_lost:
+        return "lost region"
+    if region.held_by:
+        return f"held by {', '.join(region.held_by)}"
+    if region.desired_override or region.override:
+        return "override"
+    return "unreachable" if region.is_unreachable else ""
+
+
+def override_lines(rollouts: Sequence[Rollout], now: datetime) -> list[str]:
+    lines = []
+    for rollout in rollouts:
+        for override in rollout.overrides:
+            line = (
+                f"{_name(rollout)} in {override.application.region}: the override {override.commit[:8]} "
+                f"({_age(override.start, now)}) {_OVERRIDE_STATES[override.state]}."
+            )
+            if override.holds:
+                line += f" It holds {', '.join(override.holds)}."
+            lines.append(line)
+    return lines
+
+
+def _age_seconds(start: Start, now: datetime) -> int:
+    return max(0, int((now - start.time).total_seconds()))  # The committer's clock can be ahead.
+
+
+def _age(start: Start | None, now: datetime) -> str:
+    if start is None:
+        return "age unknown"
+    hours, minutes = divmod(_age_seconds(start, now) // 60, 60)
+    days, hours = divmod(hours, 24)
+    age = f"{days}d{hours}h" if days else f"{hours}h{minutes}m".removeprefix("0h")
+    return f"{age} old" if start.is_exact else f"at least {age} old"
+
+
+def skipped_lines(rollouts: Sequence[Rollout]) -> list[str]:
+    """Return one line for each layer of a region that the awaited commit does not reach."""
+    lines = []
+    for rollout in rollouts:
+        lines += [f"  {_name(rollout)} in {each.region} ({_remark(each)})" for each in rollout.skipped]
+    return list(dict.fromkeys(lines))  # Each add-on has its own Application.
+
+
+def _name(rollout: Rollout) -> str:
+    return "/".join(filter(None, rollout.identity))
+
+
 def waiting_lines(rollouts: Sequence[Rollout]) -> list[str]:
-    """Return one line for each rollout that is not complete."""
+    """Return one line for each rollout that is not complete, and the manual steps that it needs."""
     lines = []
     for rollout in rollouts:
         if obstacle := rollout.obstacle:
-            name = "/".join(filter(None, rollout.identity))
+            name = _name(rollout)
             since = f" since {obstacle.since}" if obstacle.since else ""
             lines.append(f"{name} waits for {obstacle.application}{since}: {obstacle.reason}")
+            for override in rollout.overrides:
+                if step := override.manual_step:
+                    lines.append(f"The override in {override.application.region} needs a manual step: {step}")
     return lines

@@ -75,7 +75,7 @@ def _shared_obstacle(parent: LiveApplication, children: list[Rollout], goal: Goa
     for child in children:
         own_objects.add(names.application_set(child.identity.environment, child.identity.part))
         for application in (child.parent, *child.regions):
-            if application and not application.is_lost:
+            if application and not application.is_lost and not application.held_by:
                 own_objects |= {application.name, text(application.manifest, "spec", "project")}
                 is_missing |= not application.exists
 

@@ -51,13 +51,14 @@ class Lab:
             raise CheckError(f"{args} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
         return result
 
-    def release(self, name: str, soak: str = "0s") -> str:
+    def release(self, name: str, soak: str = "0s", overrides: dict[str, str] | None = None) -> str:
         """Push a commit whose only object is a ConfigMap with this name."""
+        layers = {"app/shop": {"overrides": overrides or {}}}
         fleet = {
             "environment": "production",
             "runtime": False,
             "applications": "separate",
-            "argocd": {"mode": "hub", "repoURL": self.repository.url, "soak": soak},
+            "argocd": {"mode": "hub", "repoURL": self.repository.url, "soak": soak, "layers": layers},
             "regions": [{"name": "first", "cluster": "in-cluster"}, {"name": "second"}],
         }
         manifest = {
@@ -91,6 +92,7 @@ def run_status(suite: Suite, report: Report) -> None:
             ("status: --wait outlasts a soak, which notifies nobody", _check_soak),
             ("status: a rejected release is shown, and reaches the webhook", _check_rejection),
             ("status: --wait succeeds after a fix", _check_fix),
+            ("status: --wait names the regions that an override keeps a commit from", _check_override),
         ):
             report.step(name, partial(action, lab), needs=previous)
             previous = name
@@ -162,6 +164,19 @@ def _check_fix(lab: Lab) -> None:
     lab.release("fixed")
     lab.wait_for("fixed")
     check_equal("number of notifications", 1, len(lab.notifications))
+
+
+def _check_override(lab: Lab) -> None:
+    running = lab.repository.head
+    lab.release("held", overrides={"first": running})
+    selection = ("--layer=app/shop", "--environment=production")
+    output = lab.novacron("status", "--wait", f"--timeout={TIMEOUT_SECONDS}", *selection).stdout
+    _check_contains(output, "old) is in effect. It holds second.", "did not reach", "second (held by first)")
+    for cluster in (lab.hub, lab.second):
+        cluster.kubectl.get("configmap", "fixed", "-n", "default")
+
+    lab.release("held")
+    lab.wait_for("held")
 
 
 def _check_contains(output: str, *expected: str) -> None:

@@ -1,0 +1,43 @@
+import pytest
+
+from charts_py.contract import labels
+from tests.fakes.live_applications import EARLIER, LATER, region, rollout
+
+REFUSED = "dial tcp 192.0.2.1:443: connect: connection refused"
+
+
+def failed(message):
+    condition = {"type": "ComparisonError", "message": message, "lastTransitionTime": EARLIER}
+    return region("other", part="app", conditions=[condition])
+
+
+def test_cached_health_is_unknown_after_a_failed_comparison():
+    assert rollout(failed("Unauthorized")).regions[0].health == "Unknown"
+    assert rollout(region("west", sync={"status": "Unknown"})).regions[0].health == "Unknown"
+
+
+@pytest.mark.parametrize(("requested_at", "health"), [(EARLIER, "Unknown"), (LATER, "Healthy")])
+def test_region_whose_refresh_hangs_is_not_healthy(requested_at, health):
+    west = region("west", annotations={labels.REFRESH: "normal"})
+    fields = {"f:metadata": {"f:annotations": {f"f:{labels.REFRESH}": {}}}}
+    west["metadata"]["managedFields"] = [{"time": requested_at, "fieldsV1": fields}]
+    result = rollout(west)
+    assert result.regions[0].health == health
+    assert bool(result.obstacle) == (health == "Unknown")
+
+
+@pytest.mark.parametrize(
+    ("message", "health"),
+    [
+        (f"Failed to compare desired state to live state: {REFUSED}", "Unknown"),
+        (f"Failed to compare desired state to live state: failed calling webhook: {REFUSED}", "Healthy"),
+        (f"Failed to load target state: failed to list refs: {REFUSED}", "Healthy"),
+    ],
+)
+def test_connection_error_of_one_layer_applies_to_its_cluster_until_a_later_sync(message, health):
+    east = region("east")
+    east["spec"]["destination"] = {"name": "another-cluster"}
+    synced = region("synced", reconciledAt=LATER, operationState={"phase": "Succeeded", "finishedAt": LATER})
+    result = rollout(failed(message), region("west"), synced, east)
+    assert [each.health for each in result.regions] == [health, "Healthy", "Healthy"]
+    assert result.obstacle is None
