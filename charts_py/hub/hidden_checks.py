@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Final
 
-import yaml
-
 from charts_py.contract.accessors import text
+from charts_py.inputs.yaml_errors import YamlError
+from charts_py.inputs.yaml_loader import load_value
 from charts_py.resources.argocd import health
 
 _COMBINED_KEY: Final = "resource.customizations"
@@ -54,8 +54,8 @@ def _application_check(live: Mapping[str, str], patterns: list[str]) -> str | No
 def _combined_patterns(live: Mapping[str, str]) -> list[str]:
     """Return the `GROUP/KIND` patterns that have a health check under the combined key."""
     try:
-        entries = yaml.safe_load(live.get(_COMBINED_KEY, ""))
-    except (yaml.YAMLError, ValueError):
+        entries = load_value(live.get(_COMBINED_KEY, ""))
+    except YamlError:
         return []  # Argo CD cannot run these checks either, and reports the error on every Application.
     if not isinstance(entries, dict):
         return []

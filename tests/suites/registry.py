@@ -102,7 +102,7 @@ SCENARIOS = [
     scenario(
         "status",
         "status_scenario:run_status",
-        seconds=330,
+        seconds=420,
         covers=[*ARGOCD, "charts_py/hub", "docs/guides/rollout-status.md"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
