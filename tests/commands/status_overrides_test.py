@@ -33,7 +33,7 @@ class Lab:
             "argocd": {"mode": mode, "repoURL": self.origin.url},
             "regions": [{"name": name} for name in regions],
         }
-        if layer != "app":
+        if layer != "core":
             self.settings["applications"] = "separate"
         file = self.fleet.root / "fleet/manifests/lab/shop/namespace.yaml"
         file.parent.mkdir(parents=True)
@@ -71,7 +71,7 @@ def shown_override(fleet, code):
 
 @pytest.mark.parametrize(
     ("mode", "layer", "held"),
-    [("hub", "app/shop", ["east"]), ("hub", "app", []), ("per-cluster", "app/shop", [])],
+    [("hub", "app/shop", ["east"]), ("hub", "core", []), ("per-cluster", "app/shop", [])],
 )
 def test_override_is_shown_from_its_merge_until_the_region_rejoins(tmp_path, monkeypatch, mode, layer, held):
     lab = Lab(tmp_path, mode, layer, ["west", *held])
