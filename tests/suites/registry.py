@@ -220,6 +220,9 @@ SCENARIOS = [
             "charts_py/commands/override_choice.py",
         ],
     ),
+    scenario(
+        "override-layouts", "history.fixed_scenarios:run_override_layouts", seconds=450, covers=[*ARGOCD]
+    ),
     scenario("existing-hubs", "history.fixed_scenarios:run_existing_hubs", seconds=500, covers=[*ARGOCD]),
     scenario(
         "oldest-argocd",

@@ -7,7 +7,15 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from tests.e2e.history import bad_release, existing_hubs, failed_releases, procedures, removals, rollout_order
+from tests.e2e.history import (
+    bad_release,
+    existing_hubs,
+    failed_releases,
+    override_layouts,
+    procedures,
+    removals,
+    rollout_order,
+)
 from tests.e2e.history.team_fleets import BOTH, HUB, THREE
 from tests.e2e.history.testbed import SIMULATED, open_testbed
 from tests.e2e.region_scenario import Suite
@@ -21,6 +29,7 @@ CASES: Final = (
     | rollout_order.CASES
     | existing_hubs.CASES
     | bad_release.CASES
+    | override_layouts.CASES
 )
 """The histories by `--case` value."""
 
@@ -56,6 +65,10 @@ def run_overrides(suite: Suite, report: Report) -> None:
 
 def run_existing_hubs(suite: Suite, report: Report) -> None:
     _run_cases(suite, report, "existing-hubs", existing_hubs.CASES)
+
+
+def run_override_layouts(suite: Suite, report: Report) -> None:
+    _run_cases(suite, report, "override-layouts", override_layouts.CASES)
 
 
 def run_oldest_argocd(suite: Suite, report: Report) -> None:
