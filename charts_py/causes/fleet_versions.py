@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Any
 
 from charts_py.causes.setting_changes import ABSENT, SettingChange, diff_settings
-from charts_py.contract.accessors import mappings, value_at
+from charts_py.contract.accessors import mapping, mappings, value_at
 from charts_py.contract.grouping import group_by
 from charts_py.contract.repository import APP_VALUES
 from charts_py.fleet.problem import format_path
@@ -24,6 +25,14 @@ class FleetVersions:
     name: str
     old: Node | None
     new: RawFleetFile | None
+
+    @property
+    def old_settings(self) -> Mapping[str, Any]:
+        return mapping(self.old.value) if self.old else {}
+
+    @property
+    def new_settings(self) -> Mapping[str, Any]:
+        return self.new.root.value if self.new else {}
 
     @cached_property
     def edits(self) -> list[SettingChange]:

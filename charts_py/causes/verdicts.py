@@ -115,6 +115,9 @@ class Sources:
     def fleet_file(self, environment: str) -> RawFleetFile | None:
         return self._fleet(environment).new
 
+    def changed_fleet_files(self) -> list[FleetVersions]:
+        return [self._fleet(environment) for environment in self._changed_environments]
+
     def waivers(self) -> dict[str, Sequence[Mapping[str, Any]]]:
         """Return the waivers of each environment in the working tree. An unreadable fleet file has none."""
         waivers: dict[str, Sequence[Mapping[str, Any]]] = {}

@@ -10,8 +10,9 @@ from typing import Any
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import ARGOCD
+from charts_py.contract.waivers import find_waiver, utc_today
 from charts_py.fleet.raw_file import read_waiver
-from charts_py.review.model import Verdict
+from charts_py.review.model import Risk, Verdict
 from charts_py.review.waivers import waive_risks
 
 Waivers = Mapping[str, Sequence[Mapping[str, Any]]]
@@ -31,6 +32,13 @@ def apply_waivers(verdict: Verdict, waivers: Waivers, today: datetime.date) -> V
     for environment in environments:
         waiver_lists.append([read_waiver(fields) for fields in waivers.get(environment, ())])
     return waive_risks(verdict, waiver_lists, today)
+
+
+def waive_fleet_risk(risk: Risk, environment: str, waivers: Waivers) -> Risk:
+    """Apply the waivers to a risk that has no object. A waiver names the fleet file instead."""
+    candidates = map(read_waiver, waivers.get(environment, ()))
+    waiver = find_waiver(candidates, risk.rule.id, f"fleet/{environment}.yaml", today=utc_today())
+    return risk.waived(waiver.expires, waiver.reason) if waiver else risk
 
 
 def _affected_environments(verdict: Verdict) -> set[str]:

@@ -12,8 +12,8 @@ from charts_py.commands import fetch_option
 from charts_py.contract.accessors import text
 from charts_py.contract.repository import APP
 from charts_py.contract.risks import RiskRule
-from charts_py.generated_files.git_tree import ChangedFile, GitComparison, WorkingTree
-from charts_py.inputs.git import file_at, read_file, resolve_base
+from charts_py.generated_files.git_tree import ChangedFile, GitComparison
+from charts_py.inputs.git import resolve_base
 from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
 
 if TYPE_CHECKING:
@@ -42,39 +42,27 @@ def build_report(
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
+    from charts_py.commands.diff_generated import fleet_destinations, review_generated, rollout_risks
     from charts_py.commands.diff_waivers import apply_waivers
     from charts_py.contract.waivers import utc_today
-    from charts_py.generated_files.destination_files import read_destinations, with_moved_files
     from charts_py.generated_files.hand_written_files import hand_written_files
     from charts_py.inputs.documents import is_manifest_file
     from charts_py.review.fleet.add_on_upgrades import with_upgrade_risks
-    from charts_py.review.fleet.files import other_files, review_files
-    from charts_py.review.fleet.unchanged_images import unchanged_image_notes
     from charts_py.review.fleet.unread_files import unread_files
-    from charts_py.review.fleet.validation_contexts import FleetContexts
     from charts_py.review.review import sort_verdicts
 
     files = comparison.files()
     hand_written = hand_written_files(root, files)
     files = [file for file in files if file.path not in hand_written or not is_manifest_file(file.path)]
-    destinations = read_destinations(
-        root,
-        files,
-        lambda name: file_at(root, base, f"fleet/{name}"),
-        lambda name: read_file(root / "fleet" / name),
-    )
+    destinations = fleet_destinations(root, base, files)
     user_applications, takeovers = _review_hand_written(
         root, base, hand_written, files, destinations, fetch=fetch, full=full
     )
 
-    tree = WorkingTree(root)
-    manifests = with_moved_files(root, files, destinations)
-    verdicts = review_files(manifests, tree, destinations, takeovers, FleetContexts(root).of_regions)
     sources = Sources(root, base, comparison.paths)
-    verdicts = sources.with_causes(verdicts)
-    image_notes = list(unchanged_image_notes(verdicts, tree))
+    manifests = review_generated(root, base, files, destinations, sources, takeovers=takeovers)
 
-    generated = _with_chart_objects(root, files, verdicts, sources, fetch=fetch)
+    generated = _with_chart_objects(root, files, manifests.verdicts, sources, fetch=fetch)
     verdicts = with_upgrade_risks(generated.verdicts, root, base, comparison.paths)
     verdicts = _with_missing_image_entries(root, verdicts)
     waivers = sources.waivers() if any(verdict.risks for verdict in verdicts) else {}
@@ -87,16 +75,24 @@ def build_report(
     return Report(
         verdicts=sort_verdicts([*verdicts, *user_applications.verdicts]),
         chart_updates=user_applications.chart_updates,
-        other_files=list(dict.fromkeys([*other_files(files, verdicts), *user_applications.other_files])),
+        other_files=list(dict.fromkeys([*manifests.other_files, *user_applications.other_files])),
         not_evaluated=[
             *unread_files(files, destinations),
             *user_applications.not_evaluated,
+            *manifests.not_evaluated,
             *generated.not_evaluated,
             *freshness.not_evaluated,
         ],
-        risks=[*user_applications.risks, *unused_inputs.risks, *app_risks, *freshness.risks],
+        risks=[
+            *manifests.risks,
+            *rollout_risks(sources),
+            *user_applications.risks,
+            *unused_inputs.risks,
+            *app_risks,
+            *freshness.risks,
+        ],
         base=base,
-        notes=[*image_notes, *user_applications.notes, *generated.notes, *unused_inputs.notes],
+        notes=[*manifests.notes, *user_applications.notes, *generated.notes, *unused_inputs.notes],
         suggested_settings=user_applications.suggested_settings,
     )
 

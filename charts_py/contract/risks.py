@@ -233,6 +233,12 @@ class RiskRule(Enum):
         WARNING,
         "A region starts in another cluster without its data.",
     )
+    REGION_OVERRIDDEN = (
+        "region-overridden",
+        WARNING,
+        "An override is added, changed or removed. This is a notice, unless the region's previous commit is "
+        "missing from the repository.",
+    )
     REPLICAS_RESET = "replicas-reset", DANGER, "A workload loses `spec.replicas`, and drops to one pod."
     REVIEW_SETTINGS_CHANGED = (
         "review-settings-changed",
@@ -243,6 +249,11 @@ class RiskRule(Enum):
         "rollout-waits-for-volume",
         WARNING,
         "A rolling update needs a ReadWriteOnce volume that the old pod still holds.",
+    )
+    ROLLOUT_WEAKENED = (
+        "rollout-weakened",
+        WARNING,
+        "A shorter soak, a lost region or other waves let the waiting releases of every team advance.",
     )
     ROUTE_REMOVED = (
         "route-removed",

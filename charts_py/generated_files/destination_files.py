@@ -18,7 +18,7 @@ from charts_py.generated_files.destinations import (
     parse_fleet_clusters,
     root_directory,
 )
-from charts_py.generated_files.git_tree import ChangedFile, objects_below
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
 
 _PROJECT_FILE: Final = "/AppProject."
 
@@ -27,9 +27,16 @@ FleetFileReader = Callable[[str], bytes | None]
 
 
 def read_destinations(
-    root: Path, files: Sequence[ChangedFile], before: FleetFileReader, after: FleetFileReader
+    root: Path,
+    files: Sequence[ChangedFile],
+    before: FleetFileReader,
+    after: FleetFileReader,
+    tree: WorkingTree | None = None,
 ) -> Destinations:
-    """Return the cluster of each layer before and after the change that consists of `files`."""
+    """Return the cluster of each layer before and after the change that consists of `files`.
+
+    Pass a `tree` if Argo CD syncs other manifests than those on disk.
+    """
     old, new = _read_revisions(root, files)
     changed_layers = set(filter(None, (containing_layer_directory(file.path) for file in files)))
 
@@ -53,7 +60,7 @@ def read_destinations(
             new,
             fleet_clusters=new_clusters,
             empty_layers=_empty_directories(root, changed_layers),
-            emptied_applications=_emptied_applications(root, new, removed_paths),
+            emptied_applications=_emptied_applications(tree or WorkingTree(root), new, removed_paths),
             missing_roots=_empty_directories(root, filter(None, map(root_directory, removed_paths))),
         ),
     )
@@ -114,11 +121,13 @@ def _empty_directories(root: Path, directories: Iterable[str]) -> frozenset[str]
     return frozenset(directory for directory in directories if not any((root / directory).rglob("*.yaml")))
 
 
-def _emptied_applications(root: Path, revision: Revision, removed_paths: Iterable[str]) -> frozenset[str]:
+def _emptied_applications(
+    tree: WorkingTree, revision: Revision, removed_paths: Iterable[str]
+) -> frozenset[str]:
     """Return the directories of the Applications in which the removals leave at most hooks."""
     emptied = set()
     for directory in set(map(revision.deployed.directory_of, removed_paths)):
-        if directory and all(map(is_hook, objects_below(root / directory))):
+        if directory and all(map(is_hook, tree.in_directory(directory))):
             emptied.add(directory)
     return frozenset(emptied)
 

@@ -72,7 +72,7 @@ class WorkingTree:
     """Reads unchanged objects from `generated/` on demand."""
 
     def __init__(self, root: Path, planned: Mapping[str, bytes | None] | None = None) -> None:
-        """`kinds` and `of_kind` see the `planned` content of files, where None stands for a deletion."""
+        """The `planned` content of a file replaces the one on disk. None stands for a deletion."""
         self._root = root
         self._planned = {str(root / path): content for path, content in (planned or {}).items()}
         self._files_by_kind = cache(self._list_files)
@@ -89,22 +89,28 @@ class WorkingTree:
         """Return the objects of a kind in a region. Files that cannot be parsed are skipped."""
         manifests: list[Manifest] = []
         for file in self._files_by_kind(cluster).get(kind, ()):
-            path = "/".join(file)
-            content = self._planned[path] if path in self._planned else read_file(path)
-            manifests += (parse_objects(content) or {}).values()
+            manifests += (parse_objects(self._read("/".join(file))) or {}).values()
         return manifests
 
     def in_directory(self, directory: str) -> Iterator[Manifest]:
         """Yield the objects in and below a directory. Files that cannot be parsed are skipped."""
-        return objects_below(self._root / directory)
+        for path in sorted(self._paths_below(self._root / directory)):
+            if is_manifest_file(path):
+                yield from (parse_objects(self._read(path)) or {}).values()
+
+    def _read(self, path: str) -> bytes | None:
+        return self._planned[path] if path in self._planned else read_file(path)
+
+    def _paths_below(self, top: Path) -> set[str]:
+        prefix = f"{top}/"
+        paths = {path for path in self._planned if path.startswith(prefix)}
+        for directory, _, names in os.walk(top):
+            paths.update(f"{directory}/{name}" for name in names)
+        return paths
 
     def _list_files(self, cluster: str) -> dict[str, list[list[str]]]:
         """Return the path segments of a region's manifests, sorted, by the kind that starts the file name."""
-        prefix = f"{self._root / GENERATED / cluster}/"
-        paths = {path for path in self._planned if path.startswith(prefix)}
-        for directory, _, names in os.walk(self._root / GENERATED / cluster):
-            paths.update(f"{directory}/{name}" for name in names)
-
+        paths = self._paths_below(self._root / GENERATED / cluster)
         files = [path.split("/") for path in paths if path.endswith(".yaml")]
         return group_by(sorted(files), lambda file: file[-1].partition(".")[0].partition("_")[0])
 
@@ -123,14 +129,8 @@ class WorkingTree:
         by_content: dict[bytes, list[str]] = {}
         by_region = {}
         for region in sorted((self._root / GENERATED / environment).glob("*/")):
-            content = read_file(f"{region}/{relative_path}")
+            content = self._read(f"{region}/{relative_path}")
             if content is not None:
                 by_region[region.name] = by_content.setdefault(content, [])
                 by_region[region.name].append(region.name)
         return by_region
-
-
-def objects_below(directory: Path) -> Iterator[Manifest]:
-    for file in directory.rglob("*"):
-        if is_manifest_file(file.name) and file.is_file():
-            yield from (parse_objects(read_file(file)) or {}).values()

@@ -298,6 +298,8 @@ class Verdict:
     built_in: bool = False
     no_longer_synced: bool = False
     """Whether the object is left behind together with its whole region or layer."""
+    kept_by_override: bool = False
+    """Whether the change is only in Git, and reaches the regions after an override is removed."""
     rotated_fields: frozenset[KeyPath] = frozenset()
     """The fields in which nothing but a random value changes."""
     old: Manifest | None = None

@@ -28,7 +28,12 @@ def find_renames(verdicts: Sequence[Verdict]) -> dict[int, int]:
     groups: dict[tuple[object, ...], tuple[list[int], list[int]]] = {}
     for index, verdict in enumerate(verdicts):
         if (verdict.old is None or verdict.new is None) and not (verdict.no_longer_synced or verdict.moves):
-            key = verdict.object.group, verdict.object.kind, frozenset(verdict.clusters)
+            key = (
+                verdict.object.group,
+                verdict.object.kind,
+                frozenset(verdict.clusters),
+                verdict.kept_by_override,
+            )
             removed, added = groups.setdefault(key, ([], []))
             (added if verdict.old is None else removed).append(index)
     renames: dict[int, int] = {}

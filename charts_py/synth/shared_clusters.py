@@ -18,7 +18,7 @@ from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.shared_clusters import HubRegion, hub_clusters, missing_add_ons
-from charts_py.generated_files.git_tree import objects_below
+from charts_py.generated_files.git_tree import WorkingTree
 from charts_py.resources.additions import user_objects
 from charts_py.resources.argocd.add_ons import installed_add_ons
 from charts_py.resources.argocd.deployed import Deployed
@@ -53,7 +53,7 @@ def generated_neighbors(region: Region, root: Path) -> NeighborObjects:
     objects = {}
     for neighbor in region.neighbors:
         directory = root / GENERATED / neighbor.path
-        layers = {layer: list(objects_below(directory / layer)) for layer in names.ALL_PARTS}
+        layers = {layer: list(WorkingTree(directory).in_directory(layer)) for layer in names.ALL_PARTS}
         objects[neighbor.path] = member_cluster_objects(neighbor, layers)
     return objects
 

@@ -23,6 +23,7 @@ from tests.argocd_repository.manifests import ManifestRepository, application
 from tests.fakes.manifest_changes import CASES, ROOT, lookup, reported_risks
 from tests.fakes.reviewed_change import manifest, ratings, workload
 from tests.fakes.risky_changes import RISKY, verdict
+from tests.review.overridden_fleet import hold_a_region, remove_the_soak
 from tests.review.small_fleet import SmallFleet, risks
 from tests.review.upgrade_examples import istio_upgrade
 
@@ -110,6 +111,8 @@ FLEET_EXAMPLES = {
     "manifests-outdated": edit_without_synth,
     "object-refused": patch_a_built_in_object,
     "record-dropped": narrow_a_generated_project,
+    "region-overridden": lambda root: risks(hold_a_region(root)),
+    "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }
 
 

@@ -28,10 +28,15 @@ regions:
 @dataclass(frozen=True, kw_only=True)
 class SmallFleet(Repository):
     @classmethod
-    def create(cls, root, **teams):
+    def uncommitted(cls, root):
         fleet = cls(root=root)
         git(root, "init", "-qb", "main")
         fleet.write({FLEET: _SETTINGS, ".gitignore": ".novacron\n"})
+        return fleet
+
+    @classmethod
+    def create(cls, root, **teams):
+        fleet = cls.uncommitted(root)
         fleet.set_objects(**teams)
         fleet.commit()
         return fleet

@@ -161,6 +161,7 @@ def _verdict_to_json(verdict: Verdict) -> dict[str, Any]:
         "places": list(verdict.argocd_clusters),
         "argocd_clusters": list(verdict.argocd_clusters),
         "moves": verdict.moves,
+        "kept_by_override": verdict.kept_by_override,
         "effect": verdict.effect.value,
         "detail": verdict.detail,
         "words": verdict.detail,

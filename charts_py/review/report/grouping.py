@@ -246,6 +246,8 @@ def images(report: Report) -> list[ImageChange]:
 
 
 def _may_change_images(verdict: Verdict) -> bool:
+    if verdict.kept_by_override:
+        return False
     if verdict.changes:
         return not all(change.steps[:1] == ("metadata",) for change in verdict.changes)
     return not verdict.built_in and verdict.effect is not Effect.LEFT

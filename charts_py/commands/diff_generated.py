@@ -1,0 +1,79 @@
+"""Review the generated files of a fleet, and the settings with which they are rolled out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from charts_py.causes.verdicts import Sources
+from charts_py.commands.diff_waivers import waive_fleet_risk
+from charts_py.generated_files.destination_files import read_destinations, with_moved_files
+from charts_py.generated_files.destinations import Destinations
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
+from charts_py.inputs.git import file_at, read_file
+from charts_py.review.fleet.files import other_files, review_files
+from charts_py.review.fleet.takeovers import LiveKey, Takeover
+from charts_py.review.fleet.unchanged_images import unchanged_image_notes
+from charts_py.review.fleet.validation_contexts import FleetContexts
+from charts_py.review.model import Report, Risk, Verdict
+
+
+def fleet_destinations(
+    root: Path, base: str, files: Sequence[ChangedFile], tree: WorkingTree | None = None
+) -> Destinations:
+    return read_destinations(
+        root,
+        files,
+        lambda name: file_at(root, base, f"fleet/{name}"),
+        lambda name: read_file(root / "fleet" / name),
+        tree,
+    )
+
+
+def review_generated(
+    root: Path,
+    base: str,
+    files: Sequence[ChangedFile],
+    destinations: Destinations,
+    sources: Sources,
+    *,
+    takeovers: Mapping[LiveKey, Takeover],
+) -> Report:
+    """Return the verdicts with their causes. A fleet without overrides reads no other commit than `base`."""
+    contexts = FleetContexts(root).of_regions
+    manifests = with_moved_files(root, files, destinations)
+
+    if _has_overrides(destinations, sources):
+        from charts_py.commands.diff_overrides import review_with_overrides
+
+        def review(changed: Sequence[ChangedFile], synced: WorkingTree) -> list[Verdict]:
+            return review_files(
+                changed, synced, fleet_destinations(root, base, changed, synced), takeovers, contexts
+            )
+
+        return review_with_overrides(root, base, manifests, destinations, sources, review=review)
+
+    tree = WorkingTree(root)
+    verdicts = sources.with_causes(review_files(manifests, tree, destinations, takeovers, contexts))
+    return Report(
+        verdicts=verdicts,
+        other_files=other_files(files, verdicts),
+        notes=unchanged_image_notes(verdicts, tree),
+    )
+
+
+def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
+    for revision in (destinations.before, destinations.after):
+        if any(application.override for application in revision.deployed.applications.values()):
+            return True
+    return any("overrides" in edit.path for fleet in sources.changed_fleet_files() for edit in fleet.edits)
+
+
+def rollout_risks(sources: Sources) -> Iterator[Risk]:
+    """Yield the risks of the edits to the order and the soak. Other edits do not load the generator."""
+    for fleet in sources.changed_fleet_files():
+        if any(edit.path[0] == "argocd" or edit.path == ("regions",) for edit in fleet.edits):
+            from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
+
+            for risk in weakened_rollout_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
+                yield waive_fleet_risk(risk, fleet.environment, sources.waivers())

@@ -1,0 +1,167 @@
+"""Review the generated manifests of a fleet that has overrides before or after the change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from charts_py.causes.verdicts import Sources
+from charts_py.commands.diff_waivers import waive_fleet_risk
+from charts_py.contract.accessors import mapping, text
+from charts_py.contract.grouping import group_by
+from charts_py.contract.program.user_error import UserError
+from charts_py.contract.repository import layer_directory
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.generated_files.destinations import Destinations
+from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
+from charts_py.inputs.git import existing_commits, shallow_advice
+from charts_py.review.fleet.files import other_files
+from charts_py.review.fleet.overrides import messages
+from charts_py.review.fleet.overrides.applications import without_mechanism
+from charts_py.review.fleet.overrides.commits import Transition, find_transitions
+from charts_py.review.fleet.overrides.effective_files import effective_files
+from charts_py.review.fleet.overrides.pins import Pin, RegionLayer, directory_among, find_pins
+from charts_py.review.fleet.overrides.verdicts import kept_verdicts, split_by_file
+from charts_py.review.fleet.unchanged_images import unchanged_image_notes
+from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
+from charts_py.synth.overrides import commit_problem
+
+
+def review_with_overrides(
+    root: Path,
+    base: str,
+    files: Sequence[ChangedFile],
+    destinations: Destinations,
+    sources: Sources,
+    *,
+    review: Callable[[Sequence[ChangedFile], WorkingTree], list[Verdict]],
+) -> Report:
+    """Report what the regions receive, and what overrides keep from them.
+
+    Raises:
+        UserError: A new override names a commit that is unknown or not merged.
+    """
+    before, after = find_pins(destinations.before.deployed), find_pins(destinations.after.deployed)
+    for directory, commit in _new_overrides(before, after, sources):
+        _check_commit(root, directory, commit, sources)
+
+    transitions = find_transitions(root, base, before, after)
+    effective = effective_files(root, base, files, transitions)
+    tree = WorkingTree(root, effective.pinned_contents)
+    applied = review(effective.applied, tree)
+    kept = list(kept_verdicts(review(files, WorkingTree(root)), effective.kept)) if effective.kept else []
+    shown = [*without_mechanism(applied, transitions.values()), *kept]
+
+    # A region that is removed together with its override does not return to the branch.
+    remaining = {
+        key: each for key, each in transitions.items() if key in destinations.after.deployed.applications
+    }
+    edited = [file for file in files if file.old != file.new]
+    kept_from = [effective.kept[path] for verdict in kept for path in verdict.files]
+    return Report(
+        verdicts=_with_causes(shown, transitions, sources),
+        other_files=other_files(edited, [*applied, *kept]),
+        not_evaluated=list(_missing_history(root, transitions.values())),
+        risks=list(_override_risks(remaining, applied, sources)),
+        notes=[
+            *messages.hold_notes(remaining.values()),
+            *messages.kept_notes(kept_from),
+            *unchanged_image_notes(applied, tree),
+        ],
+    )
+
+
+def _new_overrides(
+    before: Mapping[str, Pin], after: Mapping[str, Pin], sources: Sources
+) -> list[tuple[str, str]]:
+    """Return the directory and the commit of each. An older override never fails another team's change."""
+    added = set()
+    for directory, pin in after.items():
+        if pin.override and pin != before.get(directory):
+            added.add((directory, pin.override))
+
+    # Synth refuses a bad commit, so it is usually only in the fleet file.
+    for fleet in sources.changed_fleet_files():
+        old = _written_overrides(fleet.environment, fleet.old_settings)
+        added |= _written_overrides(fleet.environment, fleet.new_settings).items() - old.items()
+    return sorted(added)
+
+
+def _written_overrides(environment: str, settings: Mapping[str, Any]) -> dict[str, str]:
+    commits = {}
+    for layer, layer_settings in mapping(settings, "argocd", "layers").items():
+        for region, commit in mapping(layer_settings, "overrides").items():
+            if commit is not None:
+                commits[layer_directory(environment, region, layer)] = str(commit)
+    return commits
+
+
+def _check_commit(root: Path, directory: str, commit: str, sources: Sources) -> None:
+    place = RegionLayer.of(directory)
+    fleet = sources.fleet_file(place.environment)
+    revision = text(fleet.root.value if fleet else {}, "argocd", "revision") or ArgoCd().revision
+
+    problem: str | None
+    if existing_commits(root, [commit]) == [commit]:
+        problem = commit_problem(root, revision, directory, commit)
+    else:
+        advice = shallow_advice(root) or "run git fetch, or set a merged commit with novacron override"
+        problem = f"{commit!r} is not the full hash of a commit in this repository; {advice}"
+    if problem:
+        raise UserError(f"fleet/{place.environment}.yaml: the override of {place}: {problem}")
+
+
+def _with_causes(
+    verdicts: Iterable[Verdict], transitions: Mapping[str, Transition], sources: Sources
+) -> list[Verdict]:
+    """Attribute the changes in a region that gets another commit to the edits of its layer's overrides."""
+    causes = {}
+    for directory, transition in transitions.items():
+        if not transition.stays:
+            causes[directory] = _override_edits(transition, sources)
+
+    attributed, others = [], []
+    for verdict in verdicts:
+        for edits, part in split_by_file(
+            verdict, lambda path: causes.get(directory_among(path, causes))
+        ).items():
+            if edits and not part.kept_by_override:
+                attributed.append(replace(part, causes=edits))
+            else:
+                others.append(part)
+    return [*attributed, *sources.with_causes(others)]
+
+
+def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]:
+    environment, region, layer = transition.place
+    regions = (region,) if transition.edits_override else transition.old_pin.held_by
+    settings = [("argocd", "layers", layer, "overrides", name) for name in regions]
+
+    for fleet in sources.changed_fleet_files():
+        if fleet.environment == environment:
+            # The removal of the last override can remove any of its parent keys.
+            edits = [
+                edit for edit in fleet.edits if edit.path in (path[: len(edit.path)] for path in settings)
+            ]
+            return tuple(str(fleet.cause(edit)) for edit in edits or fleet.edits)
+    return ()
+
+
+def _override_risks(
+    transitions: Mapping[str, Transition], applied: Sequence[Verdict], sources: Sources
+) -> Iterator[Risk]:
+    changed = {directory_among(path, transitions) for verdict in applied for path in verdict.files}
+    edited = [transition for transition in transitions.values() if transition.edits_override]
+    for environment, group in group_by(edited, lambda each: each.place.environment).items():
+        for risk in messages.override_risks(group, changed):
+            yield waive_fleet_risk(risk, environment, sources.waivers())
+
+
+def _missing_history(root: Path, transitions: Iterable[Transition]) -> Iterator[NotEvaluated]:
+    """A shallow clone can fetch what it lacks. A commit that has vanished must not block the change."""
+    for transition in transitions:
+        if transition.is_estimate and not transition.stays and (advice := shallow_advice(root)):
+            reason = "the commit that an overridden or held region runs is missing"
+            yield NotEvaluated(file=transition.directory, reason=reason, remedy=advice)

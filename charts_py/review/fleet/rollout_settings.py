@@ -1,0 +1,79 @@
+"""Warn about edits of a fleet file that free the waiting releases of every team. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from charts_py.contract import names
+from charts_py.contract.accessors import mapping, mappings, sequence, text, texts
+from charts_py.contract.risks import RiskRule
+from charts_py.contract.schema.patterns import DURATION
+from charts_py.contract.schema.setting import matches
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.resources.argocd.applications import rolls_out
+from charts_py.resources.argocd.rollout import region_waves
+from charts_py.review.model import Risk
+
+_RUNBOOK: Final = f"{names.RUNBOOKS}/bad-release.md"
+_FIX: Final = f"to roll back or fix one team's release, use novacron override instead; see {_RUNBOOK}"
+
+
+def weakened_rollout_risks(
+    environment: str, old: Mapping[str, Any], new: Mapping[str, Any]
+) -> Iterator[Risk]:
+    """Compare two versions of a fleet file, which need not be valid."""
+    if any(text(side, "argocd", "mode") != "hub" for side in (old, new)):
+        return
+    for edit in _weakening_edits(old, new):
+        consequence = (
+            f"{edit}, which affects every team in {environment}: any release that is waiting can reach more "
+            "regions, even a bad one"
+        )
+        yield Risk(RiskRule.ROLLOUT_WEAKENED, consequence, _FIX)
+
+
+def _weakening_edits(old_file: Mapping[str, Any], new_file: Mapping[str, Any]) -> Iterator[str]:
+    old, new = _settings(old_file), _settings(new_file)
+    old_order, new_order = _common_regions(old_file, new_file), _common_regions(new_file, old_file)
+    if not rolls_out(old, old_order):
+        return
+    if not new.region_by_region:
+        yield "argocd.regionByRegion is turned off"
+        return
+
+    if new.soak_seconds < old.soak_seconds:
+        yield f"argocd.soak drops from {old.soak} to {new.soak or 'no soak'}"
+    if lost := set(new.lost_regions).intersection(old_order).difference(old.lost_regions):
+        yield f"argocd.lostRegions gains {', '.join(sorted(lost))}"
+    if _waits(replace(new, wave_sizes=old.wave_sizes), new_order) - _waits(new, new_order):
+        yield "argocd.waveSizes puts regions into one wave that used to wait for each other"
+    if _waits(new, old_order) - _waits(new, new_order):
+        yield "the order of the regions changes"
+
+
+def _settings(file: Mapping[str, Any]) -> ArgoCd:
+    argocd = mapping(file, "argocd")
+    soak = text(argocd, "soak")
+    return ArgoCd(
+        region_by_region=argocd.get("regionByRegion") is not False,
+        wave_sizes=tuple(
+            size for size in sequence(argocd, "waveSizes") if isinstance(size, int) and size > 0
+        ),
+        soak=soak if matches(DURATION, soak) else None,
+        lost_regions=tuple(texts(argocd, "lostRegions")),
+    )
+
+
+def _common_regions(file: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
+    """Return the regions that both files have, in the order of `file`."""
+    in_other = {text(region, "name") for region in mappings(other, "regions")}
+    in_file = [text(region, "name") for region in mappings(file, "regions")]
+    return [name for name in in_file if name in in_other]
+
+
+def _waits(argocd: ArgoCd, regions: Sequence[str]) -> set[tuple[str, str]]:
+    """Return each pair of a region and an earlier region that it waits for."""
+    waves = region_waves(argocd, regions, {})
+    return {(later, earlier) for later in regions for earlier in regions if waves[earlier] < waves[later]}
