@@ -12,6 +12,7 @@ from charts_py.starter.pipelines import WORKFLOW
 from tests.fakes.team_fleet import claim, deployment
 from tests.in_process_cli import novacron_output
 from tests.repository import ROOT, Repository, git, write_program
+from tests.review.overridden_fleet import OverriddenFleet, settings
 from tests.review.pull_requests import commit
 from tests.workflows.runner import RUN_URL, Runner, fake_novacron
 
@@ -323,3 +324,18 @@ def test_each_fleet_of_a_monorepo_updates_only_its_own_comment(top, runner):
         assert results(runner) == ["success", "success"]
     first, second = (comment["body"] for comment in runner.comments[120:])
     assert ("two-first" in first, "two-second" in first, "two-second" in second) == (True, False, True)
+
+
+@pytest.mark.slow
+def test_comment_shows_a_rollback_to_an_old_commit(top, runner):
+    add_fleet(top, ".")
+    shutil.rmtree(top / "fleet")
+    fleet = OverriddenFleet.with_layout(top)
+    good = fleet.head
+    fleet.release(shop=[settings(2)])
+    fleet.override(west=good)
+    fleet.commit()
+
+    report = runner.run()["report"]
+    assert report.result == "success", report.log
+    assert "shop/settings</code>: <b>patched in place</b> in <code>lab/west</code>" in report.file("comment")

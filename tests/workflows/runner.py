@@ -131,7 +131,7 @@ class Runner:
                 "git",
                 "clone",
                 "--quiet",
-                f"--depth={depth}",
+                *([f"--depth={depth}"] if depth else []),
                 self.repository.as_uri(),
                 str(directory),
             ]
