@@ -8,7 +8,7 @@ from charts_py.contract.argocd.objects import is_skipped
 from charts_py.contract.manifest import ObjectId
 from charts_py.synth.generated_version import read_disk
 from charts_py.synth.overrides import commit_problem
-from tests.fakes.team_fleet import TeamFleet, claim, cluster_role, config_map
+from tests.fakes.team_fleet import TeamFleet, claim, cluster_role, config_map, fleet_file
 from tests.in_process_cli import novacron
 from tests.repository import git
 
@@ -177,3 +177,22 @@ def test_only_a_commit_of_the_remote_branch_counts_as_merged(tmp_path, revision)
     assert "is not merged" in commit_problem(root, revision, "fleet", local)
     assert commit_problem(root, revision, "fleet", merged) is None
     assert "has no directory generated" in commit_problem(root, revision, "generated", merged)
+
+
+def test_invalid_override_does_not_block_another_environment(tmp_path):
+    fleet = create(tmp_path)
+    fleet.write("fleet/test.yaml", fleet_file(environment="test", regions=["two"]))
+    fleet.write("fleet/manifests/test/objects.yaml", yaml.safe_dump(MOVED))
+    override(fleet, "core", one="a" * 40)
+    result = novacron(fleet, "synth", "--environment", "test")
+    assert "unknown commit" in result.stdout + result.stderr
+    assert (fleet.root / "generated/test/two/core").is_dir()
+
+
+def test_commit_with_an_unprotected_volume_is_refused(tmp_path):
+    fleet = create(tmp_path, claim("default"), mode="none")
+    without_argocd = fleet.commit()
+    fleet.set_directory("shop", config_map("default"))
+    set_argocd(fleet, mode="hub")
+    override(fleet, "core", one=without_argocd)
+    assert "removing the override would delete its data" in refusal(fleet)
