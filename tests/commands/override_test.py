@@ -152,7 +152,7 @@ def test_runbook_rolls_back_reverts_fixes_and_rejoins(tmp_path):
         assert f"overridden with commit {good[:8]}" in runbook.run("--previous")
         assert "data-deleted" in runbook.deploy()
         report_history(hub, repository, WEST, [good, bad, good])
-        assert "overrid" in runbook.run("git pull").lower()
+        assert f"west: the override {good[:8]}" in runbook.run("git pull")
         assert "nothing to change" in runbook.run("--previous")
 
         runbook.run("git revert", BAD=bad)

@@ -64,9 +64,7 @@ class _Incident:
         self._wait(
             "west asks for a confirmation", lambda: "pruning confirmation" in _message(self._shop(WEST))
         )
-        status = self._runbook.run("git pull")
-        rows = [line for line in status.splitlines() if WEST.name in line and "overrid" in line.lower()]
-        check_equal(f"the status shows the override:\n{status}", True, bool(rows))
+        check_contains(f"west: the override {self._good_commit[:8]}", self._runbook.run("git pull"))
         check_equal("the volume exists before the confirmation", True, self._has_volume(WEST))
 
         self._runbook.run("confirm-deletion")
