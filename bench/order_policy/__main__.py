@@ -18,6 +18,7 @@ from bench import report_file, table
 from bench.cli import Benchmark
 from bench.measure import cpu_seconds, progress, run_interleaved
 from bench.system_info import RunInfo, versions
+from charts_py.contract import labels
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
@@ -95,7 +96,8 @@ def _create(hub: ControlPlane, namespace: str) -> Rollouts:
             application["spec"]["source"]["targetRevision"] = _COMMIT
             apply(hub, application)
             status = {**healthy_status(application, _SINCE), "resources": resources}
-            hub.request(path_of(application), {"status": status})
+            refreshed = {"annotations": {labels.REFRESH: None}}
+            hub.request(path_of(application), {"metadata": refreshed, "status": status})
         last_regions.append(applications[-1])
     return Rollouts(hub, last_regions)
 

@@ -126,7 +126,7 @@ ORDER_SHARD: Final = "novacron.io/order-shard"
 """Selects the binding of the order policy. Applications that wait for each other have the same value."""
 
 SOAK: Final = "novacron.io/soak"
-"""On a region's Application: how long the previous wave must have been healthy after a change."""
+"""On a region's Application: how long the previous wave is observed after a change."""
 
 OVERRIDE: Final = "novacron.io/override"
 """On a region's Application: the commit that it runs, regardless of the order and the soak."""

@@ -129,6 +129,22 @@ def test_failure_of_an_earlier_commit_does_not_count_against_its_fix():
     assert application(phase="Failed", state={"syncResult": {"revision": OLD}}) == "Healthy"
 
 
+@pytest.mark.parametrize(
+    ("annotations", "seconds", "expected"),
+    [
+        ({labels.SOAK: "600s", labels.REFRESH: "normal"}, 0, "Progressing"),
+        ({labels.SOAK: "600s", labels.REFRESH: "normal"}, 21, "Healthy"),
+        ({labels.SOAK: "600s"}, 0, "Healthy"),
+        ({labels.REFRESH: "normal"}, 0, "Healthy"),
+    ],
+    ids=["pending", "left to the policy", "finished", "no soak"],
+)
+def test_next_wave_waits_briefly_for_the_refresh_of_a_soaking_region(annotations, seconds, expected):
+    requested_at = datetime.now(UTC) - timedelta(seconds=seconds)
+    owners = [{"operation": "Apply", "time": f"{requested_at:%Y-%m-%dT%H:%M:%SZ}"}]
+    assert application(since=3600, metadata={"annotations": annotations, "managedFields": owners}) == expected
+
+
 def test_add_on_holds_later_regions_until_its_new_version_is_applied():
     add_on = {"target": "2.0.0", "metadata": {"labels": {**LABELS, labels.PART: "add-ons"}}}
     assert application(**add_on, compared="1.0.0") == "Progressing"

@@ -23,6 +23,9 @@ OLD, NEW = "1" * 40, "2" * 40
 DEGRADED = {"status": {"health": {"status": "Degraded"}}}
 FAILED_EARLIER = {"status": {"operationState": {"phase": "Failed", "syncResult": {"revision": OLD}}}}
 SOAK_MINUTES = 10
+OVERRIDDEN = {"metadata": {"annotations": {labels.OVERRIDE: NEW}}}
+REFRESHED = {"metadata": {"annotations": {labels.REFRESH: None}}}
+NO_RESPONSE = "a, which has not responded since its soak ended"
 
 
 def ago(minutes):
@@ -36,9 +39,10 @@ def healthy_for(minutes):
 class Rollout:
     """One team's rollout. Those of the other tests are its neighbors, and have the same regions and shard."""
 
-    def __init__(self, hub, waves=("a", "b", "c"), soak_minutes=0, part="app"):
+    def __init__(self, hub, waves=("a", "b", "c"), soak_minutes=0, part="app", refreshes=False):
         self.hub, self.waves, self.soak_minutes, self.part = hub, waves, soak_minutes, part
         self.team = uuid.uuid4().hex
+        self.annotations = {labels.REFRESH: "normal"} if refreshes else {}
 
     def application(self, region, revision=NEW, **source):
         own_labels = {labels.ENVIRONMENT: "lab", labels.PART: self.part, labels.CHART: self.team}
@@ -49,7 +53,7 @@ class Rollout:
                 "name": f"{self.team}-{region}",
                 "namespace": "default",
                 "labels": {**own_labels, **shard_label("lab", "shared"), labels.REGION: region},
-                "annotations": order.to_annotations(self.waves, 60 * self.soak_minutes),
+                "annotations": order.to_annotations(self.waves, 60 * self.soak_minutes) | self.annotations,
             },
             "spec": {"source": {"targetRevision": revision, **source}, "destination": {"name": region}},
         }
@@ -61,6 +65,14 @@ class Rollout:
         apply(self.hub, application)
         state = {"status": healthy_status(application, ago(minutes))}
         return self.hub.request(path_of(application), deep_merge(state, patch or {}, keep_nulls=True))
+
+    def applied(self, region, minutes):
+        """Backdate the rollout's last write to a region."""
+        path = path_of(self.application(region))
+        entries = self.hub.request(path)["metadata"]["managedFields"]
+        for entry in entries:
+            entry["time"] = ago(minutes)
+        self.hub.request(path, {"metadata": {"managedFields": entries}})
 
     def denial(self, region, revision=NEW, dry_run=False, **source):
         try:
@@ -124,6 +136,8 @@ def hub():
         ),
         (NEW, {"status": {"operationState": None, "history": None}}, None),
         (NEW, DEGRADED, "is Degraded"),
+        (OLD, OVERRIDDEN, "is under an override"),
+        (NEW, OVERRIDDEN, "is under an override"),
     ],
 )
 def test_third_region_waits_for_the_first_although_the_second_is_healthy(
@@ -195,7 +209,7 @@ def test_add_on_waits_until_earlier_regions_have_applied_their_own_values(hub):
     ("changed", "healthy", "status"),
     [
         (9, 60, {}),
-        (60, 9, {}),
+        (15, 9, {}),
         (9, 60, {"history": None}),
         (9, 60, FAILED_EARLIER["status"] | {"history": [{"deployedAt": "2020-01-01T00:00:00Z"}]}),
     ],
@@ -225,7 +239,7 @@ def test_commit_that_does_not_change_a_region_adds_no_soak_after_autoscaling_and
     rollout = Rollout(hub, soak_minutes=SOAK_MINUTES)
     rollout.runs("b", OLD)
     rollout.runs(
-        "a", patch=deep_merge(healthy_for(1), {"status": {"operationState": {"finishedAt": ago(1)}}})
+        "a", patch=deep_merge(healthy_for(0), {"status": {"operationState": {"finishedAt": ago(1)}}})
     )
     assert rollout.promote("b") is None
 
@@ -233,6 +247,93 @@ def test_commit_that_does_not_change_a_region_adds_no_soak_after_autoscaling_and
 @pytest.mark.parametrize(("part", "waits"), [("app", False), ("add-ons", True)])
 def test_soak_is_not_repeated_if_the_wave_in_between_has_waited_for_it(hub, part, waits):
     rollout = Rollout(hub, soak_minutes=SOAK_MINUTES, part=part)
-    rollout.runs("a", patch=healthy_for(1))
+    rollout.runs("a", patch=healthy_for(0))
     rollout.runs("b")
     assert str(rollout.promote("c")).startswith("a, which soaks" if waits else "None")
+
+
+@pytest.mark.parametrize(
+    ("soak", "changed", "healthy", "remaining_seconds"),
+    [
+        pytest.param(10, 12, 5, 300, id="healthy after a canary"),
+        pytest.param(10, 16, 2, 240, id="autoscaling"),
+        pytest.param(10, 21, 2, -30, id="autoscaling after two soaks"),
+        pytest.param(60, 121, 2, -30, id="autoscaling after two long soaks"),
+        pytest.param(10, 600, 0.5, 60, id="crash loop that is briefly Ready"),
+        pytest.param(5, 600, 0, 60, id="late recovery with a short soak"),
+    ],
+)
+def test_restarts_are_limited_but_the_final_part_must_be_healthy(
+    hub, soak, changed, healthy, remaining_seconds
+):
+    rollout = Rollout(hub, soak_minutes=soak)
+    earliest = datetime.now(UTC).replace(microsecond=0)
+    first = rollout.runs("a", patch=healthy_for(healthy), minutes=changed)
+    end = order.soak_end({**rollout.application("a"), "status": first["status"]})
+
+    assert earliest <= end - timedelta(seconds=remaining_seconds) <= datetime.now(UTC)
+    expected = f"a, which soaks until {end:%Y-%m-%dT%H:%M:%SZ}" if remaining_seconds > 0 else None
+    assert rollout.promote("b") == expected
+
+
+def soaked_rollout(hub, minutes_ago):
+    """Return a rollout whose first region was last refreshed a minute before its soak ended."""
+    rollout = Rollout(hub, soak_minutes=SOAK_MINUTES, refreshes=True)
+    rollout.runs("b", OLD)
+    rollout.applied("b", 600)
+    rollout.runs("a", patch={"status": {"reconciledAt": ago(0)}}, minutes=SOAK_MINUTES + minutes_ago)
+    rollout.applied("a", minutes_ago + 1)
+    return rollout
+
+
+@pytest.mark.parametrize(("result", "denial"), [("Synced", None), ("Unknown", "a, which is Unknown")])
+def test_soak_needs_a_successful_refresh_after_its_end(hub, result, denial):
+    rollout = soaked_rollout(hub, minutes_ago=0)
+    first = rollout.application("a")
+    assert rollout.promote("b") == NO_RESPONSE
+
+    apply(hub, first)
+    assert rollout.promote("b") == NO_RESPONSE
+
+    hub.request(path_of(first), REFRESHED | {"status": {"sync": {"status": result}}})
+    assert rollout.promote("b") == denial
+
+
+def test_hanging_refresh_holds_the_release_but_a_slow_one_does_not(hub):
+    rollout = soaked_rollout(hub, minutes_ago=30)
+    first = rollout.application("a")
+    apply(hub, first)
+    rollout.applied("a", 29)
+    apply(hub, first)
+    assert rollout.promote("b") == NO_RESPONSE
+
+    hub.request(path_of(first), REFRESHED)
+    apply(hub, first)
+    assert rollout.promote("b") is None
+
+
+def test_self_heal_that_refreshes_no_earlier_region_does_not_wait_forever(hub):
+    assert soaked_rollout(hub, minutes_ago=30).promote("b") is None
+
+
+def test_rollout_that_requests_no_refresh_needs_no_response(hub):
+    rollout = soaked_rollout(hub, minutes_ago=0)
+    rollout.annotations = {}
+    assert rollout.promote("b") is None
+
+
+@pytest.mark.parametrize("commit", [OLD, NEW], ids=["rollback", "same commit"])
+def test_override_is_admitted_and_its_removal_waits_for_the_soak(hub, commit):
+    rollout = Rollout(hub, soak_minutes=SOAK_MINUTES)
+    rollout.runs("a", patch=healthy_for(0))
+    wait_for_policy(hub)
+    overridden = rollout.application("b", commit)
+    overridden["metadata"]["annotations"] = {labels.OVERRIDE: commit}
+    apply(hub, overridden)
+    hub.request(path_of(overridden), {"status": healthy_status(overridden, ago(60))})
+
+    assert rollout.promote("b").startswith("a, which soaks until")
+    assert rollout.promote("c") == "b, which is under an override"
+
+    rollout.runs("a")
+    assert rollout.promote("b") is None

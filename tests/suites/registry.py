@@ -208,7 +208,7 @@ SCENARIOS = [
         covers=[*ARGOCD],
         on_request=True,
     ),
-    scenario("rollout-order", "history.fixed_scenarios:run_rollout_order", seconds=350, covers=[*ARGOCD]),
+    scenario("rollout-order", "history.fixed_scenarios:run_rollout_order", seconds=520, covers=[*ARGOCD]),
     scenario(
         "overrides",
         "history.fixed_scenarios:run_overrides",

@@ -17,6 +17,19 @@ from charts_py.contract.schema.patterns import duration_seconds
 MIN_WAVE_DELAY_SECONDS: Final = 2
 """The lowest safe `ARGOCD_SYNC_WAVE_DELAY`. Caches need this time to see what the previous wave applied."""
 
+MAX_SOAKS: Final = 2
+"""An unready pod restarts a soak, but only up to this many soaks after the sync.
+
+Argo CD reports a crash and a new replica alike, so autoscaling would otherwise hold a release forever.
+"""
+
+FINAL_PART_DIVISOR: Final = 5
+MAX_FINAL_PART_SECONDS: Final = 90
+"""A region must always be healthy for the last fifth of the soak, or for this long if that is shorter.
+
+This holds a crash loop that is briefly Ready. Together with one retry, it must fit between two scale-ups.
+"""
+
 
 def to_annotations(waves: Iterable[Sequence[str]], soak_seconds: int) -> dict[str, str]:
     """Return the annotations for these waves, each of which is a list of regions."""
@@ -51,5 +64,9 @@ def soak_end(application: Manifest) -> datetime | None:
     if not soak or not changed_at:
         return None
 
-    start = max(changed_at, text(status, "health", "lastTransitionTime"))
-    return datetime.fromisoformat(start) + timedelta(seconds=duration_seconds(soak))
+    seconds = duration_seconds(soak)
+    final_part = timedelta(seconds=min(seconds // FINAL_PART_DIVISOR, MAX_FINAL_PART_SECONDS))
+    healthy_since = datetime.fromisoformat(max(changed_at, text(status, "health", "lastTransitionTime")))
+    restarted_end = healthy_since + timedelta(seconds=seconds)
+    limit = datetime.fromisoformat(changed_at) + timedelta(seconds=MAX_SOAKS * seconds)
+    return max(min(restarted_end, limit), healthy_since + final_part)

@@ -112,7 +112,8 @@ class ArgoCd:
         minimum=1,
     )
     soak: str | None = optional(
-        "How long a changed region must stay healthy before a hub starts the next wave, such as `10m`.",
+        "How long a hub observes the health of a changed region before it starts the next wave, such as "
+        "`10m`.",
         "no soak",
         pattern=DURATION,
     )

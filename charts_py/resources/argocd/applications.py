@@ -236,7 +236,7 @@ def _parent_spec(
         "destination": Destination.of_applications(argocd).manifest(argocd.namespace),
         "syncPolicy": SYNC_POLICY if argocd.has_mutating_policies else {**SYNC_POLICY, "retry": _QUICK_RETRY},
     }
-    if not argocd.has_mutating_policies:
+    if argocd_rollout.refreshes_regions(argocd):
         spec["ignoreDifferences"] = [argocd_rollout.IGNORE_REFRESH]
     return {
         "generators": [{"list": {"elements": [{"path": _rollout_path(argocd, environment, layer)}]}}],
@@ -264,8 +264,7 @@ def rollout_applications(
             application["metadata"]["labels"] |= shard_label(layer.region.environment, layer.name)
         if layer.has_late_hooks:
             annotations[labels.HAS_HOOKS] = "true"
-        if not argocd.has_mutating_policies:
-            # Each retry of the rollout then repeats a failed comparison.
+        if argocd_rollout.refreshes_regions(argocd):
             annotations[labels.REFRESH] = "normal"
         if layer.handovers:
             annotations[labels.HANDOVER] = ",".join(sorted(layer.handovers))

@@ -230,6 +230,14 @@ def test_layers_and_add_ons_await_only_regions_in_earlier_sync_waves(settings, a
             assert application["metadata"]["annotations"][labels.SOAK] == "600s"
 
 
+@pytest.mark.parametrize(("soak", "refreshes"), [("10m", True), ("0s", False)])
+def test_rollout_with_a_soak_refreshes_its_regions_and_ignores_that_difference(soak, refreshes):
+    generated = with_add_ons("ab", soak=soak, kubernetes="1.36")
+    for application in region_applications(generated):
+        assert (labels.REFRESH in application["metadata"]["annotations"]) == refreshes
+    assert (f'.metadata.annotations."{labels.REFRESH}"' in str(generated)) == refreshes
+
+
 def test_add_ons_await_nothing_without_region_by_region():
     (application, *_) = add_on_applications(with_add_ons("ab", region_by_region=False), "b")
     assert order.earlier_regions(application) == []

@@ -12,6 +12,7 @@ from copy import deepcopy
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.admission import match_writes, validating_policy
 from charts_py.resources.argocd.projects import API_VERSION, COMPONENT
@@ -33,6 +34,15 @@ def _annotation(application: str, key: str) -> str:
     return f"{application}.metadata.?annotations[?'{key}']"
 
 
+def _has_annotation(application: str, key: str) -> str:
+    return f"{_annotation(application, key)}.hasValue()"
+
+
+def _seconds(count: str) -> str:
+    """Convert a number to a duration. CEL cannot multiply or divide durations."""
+    return f"duration(string({count}) + 's')"
+
+
 def _same_source(first: str, second: str) -> str:
     """Compare the fields that select a release. Argo CD adds empty values to the others."""
     return " && ".join(f"{first}.?{key} == {second}.?{key}" for key in ("targetRevision", "repoURL", "helm"))
@@ -51,12 +61,16 @@ def _applied_at(application: str) -> str:
     return f"({times} + [timestamp({_NEVER})]).max()"
 
 
+_WAS_OVERRIDDEN: Final = _has_annotation("oldObject", labels.OVERRIDE)
+
 _PROMOTES: Final = " && ".join(
     (
-        f"(oldObject == null || !({_same_source('object.spec.?source', 'oldObject.spec.?source')}))",
+        f"(oldObject == null || !({_same_source('object.spec.?source', 'oldObject.spec.?source')}) "
+        # A region rejoins the order in its turn even if it has the commit, because the next wave trusts it.
+        f"|| ({_WAS_OVERRIDDEN} && !{_has_annotation('object', labels.OVERRIDE)}))",
         # Argo CD compares the rollout with Git by a dry run of every wave.
         "!request.dryRun",
-        f"{_annotation('object', labels.WAVES)}.hasValue()",
+        _has_annotation("object", labels.WAVES),
         # Each add-on has its own order, like each layer.
         "object.spec.?source.?chart == params.spec.?source.?chart",
         *(
@@ -88,7 +102,7 @@ _STATE: Final = {
     "hasFailed": (
         "!variables.succeeded "
         "&& (variables.lastSync.?syncResult.?revision == variables.sync.?revision "
-        f"|| {_annotation('params', labels.HAS_HOOKS)}.hasValue())"
+        f"|| {_has_annotation('params', labels.HAS_HOOKS)})"
     ),
 }
 
@@ -105,24 +119,62 @@ _SOAK: Final = {
         "variables.soak > duration('0s') "
         # A wave in between has the commit, so it has already waited for this soak.
         "&& (variables.wavesAhead == 1 || variables.isAddOn) "
-        # So has this region if it got a commit since. Otherwise each autoscaling step would add a soak.
-        f"&& (oldObject == null || {_applied_at('oldObject')} < variables.changedAt + variables.soak)"
+        # So has this region if the policy has admitted it since, which an override bypasses. A refresh does
+        # not move that time while the region waits, because it is part of the denied request.
+        f"&& (oldObject == null || {_WAS_OVERRIDDEN} "
+        f"|| {_applied_at('oldObject')} < variables.changedAt + variables.soak)"
     ),
+    "healthySince": (
+        f"[variables.changedAt, timestamp(params.status.health.?lastTransitionTime.orValue({_NEVER}))].max()"
+    ),
+    "longestSoak": _seconds(f"variables.soak.getSeconds() * {order.MAX_SOAKS}"),
+    "finalPart": _seconds(
+        f"[variables.soak.getSeconds() / {order.FINAL_PART_DIVISOR}, {order.MAX_FINAL_PART_SECONDS}].min()"
+    ),
+    # `order.soak_end` computes the same time.
     "soakEnd": (
-        f"[variables.changedAt, timestamp(params.status.health.?lastTransitionTime.orValue({_NEVER}))].max() "
-        "+ variables.soak"
+        "[[variables.healthySince + variables.soak, variables.changedAt + variables.longestSoak].min(), "
+        "variables.healthySince + variables.finalPart].max()"
     ),
     # CEL has no clock, but the API server has just recorded the time of this request.
     "now": _applied_at("object"),
 }
 
+_RESPONSE: Final = {
+    # Add-ons, and Applications that NovaCron 3.5 generated, request no refresh.
+    "needsResponse": f"variables.needsSoak && {_has_annotation('object', labels.REFRESH)}",
+    "requestedAt": _applied_at("params"),
+    "hasResponded": (
+        f"{_has_annotation('params', labels.REFRESH)} "
+        # A slow refresh is pending at every retry. Its time moves only if the previous one has finished,
+        # and that one was requested a retry earlier.
+        "? variables.requestedAt >= variables.soakEnd + duration('2m') "
+        ": variables.requestedAt >= variables.soakEnd"
+    ),
+    # A rollout that self-heals one Application does not apply the others, so it would wait forever.
+    "isProbed": (
+        f"{_has_annotation('params', labels.REFRESH)} "
+        "|| variables.now < variables.requestedAt + duration('10m')"
+    ),
+}
+"""Whether Argo CD has reached the earlier region after its soak.
+
+Health and `reconciledAt` come from caches that outlive the connection. Each attempt of a rollout therefore
+applies the refresh annotation. Argo CD then sends a dry run of every object to the region, and removes the
+annotation in the same write that reports the result, which is Unknown after a failure.
+"""
+
 _OBSTACLES: Final = {
+    _has_annotation("params", labels.OVERRIDE): "'is under an override'",
     "!variables.hasCommit": "'does not have this commit yet'",
     "has(params.operation)": "'is syncing'",
     "variables.sync.status != 'Synced'": "'is ' + string(variables.sync.status)",
     "variables.hasFailed": "'failed its last sync'",
     "variables.health != 'Healthy'": "'is ' + string(variables.health)",
     "variables.needsSoak && variables.now < variables.soakEnd": "'soaks until ' + string(variables.soakEnd)",
+    "variables.needsResponse && variables.isProbed && !variables.hasResponded": (
+        "'has not responded since its soak ended'"
+    ),
 }
 """Each condition under which an earlier region holds the commit back, with its description."""
 
@@ -140,7 +192,7 @@ def region_order_policy(namespace: str) -> list[Manifest]:
         component=COMPONENT,
         requests=match_writes(API_VERSION, "applications"),
         conditions={"promotes": _PROMOTES},
-        variables={**_ORDER, **_STATE, **_SOAK, "obstacle": first_obstacle},
+        variables={**_ORDER, **_STATE, **_SOAK, **_RESPONSE, "obstacle": first_obstacle},
         validations=[
             {
                 "expression": "variables.wavesAhead <= 0 || variables.obstacle == ''",

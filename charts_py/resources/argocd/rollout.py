@@ -47,6 +47,15 @@ IGNORE_REFRESH: Final = {
 """The `ignoreDifferences` entry of a rollout that refreshes its regions. Argo CD removes the annotation."""
 
 
+def refreshes_regions(argocd: ArgoCd) -> bool:
+    """Return whether each attempt of a rollout makes Argo CD compare the regions without its cache.
+
+    That shows whether a soaking region is reachable. Without the mutating policies, it also repeats a failed
+    comparison.
+    """
+    return argocd.soak_seconds > 0 or not argocd.has_mutating_policies
+
+
 def directory(environment: str, layer: str) -> str:
     return f"{DIRECTORY}/{environment}/{layer}"
 

@@ -39,6 +39,7 @@ _MAIN_CASES: Final = (
     "wiped-health-check",
     "late-failure",
     "soak",
+    "unreachable-soak",
     "other-app-of-apps",
 )
 

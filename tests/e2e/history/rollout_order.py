@@ -8,12 +8,15 @@ from contextlib import ExitStack
 from dataclasses import replace
 from typing import Final
 
+from charts_py.contract.accessors import text
 from tests.e2e.history import faults
+from tests.e2e.history.deployment import Deployment
 from tests.e2e.history.model import EAST, NORTH, WEST, Fault
 from tests.e2e.history.team_fleets import (
     THREE,
     check_held,
     deploy,
+    first_application,
     push,
     team_fleet,
     wait_for_denial,
@@ -21,9 +24,13 @@ from tests.e2e.history.team_fleets import (
     web,
 )
 from tests.e2e.history.testbed import Testbed
-from tests.harness.report import check_equal
+from tests.harness import argo
+from tests.harness.report import CheckError, check_equal
 
-_SOAK_SECONDS: Final = 20
+_SOAK_SECONDS: Final = 25
+_SCALING_SECONDS: Final = 16
+"""The time between scale-ups. It is shorter than the soak, but has room for its final part and a retry."""
+_MAX_REPLICAS: Final = 6
 
 
 def _late_failure(testbed: Testbed) -> None:
@@ -56,7 +63,7 @@ def _shared_wave(testbed: Testbed) -> None:
 
 
 def _soak(testbed: Testbed) -> None:
-    """an unrelated commit does not restart a soak, a failure does, and an urgent revert skips it"""
+    """an unrelated commit does not restart a soak, a failure does, and a shorter soak ends it"""
     fleet = team_fleet(["shop"])
     deployment = deploy(testbed, fleet)
     deployment.shortens_backoff = True
@@ -68,20 +75,89 @@ def _soak(testbed: Testbed) -> None:
     check_equal("the end of the soak", end, wait_for_denial(deployment, "shop", r"soaks until \S+Z"))
 
     with faults.pods_down(deployment.clusters, EAST.cluster, "shop"):
-        push(deployment, replace(soaking, soak=f"{_SOAK_SECONDS}s"))
-        check_held(deployment, WEST, release)
-        recovered_at = int(time.time())  # Argo CD records whole seconds
-    deployment.wait_until("the soak has ended", lambda: deployment.has(WEST, release))
-    check_equal("the soak started again", True, time.time() - recovered_at >= _SOAK_SECONDS)
+        _wait_for_first_region(deployment, "health", "Progressing")
+    _wait_for_first_region(deployment, "health", "Healthy")
+    push(deployment, soaking)
+    later_end = wait_for_denial(deployment, "shop", r"soaks until \S+Z")
+    check_equal(f"{later_end!r} is later than {end!r}", True, later_end > end)
+    check_equal("the second region has the release", False, deployment.has(WEST, release))
 
-    push(deployment, soaking.with_items(web("shop", 2)))
-    wait_for_denial(deployment, "shop", "soaks until")
-    push(deployment, replace(fleet, soak="0s"))
+    push(deployment, replace(soaking, soak="1s"))
     deployment.sync()
+
+
+def _unreachable_soak(testbed: Testbed) -> None:
+    """a region that becomes unreachable during its soak holds the release until it is back"""
+    deployment = _start_soak(testbed)
+    with faults.outage(deployment.clusters, Fault.UNREACHABLE, EAST.cluster):
+        _check_held_for(deployment, _SOAK_SECONDS + 15)
+        _wait_for_first_region(deployment, "sync", "Unknown")
+    deployment.sync()
+
+
+def _autoscaled_soak(testbed: Testbed) -> None:
+    """a crash holds a release beyond the longest soak, and continual autoscaling does not"""
+    deployment = _start_soak(testbed)
+    with faults.pods_down(deployment.clusters, EAST.cluster, "shop"):
+        _check_held_for(deployment, 2 * _SOAK_SECONDS + 5)
+
+    scale = "/apis/apps/v1/namespaces/shop/deployments/web/scale"
+    for count in range(2, _MAX_REPLICAS + 1):
+        # A simulated pod would otherwise be Ready before Argo CD notices it.
+        with faults.cordoned(deployment.clusters, EAST.cluster):
+            deployment.clusters.planes[EAST.cluster].request(scale, {"spec": {"replicas": count}})
+            _wait_for_first_region(deployment, "health", "Progressing")
+        if _spreads_within(deployment, _SCALING_SECONDS):
+            break
+    deployment.wait_until(
+        "the release has spread between two scale-ups",
+        lambda: deployment.has(WEST, web("shop", 1)),
+        seconds=2,
+    )
+    deployment.sync()
+
+
+def _start_soak(testbed: Testbed) -> Deployment:
+    fleet = team_fleet(["shop"])
+    deployment = deploy(testbed, fleet)
+    deployment.shortens_backoff = True
+    push(deployment, replace(fleet, soak=f"{_SOAK_SECONDS}s").with_items(web("shop", 1)))
+    wait_for_denial(deployment, "shop", "soaks until")
+    return deployment
+
+
+def _spreads_within(deployment: Deployment, seconds: int) -> bool:
+    """Return whether the second region gets the release of `_start_soak` in this time."""
+    release = web("shop", 1)
+    deadline = time.monotonic() + seconds
+    deployment.wait_until(
+        f"the release has spread, or {seconds} seconds have passed",
+        lambda: deployment.has(WEST, release) or time.monotonic() > deadline,
+    )
+    return deployment.has(WEST, release)
+
+
+def _check_held_for(deployment: Deployment, seconds: int) -> None:
+    if _spreads_within(deployment, seconds):
+        states = [argo.describe(each, name) for name, each in deployment.clusters.applications().items()]
+        raise CheckError("\n".join(["the second region got the release", *states]))
+
+
+def _wait_for_first_region(deployment: Deployment, aspect: str, status: str) -> None:
+    def has_status() -> bool:
+        application = deployment.clusters.applications()[first_application("shop")]
+        return text(application, "status", aspect, "status") == status
+
+    deployment.wait_until(f"the {aspect} status of the first region is {status}", has_status)
 
 
 WITH_THREE_REGIONS: Final[dict[str, Callable[[Testbed], None]]] = {
     "late-failure": _late_failure,
     "shared-wave": _shared_wave,
 }
-CASES: Final[dict[str, Callable[[Testbed], None]]] = {**WITH_THREE_REGIONS, "soak": _soak}
+CASES: Final[dict[str, Callable[[Testbed], None]]] = {
+    **WITH_THREE_REGIONS,
+    "soak": _soak,
+    "unreachable-soak": _unreachable_soak,
+    "autoscaled-soak": _autoscaled_soak,
+}
