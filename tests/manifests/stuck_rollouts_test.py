@@ -6,6 +6,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from charts_py.contract import labels
+from charts_py.contract.region import Region
+from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import stuck_rollouts
 from tests.harness.json_server import JsonServer
 from tests.harness.toolchain import BINARIES
@@ -42,6 +45,12 @@ def failed(sync):
     return {**syncing(9, phase="Failed", finishedAt=ago(6)), "sync": {"status": sync}}
 
 
+def overridden(hours):
+    fields = {"f:metadata": {"f:annotations": {f"f:{labels.OVERRIDE}": {}}}}
+    owners = [{"time": ago(60 * hours), "fieldsV1": fields}, {"time": ago(9000), "fieldsV1": {"f:spec": {}}}]
+    return {**REGION, "annotations": {labels.OVERRIDE: "1" * 40}, "managedFields": owners}
+
+
 @pytest.mark.long(seconds=1)
 @pytest.mark.parametrize(
     ("metadata", "status", "fires"),
@@ -56,6 +65,8 @@ def failed(sync):
         pytest.param(REGION, lambda: error(1), False, id="brief error"),
         pytest.param(REGION, lambda: failed("Synced"), False, id="reverted failure"),
         pytest.param(LOST, lambda: error(90), False, id="lost region"),
+        pytest.param(overridden(12), lambda: health("Healthy", 9000), False, id="recent override"),
+        pytest.param(overridden(25), lambda: health("Healthy", 1), True, id="forgotten override"),
         pytest.param(REGION, lambda: error(6), True, id="rejected update"),
         pytest.param(REGION, lambda: syncing(2, retryCount=3), True, id="rejected new object"),
         pytest.param(REGION, lambda: syncing(31), True, id="endless sync"),
@@ -81,23 +92,55 @@ def test_trigger_fires_only_for_a_stuck_rollout(metadata, status, fires, tmp_pat
 
     assert (result.returncode, result.stderr) == (0, "")
     results = [line.split()[-1] for line in result.stdout.splitlines()[1:]]
-    assert sorted(results) == ["false", "true" if fires else "false"]
+    assert sorted(results) == ["false", "false", "true" if fires else "false"]
+
+
+REGIONS = ("eu", "eu-west", "west", "north", "south")
+"""With a soak of 30 minutes, a release may take four times 90 minutes to arrive in the last region."""
+
+
+def application_name(name, team="shop"):
+    return f"novacron-lab-app-{team}-rollout" if name == "rollout" else f"novacron-lab-{name}-app-{team}"
 
 
 def info(name, sync="Synced", health="Healthy"):
     namespace = "argocd" if name == "rollout" else "shop"
     status = f'sync_status="{sync}", health_status="{health}"'
-    return f'argocd_app_info{{name="novacron-{name}", dest_namespace="{namespace}", {status}}}'
+    return f'argocd_app_info{{name="{application_name(name)}", dest_namespace="{namespace}", {status}}}'
 
 
-ALWAYS = "1+0x200"
-SYNCS = 'argocd_app_sync_total{name="novacron-west", phase="Succeeded"}'
+def syncs(name, team="shop"):
+    return f'argocd_app_sync_total{{name="{application_name(name, team)}", phase="Succeeded"}}'
+
+
+def environment():
+    argocd = ArgoCd(mode="hub", repo_url="https://git.example.com/fleet.git", soak="30m")
+    regions = tuple(Region(environment="lab", name=name, cluster=name, version="3.0.0") for name in REGIONS)
+    return Environment(name="lab", version="3.0.0", argocd=argocd, regions=regions)
+
+
+ALWAYS, RISING = "1+0x900", "1+1x900"
+BEHIND = info("rollout", "OutOfSync")
 CANARY_AND_SOAK = {
-    info("rollout", "OutOfSync"): ALWAYS,
+    BEHIND: ALWAYS,
     info("west", health="Progressing"): "1+0x10 stale",
     info("west"): f"_x11 {ALWAYS}",
-    SYNCS: ALWAYS,
+    syncs("west"): ALWAYS,
 }
+BUSY_NEIGHBOR = {syncs("west", "billing"): RISING, syncs("rollout", "billing"): RISING}
+CRASH_LOOP = {
+    BEHIND: ALWAYS,
+    syncs("west"): ALWAYS,
+    info("west"): "1 stale _x4 " * 20,
+    info("west", health="Progressing"): "stale 1+0x4 " * 20,
+}
+FREQUENT_MERGES = {BEHIND: ALWAYS, syncs("eu"): RISING, syncs("eu-west"): RISING}
+SLOW_WAVES = {
+    info("rollout"): f"1+0x399 stale _x339 {ALWAYS}",
+    BEHIND: "_x400 1+0x339 stale",
+    **{syncs(region): f"1+0x{400 + 85 * wave} 2+0x500" for wave, region in enumerate(REGIONS)},
+}
+ADD_ONS = {BEHIND.replace(application_name("rollout"), "novacron-add-ons"): ALWAYS}
 UNHEALTHY = {
     info("west", health="Progressing"): "1+0x19 stale",
     info("west", health="Degraded"): f"_x20 {ALWAYS}",
@@ -109,8 +152,16 @@ OTHER_TEAM = {info("west"): ALWAYS, info("west", "Unknown").replace("novacron", 
 @pytest.mark.parametrize(
     ("series", "minute", "fires"),
     [
-        pytest.param(CANARY_AND_SOAK, 75, False, id="canary and a soak of one hour"),
+        pytest.param(CANARY_AND_SOAK, 75, False, id="canary and a restarted soak"),
         pytest.param(CANARY_AND_SOAK, 95, True, id="no progress after the soak"),
+        pytest.param(CANARY_AND_SOAK | BUSY_NEIGHBOR, 95, True, id="no progress while others sync"),
+        pytest.param(CRASH_LOOP | BUSY_NEIGHBOR, 95, True, id="intermittent crashes"),
+        pytest.param(SLOW_WAVES, 800, False, id="many slow waves"),
+        pytest.param(FREQUENT_MERGES, 385, False, id="frequent merges within the limit"),
+        pytest.param(FREQUENT_MERGES | BUSY_NEIGHBOR, 395, True, id="starved by frequent merges"),
+        pytest.param(FREQUENT_MERGES | {syncs("rollout"): RISING}, 500, False, id="merges that arrive"),
+        pytest.param(ADD_ONS, 31, True, id="add-ons on an idle hub"),
+        pytest.param(ADD_ONS | BUSY_NEIGHBOR, 395, True, id="add-ons while others sync"),
         pytest.param(UNHEALTHY, 29, False, id="slow region"),
         pytest.param(UNHEALTHY, 31, True, id="unhealthy in changing ways"),
         pytest.param({info("west", "Unknown"): ALWAYS}, 31, True, id="rejected update"),
@@ -121,7 +172,7 @@ OTHER_TEAM = {info("west"): ALWAYS, info("west", "Unknown").replace("novacron", 
 )
 def test_alert_fires_only_for_a_stuck_rollout(series, minute, fires, tmp_path):
     rules = tmp_path / "rules.json"
-    rules.write_text(json.dumps(stuck_rollouts.alert_rule("argocd", soak_seconds=3600)["spec"]))
+    rules.write_text(json.dumps(stuck_rollouts.alert_rule("argocd", [environment()])["spec"]))
     has_fired = {
         "expr": 'count(last_over_time(ALERTS{alertstate="firing"}[1d]))',
         "eval_time": f"{minute}m",

@@ -1,20 +1,22 @@
 """Build the Argo CD notification trigger and the Prometheus alert for a stuck rollout.
 
-Both mainly watch the regions' Applications. A rollout itself is Degraded during a normal canary, and retries
-during a normal soak.
+A rollout itself is Degraded during a normal canary, and retries during a normal soak. The trigger therefore
+mainly watches the regions' Applications. The alert also has a history, and limits how long a rollout takes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import yaml
 
 from charts_py.contract import labels, names
+from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd.projects import COMPONENT
+from charts_py.resources.argocd.rollout import group_regions
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.objects import manifest
 
@@ -32,21 +34,30 @@ SLOW_MINUTES: Final = 30
 _ERROR_MINUTES: Final = 5
 """Longer than Argo CD's poll interval, so that one failed comparison notifies nobody."""
 FAILED_ATTEMPTS: Final = 3
+_OVERRIDE_HOURS: Final = 24
+"""An override is deliberate, but one that outlasts its incident keeps releases from its regions."""
 
 _TEMPLATE: Final = "novacron-stuck"
 _MESSAGE: Final = (
     "A rollout is stuck at {{.app.metadata.name}}, which is {{.app.status.sync.status}} and "
     f"{{{{.app.status.health.status}}}}. Run `novacron status`, and see {names.RUNBOOKS}/{RUNBOOK}"
 )
+_OVERRIDE_TEMPLATE: Final = "novacron-old-override"
+_OVERRIDE_MESSAGE: Final = (
+    f"{{{{.app.metadata.name}}}} has been under an override for over {_OVERRIDE_HOURS} hours, so its region "
+    f"and later waves receive no changes. Run `novacron status`, and see {names.RUNBOOKS}/{RUNBOOK}"
+)
+
+_OURS: Final = f'name=~"{names.PRODUCT}-.+"'
 
 
 def files(environments: Sequence[Environment]) -> dict[str, list[Manifest]]:
     """Return the two files, by their paths in `argocd/`."""
     result: dict[str, list[Manifest]] = {NOTIFICATION_FILE: [], ALERT_FILE: []}
-    synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
-    for namespace in sorted({argocd.namespace for argocd in synced}):
+    synced = [environment for environment in environments if environment.argocd.mode != "none"]
+    for namespace in sorted({environment.argocd.namespace for environment in synced}):
         result[NOTIFICATION_FILE].append(notification_settings(namespace))
-        result[ALERT_FILE].append(alert_rule(namespace, max(argocd.soak_seconds for argocd in synced)))
+        result[ALERT_FILE].append(alert_rule(namespace, synced))
     return result
 
 
@@ -56,21 +67,23 @@ def notification_settings(namespace: str) -> Manifest:
         {"when": _stuck_condition(), "send": [_TEMPLATE]},
         # Each retry clears the results, which would repeat the notification.
         {"when": _rejected_child_condition(), "send": [_TEMPLATE], "oncePer": "app.status?.sync?.revision"},
+        {"when": _old_override_condition(), "send": [_OVERRIDE_TEMPLATE]},
     ]
-    template = {
-        "message": _MESSAGE,
-        "email": {"subject": SUMMARY},
-        "webhook": {names.PRODUCT: {"method": "POST", "body": f'{{"text": "{_MESSAGE}"}}'}},
-    }
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": {"name": "argocd-notifications-cm", "namespace": namespace},
         "data": {
             f"trigger.{TRIGGER}": yaml.safe_dump(trigger),
-            f"template.{_TEMPLATE}": yaml.safe_dump(template),
+            f"template.{_TEMPLATE}": _template(_MESSAGE),
+            f"template.{_OVERRIDE_TEMPLATE}": _template(_OVERRIDE_MESSAGE),
         },
     }
+
+
+def _template(message: str) -> str:
+    webhook = {names.PRODUCT: {"method": "POST", "body": f'{{"text": "{message}"}}'}}
+    return yaml.safe_dump({"message": message, "email": {"subject": SUMMARY}, "webhook": webhook})
 
 
 _OPERATION: Final = "app.status?.operationState"
@@ -113,10 +126,20 @@ def _rejected_child_condition() -> str:
     )
 
 
-def alert_rule(namespace: str, soak_seconds: int) -> Manifest:
+def _old_override_condition() -> str:
+    """Take the age from the last write of the annotation's owner, because a hold causes no sync."""
+    owns_override = f"toJSON(.fieldsV1) contains '\"f:{labels.OVERRIDE}\"'"
+    is_old = _older_than(".time", 60 * _OVERRIDE_HOURS)
+    return (
+        f"{_has_annotation(labels.OVERRIDE)} "
+        f"&& any(app.metadata.managedFields ?? [], {owns_override} && {is_old})"
+    )
+
+
+def alert_rule(namespace: str, environments: Sequence[Environment]) -> Manifest:
     rule = {
         "alert": ALERT,
-        "expr": _alert_expression(namespace, soak_seconds),
+        "expr": _alert_expression(namespace, environments),
         "for": f"{SLOW_MINUTES}m",
         "labels": {"severity": "warning"},
         "annotations": {
@@ -134,23 +157,79 @@ def alert_rule(namespace: str, soak_seconds: int) -> Manifest:
     )
 
 
-def _alert_expression(namespace: str, soak_seconds: int) -> str:
-    ours = f'name=~"{names.PRODUCT}-.+"'
-
-    def applications(*matchers: str) -> str:
-        # The status is in the labels, and a change of the labels would restart the alert's timer.
-        return f"group by (name) (argocd_app_info{{{', '.join((ours, *matchers))}}})"
-
+def _alert_expression(namespace: str, environments: Sequence[Environment]) -> str:
     # Argo CD does not export an Application's labels by default. Parents deploy to its own namespace.
     region, parent = f'dest_namespace!="{namespace}"', f'dest_namespace="{namespace}"'
-    settled = applications('sync_status="Synced"', 'health_status="Healthy"', 'operation=""')
-    unfinished_parent = applications(parent, 'sync_status="OutOfSync"')
-    syncs = f'argocd_app_sync_total{{{ours}, phase="Succeeded"}}'
-    no_recent_sync = f"(sum({syncs}) or vector(0)) == (sum({syncs} offset {soak_seconds + 60}s) or vector(0))"
+    settled = _applications('sync_status="Synced"', 'health_status="Healthy"', 'operation=""')
+    # A rollout is OutOfSync for as long as any of its regions is behind.
+    unfinished = _applications(parent, 'sync_status="OutOfSync"')
+    unfinished_rollout = _applications(parent, 'sync_status="OutOfSync"', 'name=~".+-rollout"')
+
+    longest_soak = order.MAX_SOAKS * max(each.argocd.soak_seconds for each in environments)
+    advanced = _synced_within(longest_soak + 60)
     causes = (
-        f"{applications(region)} unless {settled}",
-        applications(parent, 'sync_status="Unknown"'),
-        f"{unfinished_parent} and on () ({no_recent_sync})",
-        f"absent(argocd_app_info{{{ours}}})",
+        f"{_applications(region)} unless {settled}",
+        _applications(parent, 'sync_status="Unknown"'),
+        f"{unfinished_rollout} unless {advanced} unless {_by_rollout(advanced, environments)}",
+        # The children of other parents cannot be recognized by their names.
+        f"{unfinished} unless on () {advanced}",
+        # Frequent merges or self-heal keep the first regions syncing, while the last ones stay behind.
+        f"{unfinished} and {_unfinished_for(max(map(_longest_rollout_seconds, environments)))}",
+        f"absent({_info()})",
     )
     return " or ".join(f"({cause})" for cause in causes)
+
+
+def _longest_rollout_seconds(environment: Environment) -> int:
+    """Return how long a healthy release can take to arrive in the last wave."""
+    argocd = environment.argocd
+    waves = group_regions(argocd, [region.name for region in environment.regions])
+    awaited_waves = len(waves) - 1 if argocd.region_by_region else 0
+    return max(awaited_waves, 1) * (60 * SLOW_MINUTES + order.MAX_SOAKS * argocd.soak_seconds)
+
+
+def _info(*matchers: str) -> str:
+    return f"argocd_app_info{{{', '.join((_OURS, *matchers))}}}"
+
+
+def _applications(*matchers: str) -> str:
+    # The status is in the labels, and a change of the labels would restart the alert's timer.
+    return f"group by (name) ({_info(*matchers)})"
+
+
+def _existed(series: str, seconds_ago: int) -> str:
+    """Select the series that existed at that time, even if a few scrapes had failed."""
+    return f"last_over_time({series}[15m] offset {seconds_ago}s)"
+
+
+def _synced_within(seconds: int) -> str:
+    """Select the Applications that have completed a sync. The first sync creates the counter."""
+    syncs = f'argocd_app_sync_total{{{_OURS}, phase="Succeeded"}}'
+    created = f"last_over_time({syncs}[{seconds}s]) unless {_existed(syncs, seconds)}"
+    return f"group by (name) (changes({syncs}[{seconds}s]) > 0 or ({created}))"
+
+
+def _unfinished_for(seconds: int) -> str:
+    """Select the Applications that have neither been Synced nor completed a sync for this long."""
+    synced = _info('sync_status="Synced"')
+    return (
+        f"(group by (name) ({_existed(_info(), seconds)}) "
+        f"unless on (name) last_over_time({synced}[{seconds}s]) unless {_synced_within(seconds)})"
+    )
+
+
+def _by_rollout(applications: str, environments: Sequence[Environment]) -> str:
+    """Replace each region's Application with its rollout."""
+    regions = _any_of(region.name for each in environments for region in each.regions)
+    environment = _any_of(each.name for each in environments)
+    pattern = names.region_application(f"({environment})", f"(?:{regions})", "(.+)")
+    rollout = names.rollout_application("$1", "$2")
+    # Series must stay distinct until they are grouped, so the new name goes into another label first.
+    labeled = f'label_replace({applications}, "rollout", "{rollout}", "name", "{pattern}")'
+    renamed = f'label_replace(group by (rollout) ({labeled}), "name", "$1", "rollout", "(.+)")'
+    return f"group by (name) ({renamed})"
+
+
+def _any_of(alternatives: Iterable[str]) -> str:
+    """Return a regular expression that prefers `eu-west` to `eu`."""
+    return "|".join(sorted(set(alternatives), reverse=True))
