@@ -47,24 +47,28 @@ data:
       return {status = state, message = (region and region .. ": " or "") .. reason}
     end
 
+    -- Status timestamps are UTC strings, but os.date formats in the local time zone.
+    local function seconds_ago(seconds)
+      local ahead = os.time() - os.time(os.date("!*t"))
+      return os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - seconds - ahead)
+    end
+
     -- Degraded makes the waiting Application show the reason, and retry.
     local function waiting(since, reason, state)
-      -- Status timestamps are UTC strings, but os.date formats in the local time zone.
-      local ahead = os.time() - os.time(os.date("!*t"))
-      local long_ago = os.date("%Y-%m-%dT%H:%M:%SZ", os.time() - slow_after.seconds - ahead)
-      if since ~= nil and since < long_ago then
+      if since ~= nil and since < seconds_ago(slow_after.seconds) then
         return report("Degraded", reason .. " (for over " .. slow_after.text .. ")")
       end
       return report(state or "Progressing", reason)
     end
 
-    local function waiting_for_comparison()
-      local last_apply = nil
-      for _, entry in ipairs(metadata.managedFields or {}) do
-        if entry.operation == "Apply" and (entry.time or "") > (last_apply or "") then
-          last_apply = entry.time
-        end
+    local last_apply = nil
+    for _, entry in ipairs(metadata.managedFields or {}) do
+      if entry.operation == "Apply" and (entry.time or "") > (last_apply or "") then
+        last_apply = entry.time
       end
+    end
+
+    local function waiting_for_comparison()
       return waiting(last_apply, "waiting for the comparison with Git")
     end
 
@@ -155,6 +159,14 @@ data:
     -- Argo CD does not compare hooks, so an unrelated commit is Synced although they have not passed.
     if has_failed and annotations["novacron.io/has-hooks"] then
       return report("Degraded", failure() .. "; repeat the hooks with `argocd app sync " .. metadata.name .. "`")
+    end
+
+    -- The order policy ends a soak only after the refresh that the rollout has just requested. If that takes long,
+    -- the policy decides, so that an unreachable region does not keep the rollout from a newer commit.
+    local REFRESH_SECONDS = 20
+    local awaits_refresh = annotations["novacron.io/soak"] and annotations["argocd.argoproj.io/refresh"]
+    if health.status == "Healthy" and awaits_refresh and (last_apply or "") > seconds_ago(REFRESH_SECONDS) then
+      return report("Progressing", "waiting for a response from the cluster")
     end
 
     local reason = "the manifests are applied, and the objects are " .. health.status

@@ -26,7 +26,7 @@ spec:
       - applications
   matchConditions:
   - name: promotes
-    expression: (oldObject == null || !(object.spec.?source.?targetRevision == oldObject.spec.?source.?targetRevision && object.spec.?source.?repoURL == oldObject.spec.?source.?repoURL && object.spec.?source.?helm == oldObject.spec.?source.?helm)) && !request.dryRun && object.metadata.?annotations[?'novacron.io/waves'].hasValue() && object.spec.?source.?chart == params.spec.?source.?chart && object.metadata.?labels[?'novacron.io/chart'].orValue('') == params.metadata.?labels[?'novacron.io/chart'].orValue('') && object.metadata.?labels[?'novacron.io/part'].orValue('') == params.metadata.?labels[?'novacron.io/part'].orValue('') && object.metadata.?labels[?'novacron.io/environment'].orValue('') == params.metadata.?labels[?'novacron.io/environment'].orValue('')
+    expression: (oldObject == null || !(object.spec.?source.?targetRevision == oldObject.spec.?source.?targetRevision && object.spec.?source.?repoURL == oldObject.spec.?source.?repoURL && object.spec.?source.?helm == oldObject.spec.?source.?helm) || (oldObject.metadata.?annotations[?'novacron.io/override'].hasValue() && !object.metadata.?annotations[?'novacron.io/override'].hasValue())) && !request.dryRun && object.metadata.?annotations[?'novacron.io/waves'].hasValue() && object.spec.?source.?chart == params.spec.?source.?chart && object.metadata.?labels[?'novacron.io/chart'].orValue('') == params.metadata.?labels[?'novacron.io/chart'].orValue('') && object.metadata.?labels[?'novacron.io/part'].orValue('') == params.metadata.?labels[?'novacron.io/part'].orValue('') && object.metadata.?labels[?'novacron.io/environment'].orValue('') == params.metadata.?labels[?'novacron.io/environment'].orValue('')
   variables:
   - name: waves
     expression: object.metadata.annotations['novacron.io/waves'].split(' ')
@@ -53,13 +53,27 @@ spec:
   - name: changedAt
     expression: 'timestamp(variables.succeeded && size(variables.history) > 0 ? variables.history[size(variables.history) - 1].deployedAt : variables.lastSync.?finishedAt.orValue(''1970-01-01T00:00:00Z''))'
   - name: needsSoak
-    expression: variables.soak > duration('0s') && (variables.wavesAhead == 1 || variables.isAddOn) && (oldObject == null || (oldObject.?metadata.?managedFields.orValue([]).map(entry, entry.operation == 'Apply' && has(entry.time), timestamp(entry.time)) + [timestamp('1970-01-01T00:00:00Z')]).max() < variables.changedAt + variables.soak)
+    expression: variables.soak > duration('0s') && (variables.wavesAhead == 1 || variables.isAddOn) && (oldObject == null || oldObject.metadata.?annotations[?'novacron.io/override'].hasValue() || (oldObject.?metadata.?managedFields.orValue([]).map(entry, entry.operation == 'Apply' && has(entry.time), timestamp(entry.time)) + [timestamp('1970-01-01T00:00:00Z')]).max() < variables.changedAt + variables.soak)
+  - name: healthySince
+    expression: '[variables.changedAt, timestamp(params.status.health.?lastTransitionTime.orValue(''1970-01-01T00:00:00Z''))].max()'
+  - name: longestSoak
+    expression: duration(string(variables.soak.getSeconds() * 2) + 's')
+  - name: finalPart
+    expression: duration(string([variables.soak.getSeconds() / 5, 90].min()) + 's')
   - name: soakEnd
-    expression: '[variables.changedAt, timestamp(params.status.health.?lastTransitionTime.orValue(''1970-01-01T00:00:00Z''))].max() + variables.soak'
+    expression: '[[variables.healthySince + variables.soak, variables.changedAt + variables.longestSoak].min(), variables.healthySince + variables.finalPart].max()'
   - name: now
     expression: (object.?metadata.?managedFields.orValue([]).map(entry, entry.operation == 'Apply' && has(entry.time), timestamp(entry.time)) + [timestamp('1970-01-01T00:00:00Z')]).max()
+  - name: needsResponse
+    expression: variables.needsSoak && object.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue()
+  - name: requestedAt
+    expression: (params.?metadata.?managedFields.orValue([]).map(entry, entry.operation == 'Apply' && has(entry.time), timestamp(entry.time)) + [timestamp('1970-01-01T00:00:00Z')]).max()
+  - name: hasResponded
+    expression: 'params.metadata.?annotations[?''argocd.argoproj.io/refresh''].hasValue() ? variables.requestedAt >= variables.soakEnd + duration(''2m'') : variables.requestedAt >= variables.soakEnd'
+  - name: isProbed
+    expression: params.metadata.?annotations[?'argocd.argoproj.io/refresh'].hasValue() || variables.now < variables.requestedAt + duration('10m')
   - name: obstacle
-    expression: '!variables.hasCommit ? ''does not have this commit yet'' : has(params.operation) ? ''is syncing'' : variables.sync.status != ''Synced'' ? ''is '' + string(variables.sync.status) : variables.hasFailed ? ''failed its last sync'' : variables.health != ''Healthy'' ? ''is '' + string(variables.health) : variables.needsSoak && variables.now < variables.soakEnd ? ''soaks until '' + string(variables.soakEnd) : '''''
+    expression: 'params.metadata.?annotations[?''novacron.io/override''].hasValue() ? ''is under an override'' : !variables.hasCommit ? ''does not have this commit yet'' : has(params.operation) ? ''is syncing'' : variables.sync.status != ''Synced'' ? ''is '' + string(variables.sync.status) : variables.hasFailed ? ''failed its last sync'' : variables.health != ''Healthy'' ? ''is '' + string(variables.health) : variables.needsSoak && variables.now < variables.soakEnd ? ''soaks until '' + string(variables.soakEnd) : variables.needsResponse && variables.isProbed && !variables.hasResponded ? ''has not responded since its soak ended'' : '''''
   validations:
   - expression: variables.wavesAhead <= 0 || variables.obstacle == ''
     messageExpression: '''waiting for '' + string(params.metadata.name) + '', which '' + variables.obstacle'

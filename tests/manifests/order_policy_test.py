@@ -72,7 +72,8 @@ class Rollout:
         entries = self.hub.request(path)["metadata"]["managedFields"]
         for entry in entries:
             entry["time"] = ago(minutes)
-        self.hub.request(path, {"metadata": {"managedFields": entries}})
+        # The API server ignores a write that changes only these times.
+        self.hub.request(path, {"metadata": {"managedFields": entries}, "status": {"backdated": minutes}})
 
     def denial(self, region, revision=NEW, dry_run=False, **source):
         try:

@@ -6,9 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from charts_py.contract import labels
-from charts_py.contract.region import Region
 from charts_py.contract.settings.delivery import ArgoCd
-from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd import stuck_rollouts
 from tests.harness.json_server import JsonServer
 from tests.harness.toolchain import BINARIES
@@ -105,7 +103,7 @@ def application_name(name, team="shop"):
 
 def info(name, sync="Synced", health="Healthy"):
     namespace = "argocd" if name == "rollout" else "shop"
-    status = f'sync_status="{sync}", health_status="{health}"'
+    status = f'dest_server="{name}", sync_status="{sync}", health_status="{health}"'
     return f'argocd_app_info{{name="{application_name(name)}", dest_namespace="{namespace}", {status}}}'
 
 
@@ -113,12 +111,7 @@ def syncs(name, team="shop"):
     return f'argocd_app_sync_total{{name="{application_name(name, team)}", phase="Succeeded"}}'
 
 
-def environment():
-    argocd = ArgoCd(mode="hub", repo_url="https://git.example.com/fleet.git", soak="30m")
-    regions = tuple(Region(environment="lab", name=name, cluster=name, version="3.0.0") for name in REGIONS)
-    return Environment(name="lab", version="3.0.0", argocd=argocd, regions=regions)
-
-
+HUB = ArgoCd(mode="hub", repo_url="https://git.example.com/fleet.git", soak="30m")
 ALWAYS, RISING = "1+0x900", "1+1x900"
 BEHIND = info("rollout", "OutOfSync")
 CANARY_AND_SOAK = {
@@ -134,13 +127,15 @@ CRASH_LOOP = {
     info("west"): "1 stale _x4 " * 20,
     info("west", health="Progressing"): "stale 1+0x4 " * 20,
 }
-FREQUENT_MERGES = {BEHIND: ALWAYS, syncs("eu"): RISING, syncs("eu-west"): RISING}
+HEALTHY_REGIONS = {info(region): ALWAYS for region in REGIONS}
+FREQUENT_MERGES = {**HEALTHY_REGIONS, BEHIND: ALWAYS, syncs("eu"): RISING, syncs("eu-west"): RISING}
 SLOW_WAVES = {
+    **HEALTHY_REGIONS,
     info("rollout"): f"1+0x399 stale _x339 {ALWAYS}",
     BEHIND: "_x400 1+0x339 stale",
     **{syncs(region): f"1+0x{400 + 85 * wave} 2+0x500" for wave, region in enumerate(REGIONS)},
 }
-ADD_ONS = {BEHIND.replace(application_name("rollout"), "novacron-add-ons"): ALWAYS}
+ADD_ONS = {**HEALTHY_REGIONS, BEHIND.replace(application_name("rollout"), "novacron-add-ons"): ALWAYS}
 UNHEALTHY = {
     info("west", health="Progressing"): "1+0x19 stale",
     info("west", health="Degraded"): f"_x20 {ALWAYS}",
@@ -172,7 +167,7 @@ OTHER_TEAM = {info("west"): ALWAYS, info("west", "Unknown").replace("novacron", 
 )
 def test_alert_fires_only_for_a_stuck_rollout(series, minute, fires, tmp_path):
     rules = tmp_path / "rules.json"
-    rules.write_text(json.dumps(stuck_rollouts.alert_rule("argocd", [environment()])["spec"]))
+    rules.write_text(json.dumps(stuck_rollouts.alert_rule("argocd", [HUB])["spec"]))
     has_fired = {
         "expr": 'count(last_over_time(ALERTS{alertstate="firing"}[1d]))',
         "eval_time": f"{minute}m",

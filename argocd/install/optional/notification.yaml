@@ -27,6 +27,11 @@ data:
       when: '!("novacron.io/region" in (app.metadata.labels ?? {})) && app.status?.operationState?.phase
         == "Running" && (app.status?.operationState?.retryCount ?? 0) >= 3 && any(app.status?.operationState?.syncResult?.resources
         ?? [], .status == "SyncFailed" && !((.message ?? "") contains "novacron-region-order"))'
+    - send:
+      - novacron-old-override
+      when: '"novacron.io/override" in (app.metadata.annotations ?? {}) && any(app.metadata.managedFields
+        ?? [], toJSON(.fieldsV1) contains ''"f:novacron.io/override"'' && .time != nil
+        && time.Now().Sub(time.Parse(.time)).Minutes() >= 1440)'
   template.novacron-stuck: |
     email:
       subject: An Argo CD rollout is stuck
@@ -36,4 +41,15 @@ data:
       novacron:
         body: '{"text": "A rollout is stuck at {{.app.metadata.name}}, which is {{.app.status.sync.status}}
           and {{.app.status.health.status}}. Run `novacron status`, and see https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-rollout-stuck.md"}'
+        method: POST
+  template.novacron-old-override: |
+    email:
+      subject: An Argo CD rollout is stuck
+    message: '{{.app.metadata.name}} has been under an override for over 24 hours, so
+      its region and later waves receive no changes. Run `novacron status`, and see https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-rollout-stuck.md'
+    webhook:
+      novacron:
+        body: '{"text": "{{.app.metadata.name}} has been under an override for over 24
+          hours, so its region and later waves receive no changes. Run `novacron status`,
+          and see https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-rollout-stuck.md"}'
         method: POST

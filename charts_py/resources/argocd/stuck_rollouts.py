@@ -6,7 +6,7 @@ mainly watches the regions' Applications. The alert also has a history, and limi
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 import yaml
@@ -14,9 +14,9 @@ import yaml
 from charts_py.contract import labels, names
 from charts_py.contract.argocd import order
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.environment import Environment
 from charts_py.resources.argocd.projects import COMPONENT
-from charts_py.resources.argocd.rollout import group_regions
 from charts_py.resources.monitoring import monitoring
 from charts_py.resources.objects import manifest
 
@@ -48,14 +48,17 @@ _OVERRIDE_MESSAGE: Final = (
     f"and later waves receive no changes. Run `novacron status`, and see {names.RUNBOOKS}/{RUNBOOK}"
 )
 
+_MAX_WAVES: Final = 50
+"""Limits how much history the alert reads."""
+_IS_ROLLOUT: Final = 'name=~".+-rollout"'
 _OURS: Final = f'name=~"{names.PRODUCT}-.+"'
 
 
 def files(environments: Sequence[Environment]) -> dict[str, list[Manifest]]:
     """Return the two files, by their paths in `argocd/`."""
     result: dict[str, list[Manifest]] = {NOTIFICATION_FILE: [], ALERT_FILE: []}
-    synced = [environment for environment in environments if environment.argocd.mode != "none"]
-    for namespace in sorted({environment.argocd.namespace for environment in synced}):
+    synced = [environment.argocd for environment in environments if environment.argocd.mode != "none"]
+    for namespace in sorted({argocd.namespace for argocd in synced}):
         result[NOTIFICATION_FILE].append(notification_settings(namespace))
         result[ALERT_FILE].append(alert_rule(namespace, synced))
     return result
@@ -136,7 +139,8 @@ def _old_override_condition() -> str:
     )
 
 
-def alert_rule(namespace: str, environments: Sequence[Environment]) -> Manifest:
+def alert_rule(namespace: str, environments: Sequence[ArgoCd]) -> Manifest:
+    """Return a rule that names no region, so that branches which add regions merge without a conflict."""
     rule = {
         "alert": ALERT,
         "expr": _alert_expression(namespace, environments),
@@ -157,35 +161,48 @@ def alert_rule(namespace: str, environments: Sequence[Environment]) -> Manifest:
     )
 
 
-def _alert_expression(namespace: str, environments: Sequence[Environment]) -> str:
+def _alert_expression(namespace: str, environments: Sequence[ArgoCd]) -> str:
     # Argo CD does not export an Application's labels by default. Parents deploy to its own namespace.
     region, parent = f'dest_namespace!="{namespace}"', f'dest_namespace="{namespace}"'
     settled = _applications('sync_status="Synced"', 'health_status="Healthy"', 'operation=""')
-    # A rollout is OutOfSync for as long as any of its regions is behind.
-    unfinished = _applications(parent, 'sync_status="OutOfSync"')
-    unfinished_rollout = _applications(parent, 'sync_status="OutOfSync"', 'name=~".+-rollout"')
+    rollouts = _unfinished_parents(namespace, _IS_ROLLOUT)
 
-    longest_soak = order.MAX_SOAKS * max(each.argocd.soak_seconds for each in environments)
+    longest_soak = order.MAX_SOAKS * max(argocd.soak_seconds for argocd in environments)
     advanced = _synced_within(longest_soak + 60)
+
+    wave_seconds = 60 * SLOW_MINUTES + longest_soak
+    most_waves = max(len(argocd.wave_sizes) or _MAX_WAVES for argocd in environments)
+    awaited_waves = f"scalar(clamp(count(group by (dest_server) ({_info(region)})) - 1, 1, {most_waves}))"
+    finished_at = _last_finished(parent, within_seconds=(most_waves + 1) * wave_seconds)
+
     causes = (
         f"{_applications(region)} unless {settled}",
         _applications(parent, 'sync_status="Unknown"'),
-        f"{unfinished_rollout} unless {advanced} unless {_by_rollout(advanced, environments)}",
+        f"group by (name) ({_with_layer(rollouts)} unless on (layer) {_with_layer(advanced)})",
         # The children of other parents cannot be recognized by their names.
-        f"{unfinished} unless on () {advanced}",
+        f"{_unfinished_parents(namespace)} unless on () {advanced}",
         # Frequent merges or self-heal keep the first regions syncing, while the last ones stay behind.
-        f"{unfinished} and {_unfinished_for(max(map(_longest_rollout_seconds, environments)))}",
+        f"{_unfinished_parents(namespace)} and time() - {finished_at} > {wave_seconds} * {awaited_waves}",
         f"absent({_info()})",
     )
     return " or ".join(f"({cause})" for cause in causes)
 
 
-def _longest_rollout_seconds(environment: Environment) -> int:
-    """Return how long a healthy release can take to arrive in the last wave."""
-    argocd = environment.argocd
-    waves = group_regions(argocd, [region.name for region in environment.regions])
-    awaited_waves = len(waves) - 1 if argocd.region_by_region else 0
-    return max(awaited_waves, 1) * (60 * SLOW_MINUTES + order.MAX_SOAKS * argocd.soak_seconds)
+def _last_finished(parent: str, within_seconds: int) -> str:
+    """Select when each parent last updated all of its children, or otherwise when it was first seen."""
+    synced = _applications(parent, 'sync_status="Synced"')
+    # A busy rollout starts its next commit without ever being Synced.
+    completed = _synced_within(600, _IS_ROLLOUT)
+    history = f"[{within_seconds}s:5m]"
+    return (
+        f"(max_over_time((({synced} or {completed}) * time()){history}) "
+        f"or min_over_time(({_applications(parent)} * time()){history}))"
+    )
+
+
+def _unfinished_parents(namespace: str, *matchers: str) -> str:
+    """Select the parents with a pending change. A rollout is OutOfSync while any region is behind."""
+    return _applications(f'dest_namespace="{namespace}"', 'sync_status="OutOfSync"', *matchers)
 
 
 def _info(*matchers: str) -> str:
@@ -202,34 +219,14 @@ def _existed(series: str, seconds_ago: int) -> str:
     return f"last_over_time({series}[15m] offset {seconds_ago}s)"
 
 
-def _synced_within(seconds: int) -> str:
+def _synced_within(seconds: int, *matchers: str) -> str:
     """Select the Applications that have completed a sync. The first sync creates the counter."""
-    syncs = f'argocd_app_sync_total{{{_OURS}, phase="Succeeded"}}'
+    selector = ", ".join((_OURS, 'phase="Succeeded"', *matchers))
+    syncs = f"argocd_app_sync_total{{{selector}}}"
     created = f"last_over_time({syncs}[{seconds}s]) unless {_existed(syncs, seconds)}"
     return f"group by (name) (changes({syncs}[{seconds}s]) > 0 or ({created}))"
 
 
-def _unfinished_for(seconds: int) -> str:
-    """Select the Applications that have neither been Synced nor completed a sync for this long."""
-    synced = _info('sync_status="Synced"')
-    return (
-        f"(group by (name) ({_existed(_info(), seconds)}) "
-        f"unless on (name) last_over_time({synced}[{seconds}s]) unless {_synced_within(seconds)})"
-    )
-
-
-def _by_rollout(applications: str, environments: Sequence[Environment]) -> str:
-    """Replace each region's Application with its rollout."""
-    regions = _any_of(region.name for each in environments for region in each.regions)
-    environment = _any_of(each.name for each in environments)
-    pattern = names.region_application(f"({environment})", f"(?:{regions})", "(.+)")
-    rollout = names.rollout_application("$1", "$2")
-    # Series must stay distinct until they are grouped, so the new name goes into another label first.
-    labeled = f'label_replace({applications}, "rollout", "{rollout}", "name", "{pattern}")'
-    renamed = f'label_replace(group by (rollout) ({labeled}), "name", "$1", "rollout", "(.+)")'
-    return f"group by (name) ({renamed})"
-
-
-def _any_of(alternatives: Iterable[str]) -> str:
-    """Return a regular expression that prefers `eu-west` to `eu`."""
-    return "|".join(sorted(set(alternatives), reverse=True))
+def _with_layer(applications: str) -> str:
+    """Label rollouts and their regions with the last word of the layer. A shared word only delays alerts."""
+    return f'label_replace({applications}, "layer", "$1", "name", ".+?-([^-]+)(?:-rollout)?")'
