@@ -142,9 +142,10 @@ def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]
     for fleet in sources.changed_fleet_files():
         if fleet.environment == environment:
             # The removal of the last override can remove any of its parent keys.
-            edits = [
-                edit for edit in fleet.edits if edit.path in (path[: len(edit.path)] for path in settings)
-            ]
+            edits = []
+            for edit in fleet.edits:
+                if any(path[: len(edit.path)] == edit.path for path in settings):
+                    edits.append(edit)
             return tuple(str(fleet.cause(edit)) for edit in edits or fleet.edits)
     return ()
 
