@@ -9,6 +9,7 @@ from dwcp_runtime.consensus.etcd.formats import messages
 from dwcp_runtime.consensus_client.status import ClusterStatus, Condition, ConditionStatus, Phase, Role
 
 RUNBOOK_QUORUM: Final = "docs/runbooks/novacron-consensus-quorum-lost.md"
+RUNBOOK_MEMBER: Final = "docs/runbooks/novacron-consensus-member-away.md"
 
 QUORUM: Final = "QuorumHeld"
 TOLERANCE: Final = "ToleratesFailure"
@@ -127,7 +128,7 @@ def _tolerance_condition(status: ClusterStatus) -> Condition:
         message = f"the cluster has too few voters ({quorum.voters}) to tolerate a failure"
         return Condition(TOLERANCE, ConditionStatus.FALSE, "TooFewVoters", message)
     message = f"the cluster cannot tolerate another voter failure: {_unreachable_message(status)}"
-    return Condition(TOLERANCE, ConditionStatus.FALSE, "VotersAway", message, RUNBOOK_QUORUM)
+    return Condition(TOLERANCE, ConditionStatus.FALSE, "VotersAway", message, RUNBOOK_MEMBER)
 
 
 def _serving_condition(status: ClusterStatus) -> Condition:

@@ -107,14 +107,15 @@ def build_status(region: Manifest, observed: RegionObservations, now: float) -> 
     voters = _effective_voters(observed.desired, nodes)
     with_agents: bool = spec["dwcp"].get("enabled", True)
     min_replicas: int = spec.get("api", {}).get("minReplicas", 1)
-    api, api_health = (
-        (observed.rollout, workload_status.rollout_health)
-        if has_rollout(region)
-        else (observed.deployment, workload_status.deployment_health)
-    )
+    if has_rollout(region):
+        api = observed.rollout
+        api_health = workload_status.rollout_health(api, observed.deployment, previous, min_replicas)
+    else:
+        api = observed.deployment
+        api_health = workload_status.deployment_health(api, previous, min_replicas)
     apps = {
         names.CONSENSUS: _consensus_health(voters, nodes, observed, previous),
-        names.API: api_health(api, previous, min_replicas),
+        names.API: api_health,
         **({names.DWCP: workload_status.daemon_set_health(observed.daemon_set)} if with_agents else {}),
         **(
             {names.DWCP_STORE: workload_status.store_health(observed.store, observed.lost_volumes)}
@@ -228,9 +229,7 @@ def _consensus_health(
     problem = (
         f"{', '.join(unreachable)} cannot be reached" if unreachable else "not all pods are updated and ready"
     )
-    voter_count = f"{len(voters)} of {desired} voters"
-    if len(voters) > desired:
-        voter_count = f"{len(voters)} voters ({desired} desired)"
+    voter_count = _voter_count(len(voters), len(unreachable), desired)
     if desired != nodes:
         voter_count += f" (the StatefulSet was scaled; the fleet file specifies {nodes})"
     if lost := [name for name in unreachable if names.consensus_claim(name) in observed.lost_volumes]:
@@ -252,6 +251,13 @@ def _consensus_health(
     ):
         return ComponentHealth(Health.PROGRESSING, "ConsensusRollsOut", f"{voter_count}, and {problem}")
     return ComponentHealth(Health.READY, "ConsensusReady", voter_count)
+
+
+def _voter_count(voters: int, unreachable: int, desired: int) -> str:
+    if not unreachable:
+        return workload_status.format_count(voters, desired, "voters")
+    count = f"{voters - unreachable} of {voters} voters are reachable"
+    return count if voters == desired else f"{count} ({desired} desired)"
 
 
 def _volume_replacement_hint(member: str, observed: RegionObservations) -> str:

@@ -197,6 +197,36 @@ def test_canary_region_readiness_follows_its_rollout(api_rollout, reason):
     assert status.get("api") == (None if api_rollout is None else {"desired": 3, "ready": 3})
 
 
+@pytest.mark.parametrize(
+    ("stable", "in_rollout", "in_deployment", "expected"),
+    [
+        (None, 0, 3, "API: 0 of 3 pods in the Rollout and 3 still ready in the Deployment"),
+        ("new", 2, 0, "API: 2 of 3 pods"),
+        ("old", 4, 0, "API: 4 pods (3 desired), and the new version is being analyzed"),
+    ],
+)
+def test_canary_message_counts_all_pods_and_mentions_analysis_only_for_a_new_version(
+    stable, in_rollout, in_deployment, expected
+):
+    api_rollout = rollout("Progressing", stableRS=stable, currentPodHash="new")
+    api_rollout["status"]["availableReplicas"] = in_rollout
+    observed = replace(HEALTHY, deployment=workload(availableReplicas=in_deployment), rollout=api_rollout)
+    ready = build_status(CANARY_REGION, observed, NOW)["conditions"][0]
+
+    assert (ready["reason"], ready["message"]) == ("ApiRollsOut", expected)
+
+
+@pytest.mark.parametrize(
+    ("voters", "count"), [(3, "2 of 3 voters are reachable"), (5, "4 of 5 voters are reachable (3 desired)")]
+)
+def test_message_does_not_count_an_unreachable_voter(voters, count):
+    observed = replace(HEALTHY, reports=(report(voters=voters, unreachable=(2,)),))
+    status = build_status(REGION, observed, NOW)
+
+    assert status["conditions"][0]["message"].startswith(f"consensus: {count}, and ")
+    assert status["consensus"]["members"] == voters
+
+
 def test_desired_voters_decided_for_an_older_fleet_file_are_ignored():
     scaled = DesiredVoters(voters=3, nodes=5, pods=3)
     region = {**REGION, "spec": {**REGION["spec"], "dwcp": {"acp": {"nodes": 5}}}}

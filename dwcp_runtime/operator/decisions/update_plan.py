@@ -174,7 +174,7 @@ def _obstacle(state: UpdateState, candidate: MemberPod, view: ClusterStatus | No
         if voter.name != candidate.name and not _serves(state, voter):
             down.add(voter.name)
     if down:
-        return f"{', '.join(sorted(down))} must first be ready and caught up"
+        return f"{', '.join(sorted(down))} must first be ready and caught up{_readiness_hint(state, view)}"
 
     if view is None:
         return "no member reports a quorum"
@@ -185,6 +185,20 @@ def _obstacle(state: UpdateState, candidate: MemberPod, view: ClusterStatus | No
         if name != candidate.name and _restarts_itself(report):
             return f"{name} must first restart etcd to apply new timeouts or certificates"
     return None
+
+
+def _readiness_hint(state: UpdateState, view: ClusterStatus | None) -> str:
+    """Return advice if a member works although its pod is unready, or an empty string."""
+    if view is None:
+        return ""
+    serving = {voter.name for voter in view.voters if _serves(state, voter)}
+    for pod in state.pods:
+        if pod.name in serving and not pod.ready and pod.deleted_at is None:
+            return (
+                f"; etcd works in {pod.name}, but the pod is not ready. If this lasts, check its probes "
+                f"with `kubectl describe pod {pod.name} -n {names.NAMESPACE}`"
+            )
+    return ""
 
 
 def _restarts_itself(report: ClusterStatus) -> bool:

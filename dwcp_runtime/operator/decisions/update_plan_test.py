@@ -97,6 +97,15 @@ def test_update_waits_for_a_membership_change(state):
     assert next_update_step(state) == Wait("a membership change is in progress")
 
 
+def test_wait_points_to_the_probes_only_if_etcd_works_in_the_unready_pod():
+    unready = cluster("Uhh")
+    assert f"probes with `kubectl describe pod {name(0)} -n novacron`" in next_update_step(unready).reason
+
+    terminating = replace(unready, pods=[replace(unready.pods[0], deleted_at=1030), *unready.pods[1:]])
+    for state in (terminating, cluster("Chh"), cluster("Shh"), cluster("Dhh")):
+        assert next_update_step(state) == Wait(f"{name(0)} must first be ready and caught up")
+
+
 def test_update_waits_for_pods_that_are_new_missing_or_unobserved():
     healthy = cluster("hhh")
     for change in ({"now": 9}, {"pods": healthy.pods[1:]}, {"reports": {}}):

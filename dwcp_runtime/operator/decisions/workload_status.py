@@ -15,6 +15,12 @@ from dwcp_runtime.operator.decisions.conditions import (
 )
 
 
+def format_count(count: int, desired: int, noun: str) -> str:
+    if count > desired:
+        return f"{count} {noun} ({desired} desired)"
+    return f"{count} of {desired} {noun}"
+
+
 def _is_only_scaling(workload: Manifest, previous: Mapping[str, Any], *, observed: bool) -> bool:
     """Return whether a previously ready region's API is only being scaled, as its autoscaler often does.
 
@@ -53,7 +59,7 @@ def deployment_health(
     if desired == 0:
         return _stopped_api_health("deployment", min_replicas)
     ready, updated = status.get("availableReplicas", 0), status.get("updatedReplicas", 0)
-    count_message = f"{ready} of {desired} pods"
+    count_message = format_count(ready, desired, "pods")
     if is_observed(workload) and status.get("replicas", 0) == updated == ready == desired:
         return ComponentHealth(Health.READY, "ApiReady", count_message)
     if find_condition(status, "Progressing").get("status") == "False":
@@ -69,7 +75,7 @@ def deployment_health(
 
 
 def rollout_health(
-    workload: Manifest | None, previous: Mapping[str, Any], min_replicas: int
+    workload: Manifest | None, deployment: Manifest | None, previous: Mapping[str, Any], min_replicas: int
 ) -> ComponentHealth:
     """Return the health of the API from the phase that Argo Rollouts reports."""
     if workload is None:
@@ -77,7 +83,10 @@ def rollout_health(
     if desired_replicas(workload) == 0:
         return _stopped_api_health("rollouts.argoproj.io", min_replicas)
     status = status_of(workload)
-    count_message = f"{status.get('availableReplicas', 0)} of {desired_replicas(workload)} pods"
+    count_message = format_count(status.get("availableReplicas", 0), desired_replicas(workload), "pods")
+    # After a switch from rolling updates, the Deployment keeps its pods until the Rollout's are ready.
+    if remaining := status_of(deployment).get("availableReplicas", 0):
+        count_message += f" in the Rollout and {remaining} still ready in the Deployment"
     # Unlike other kinds, a Rollout has a string in `observedGeneration`.
     observed = status.get("observedGeneration") == str(workload["metadata"]["generation"])
     if status.get("phase") != "Degraded" and _is_only_scaling(workload, previous, observed=observed):
@@ -91,6 +100,9 @@ def rollout_health(
         return ComponentHealth(
             Health.DEGRADED, "ApiTakenBack", f"{count_message}, and the new version was rolled back: {reason}"
         )
+    if status.get("stableRS") in (None, status.get("currentPodHash")):
+        # Argo Rollouts analyzes neither a Rollout's first version nor its stable one.
+        return ComponentHealth(Health.PROGRESSING, "ApiRollsOut", count_message)
     return ComponentHealth(
         Health.PROGRESSING, "ApiRollsOut", f"{count_message}, and the new version is being analyzed"
     )
