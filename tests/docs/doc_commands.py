@@ -26,6 +26,7 @@ _KINDS: Final = {
     "networking.k8s.io": "networkpolicies",
     "coordination.k8s.io": "leases",
     "cert-manager.io": "certificates certificaterequests",
+    "external-secrets.io": "secretstores clustersecretstores",
     "velero.io": "backups schedules restores backupstoragelocations datauploads downloadrequests",
     "postgresql.cnpg.io": "clusters backups",
     "redis.redis.opstreelabs.in": "redisclusters",
@@ -42,7 +43,7 @@ _SHORT_NAMES: Final = {
     "quota": "resourcequotas",
     "vpa": "verticalpodautoscalers",
 }
-_CLUSTER_SCOPED: Final = ("nodes", "namespaces", "persistentvolumes")
+_CLUSTER_SCOPED: Final = ("nodes", "namespaces", "persistentvolumes", "clustersecretstores")
 """Resources that have no namespace."""
 
 _OPTIONS_WITH_VALUE: Final = (

@@ -167,7 +167,7 @@ ALERTS: Final = (
         for_duration="15m",
         summary="The NovaCron operator is down",
         description="Prometheus cannot reach any operator pod. While the operator is down, it does not "
-        "renew certificates, add etcd members or expand volumes.",
+        "renew certificates, add or update etcd members, or expand volumes.",
         triage_args=triage_command.get_objects("pods", names.OPERATOR, names.SYSTEM_NAMESPACE),
     ),
     Alert(

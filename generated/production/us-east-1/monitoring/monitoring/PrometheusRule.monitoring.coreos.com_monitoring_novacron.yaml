@@ -52,7 +52,7 @@ spec:
       annotations:
         summary: The NovaCron operator is down
         description: |-
-          Prometheus cannot reach any operator pod. While the operator is down, it does not renew certificates, add etcd members or expand volumes.
+          Prometheus cannot reach any operator pod. While the operator is down, it does not renew certificates, add or update etcd members, or expand volumes.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get pods -n novacron-system -l app=novacron-operator -o wide
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-operator-down.md
     - alert: NovaCronNodeLost
