@@ -20,13 +20,16 @@ from charts_py.inputs.git import existing_commits, shallow_advice
 from charts_py.review.fleet.files import other_files
 from charts_py.review.fleet.overrides import messages
 from charts_py.review.fleet.overrides.applications import without_mechanism
-from charts_py.review.fleet.overrides.commits import Transition, find_transitions
+from charts_py.review.fleet.overrides.avoided_changes import remaining_changes
+from charts_py.review.fleet.overrides.commits import Transition, commit_before_last_release, find_transitions
 from charts_py.review.fleet.overrides.effective_files import effective_files
 from charts_py.review.fleet.overrides.pins import Pin, RegionLayer, directory_among, find_pins
-from charts_py.review.fleet.overrides.verdicts import kept_verdicts, split_by_file
+from charts_py.review.fleet.overrides.verdicts import kept_verdicts, split_by_file, with_override_advice
 from charts_py.review.fleet.unchanged_images import unchanged_image_notes
 from charts_py.review.model import NotEvaluated, Report, Risk, Verdict
 from charts_py.synth.overrides import commit_problem
+
+_Review = Callable[[Sequence[ChangedFile], WorkingTree], list[Verdict]]
 
 
 def review_with_overrides(
@@ -36,7 +39,7 @@ def review_with_overrides(
     destinations: Destinations,
     sources: Sources,
     *,
-    review: Callable[[Sequence[ChangedFile], WorkingTree], list[Verdict]],
+    review: _Review,
 ) -> Report:
     """Report what the regions receive, and what overrides keep from them.
 
@@ -60,15 +63,22 @@ def review_with_overrides(
     }
     edited = [file for file in files if file.old != file.new]
     kept_from = [effective.kept[path] for verdict in kept for path in verdict.files]
+    changed = {directory_among(path, remaining) for verdict in applied for path in verdict.files}
+    impacts = {}
+    for directory, transition in remaining.items():
+        if transition.edits_override:
+            impacts[directory] = _impact(root, base, transition, review, changes_objects=directory in changed)
+
     return Report(
         verdicts=_with_causes(shown, transitions, sources),
         other_files=other_files(edited, [*applied, *kept]),
         not_evaluated=list(_missing_history(root, transitions.values())),
-        risks=list(_override_risks(remaining, applied, sources)),
+        risks=list(_override_risks(remaining, impacts, sources)),
         notes=[
             *messages.hold_notes(remaining.values()),
             *messages.kept_notes(kept_from),
             *unchanged_image_notes(applied, tree),
+            *messages.assumption_notes(remaining.values(), kept_from),
         ],
     )
 
@@ -128,7 +138,7 @@ def _with_causes(
             verdict, lambda path: causes.get(directory_among(path, causes))
         ).items():
             if edits and not part.kept_by_override:
-                attributed.append(replace(part, causes=edits))
+                attributed.append(replace(with_override_advice(part), causes=edits))
             else:
                 others.append(part)
     return [*attributed, *sources.with_causes(others)]
@@ -150,13 +160,30 @@ def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]
     return ()
 
 
+def _impact(
+    root: Path, base: str, transition: Transition, review: _Review, *, changes_objects: bool
+) -> messages.Impact:
+    directory, old_override = transition.directory, transition.old_pin.override
+    if not transition.new_pin.override:
+        return messages.Impact(remaining=remaining_changes(root, base, directory, old_override))
+    if old_override or changes_objects:
+        return messages.Impact(changes_objects=changes_objects)
+
+    # An urgent fix, or a rollback after a merged revert, is meant for a region that lacks the last release.
+    earlier = commit_before_last_release(root, transition)
+    if earlier is None:
+        return messages.Impact()
+    behind = effective_files(root, base, [], {directory: replace(transition, old_commit=earlier)})
+    verdicts = review(behind.applied, WorkingTree(root, behind.pinned_contents))
+    return messages.Impact(earlier_commit=earlier, if_behind=verdicts)
+
+
 def _override_risks(
-    transitions: Mapping[str, Transition], applied: Sequence[Verdict], sources: Sources
+    transitions: Mapping[str, Transition], impacts: Mapping[str, messages.Impact], sources: Sources
 ) -> Iterator[Risk]:
-    changed = {directory_among(path, transitions) for verdict in applied for path in verdict.files}
-    edited = [transition for transition in transitions.values() if transition.edits_override]
+    edited = [transitions[directory] for directory in impacts]
     for environment, group in group_by(edited, lambda each: each.place.environment).items():
-        for risk in messages.override_risks(group, changed):
+        for risk in messages.override_risks(group, impacts):
             yield waive_fleet_risk(risk, environment, sources.waivers())
 
 

@@ -11,6 +11,7 @@ from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.commands.override_choice import Choice, Target, choose_from_hub
 from charts_py.commands.release import select_files
 from charts_py.contract import labels, names
+from charts_py.contract.program.command_line import StoreOnce
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import layer_directory
 from charts_py.contract.settings.delivery import LayerSettings
@@ -25,6 +26,8 @@ from charts_py.hub.layer_history import Commit, LayerHistory
 from charts_py.inputs.git import resolve_base
 from charts_py.kubectl import Kubectl
 from charts_py.resources.argocd.overrides import held_regions
+from charts_py.review.fleet.overrides.avoided_changes import remaining_changes
+from charts_py.review.fleet.overrides.messages import REVERT_FIRST, remaining_clause
 from charts_py.synth.overrides import commit_problem
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
@@ -49,10 +52,16 @@ class RegionResult:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--environment", metavar="NAME", help="environment to change; optional if the fleet has only one"
+        "--environment",
+        action=StoreOnce,
+        metavar="NAME",
+        help="environment to change; optional if the fleet has only one",
     )
     parser.add_argument(
-        "--layer", required=True, help="layer to override, such as core, or app/NAME for a team"
+        "--layer",
+        action=StoreOnce,
+        required=True,
+        help="layer to override, such as core, or app/NAME for a team",
     )
     parser.add_argument(
         "--region", action="append", required=True, metavar="NAME", help="region to override; can be repeated"
@@ -62,12 +71,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--previous", action="store_true", help="roll each region back to the release that it ran before"
     )
     action.add_argument("--current", action="store_true", help="hold each region at the commit that it runs")
-    action.add_argument("--commit", metavar="REVISION", help="run this merged commit, such as an urgent fix")
+    action.add_argument(
+        "--commit", action=StoreOnce, metavar="REVISION", help="run this merged commit, such as an urgent fix"
+    )
     action.add_argument(
         "--remove", action="store_true", help="remove the override, so that each region rejoins the rollout"
     )
     parser.add_argument(
         "--context",
+        action=StoreOnce,
         metavar="NAME",
         help="with --previous or --current: kubeconfig context of Argo CD's cluster (default: the current "
         "context)",
@@ -156,7 +168,7 @@ def _regions_with(root: Path, environment: Environment, layer: str) -> list[str]
 
 def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[Target]) -> list[Choice]:
     if arguments.remove:
-        return [_removal(target, Path(file.source.file)) for target in targets]
+        return [_removal(target, file.environment) for target in targets]
     if arguments.commit is not None:
         commit = resolve_base(arguments.root, arguments.commit)
         return [Choice(target=target, commit=commit) for target in targets]
@@ -173,14 +185,21 @@ def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[
         raise type(error)("\n".join(lines)) from error
 
 
-def _removal(target: Target, fleet_file: Path) -> Choice:
+def _removal(target: Target, environment: Environment) -> Choice:
     warning = ""
-    if target.override and target.git.still_has_avoided_manifests(fleet_file, target.override):
-        warning = (
-            "the region will get the same manifests that the override has kept from it, those of "
-            f"{target.git.last_change('HEAD')}. If that release is bad, revert or fix it first"
-        )
+    if target.override is None:
+        if others := _existing_overrides(environment):
+            warning = f"this layer has no override here. The overrides are: {', '.join(others)}"
+    elif remaining := remaining_changes(target.git.root, "HEAD", target.git.directory, target.override):
+        warning = f"the region {remaining_clause(remaining)}; {REVERT_FIRST}"
     return Choice(target=target, commit=None, warning=warning)
+
+
+def _existing_overrides(environment: Environment) -> list[str]:
+    overrides = []
+    for layer, settings in environment.argocd.layers.items():
+        overrides += [f"{layer} in {region}" for region in settings.overrides]
+    return overrides
 
 
 def _check_commits(environment: Environment, choices: Sequence[Choice]) -> None:
@@ -239,5 +258,9 @@ def _format_text(results: Sequence[RegionResult], held: Mapping[str, Sequence[st
     else:
         lines.append(
             "now run `novacron synth` and `novacron diff`, merge the change, and check `novacron status`"
+        )
+        lines.append(
+            "for a region that is behind, also run `novacron diff COMMIT` before you merge, with its commit "
+            "from the RUNS column of `novacron status`"
         )
     return "\n".join(lines)

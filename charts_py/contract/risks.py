@@ -237,7 +237,8 @@ class RiskRule(Enum):
         "region-overridden",
         WARNING,
         "An override is added, changed or removed. This is a notice, unless the region's previous commit is "
-        "missing from the repository.",
+        "missing from the repository, its removal restores changes that it avoided, or it is dangerous for a "
+        "region that is one release behind.",
     )
     REPLICAS_RESET = "replicas-reset", DANGER, "A workload loses `spec.replicas`, and drops to one pod."
     REVIEW_SETTINGS_CHANGED = (

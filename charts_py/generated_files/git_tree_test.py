@@ -47,6 +47,17 @@ def test_comparison_covers_commits_edits_and_untracked_files_since_the_merge_bas
     }
 
 
+def test_uncommitted_merge_of_the_main_branch_is_not_part_of_the_change(repository):
+    (repository / "generated/a/ours.yaml").write_text("ours")
+    commit(repository)
+    git(repository, "checkout", "-q", "main")
+    (repository / "generated/a/theirs.yaml").write_text("theirs")
+    commit(repository)
+    git(repository, "checkout", "-q", "-")
+    git(repository, "-c", "user.name=x", "-c", "user.email=x@x", "merge", "--no-commit", "main")
+    assert list(changed_files(repository, resolve_base(repository, None))) == ["generated/a/ours.yaml"]
+
+
 def test_unknown_base_commit_is_named_in_the_error(repository):
     with pytest.raises(UserError, match="no such commit: nowhere"):
         resolve_base(repository, "nowhere")

@@ -52,25 +52,6 @@ class LayerHistory:
         output = git_output(self.root, "rev-list", "-1", "--first-parent", commit, "--", self.directory)
         return self.describe(output.strip() or commit)
 
-    def still_has_avoided_manifests(self, fleet_file: Path, override: str) -> bool:
-        """Return whether the checkout has the manifests that an override was to keep from the region."""
-        if run_git(self.root, "--no-optional-locks", "status", "--porcelain", "--", self.directory).stdout:
-            return False
-        search = (
-            "--format=%H",
-            "--no-show-signature",
-            "--first-parent",
-            f"-S{override}",
-            f"{override}..HEAD",
-        )
-        edits = run_git(self.root, "log", *search, "--", str(fleet_file.resolve())).stdout.decode().split()
-        if not edits:
-            return False
-
-        # The oldest edit that names the commit has added the override.
-        avoided = self._tree(edits[-1])
-        return avoided == self._tree("HEAD") and avoided != self._tree(override)
-
     def _tree(self, revision: str) -> str:
         result = run_git(self.root, "rev-parse", "--verify", "--quiet", f"{revision}:./{self.directory}")
         return result.stdout.decode().strip()

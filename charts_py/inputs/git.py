@@ -34,6 +34,8 @@ def path_in_git_repository(root: Path) -> str:
 
 def resolve_base(root: Path, ref: str | None) -> str:
     """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch."""
+    if ref == "":
+        raise UserError("no such commit: the argument is empty; if you passed a shell variable, set it first")
     if ref is not None:
         result = run_git(root, "rev-parse", "--verify", "--quiet", f"{ref}^{{commit}}")
         if result.returncode != 0:
@@ -42,8 +44,10 @@ def resolve_base(root: Path, ref: str | None) -> str:
                 or f"no such commit: {ref}; {shallow_advice(root) or 'name a branch, tag or commit'}"
             )
         return result.stdout.decode().strip()
+    merging = run_git(root, "rev-parse", "--verify", "--quiet", "MERGE_HEAD").stdout.decode().split()
     for main in MAIN_BRANCHES:
-        result = run_git(root, "merge-base", "HEAD", main)
+        # During a merge, the working tree also has the commits of MERGE_HEAD.
+        result = run_git(root, "merge-base", main, "HEAD", *merging)
         if result.returncode == 0:
             return result.stdout.decode().strip()
     if run_git(root, "rev-parse", "--verify", "--quiet", "HEAD").returncode != 0:

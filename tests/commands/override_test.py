@@ -1,6 +1,7 @@
 """`novacron override` and its runbook. `tests/e2e/history/bad_release.py` has the real Argo CD."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
@@ -77,15 +78,30 @@ def test_dry_run_reports_the_release_and_the_held_regions(fleet, repository):
         ("--layer=app", "no such layer"),
         ("--environment=staging", "available: lab"),
         ("--commit=missing", "no such commit"),
-        ("--commit=", "no such commit"),
+        ("--commit=", "the argument is empty"),
     ],
 )
 def test_invalid_argument_changes_no_region(fleet, option, message):
     original = content(fleet)
-    result = novacron(fleet, *SHOP, "--commit=HEAD", option)
+    others = [
+        each for each in ("--layer=app/shop", "--commit=HEAD") if not each.startswith(option.split("=")[0])
+    ]
+    result = novacron(fleet, "override", "--region=west", *others, option)
     assert result.returncode == 2
     assert message in result.stderr
     assert content(fleet) == original
+
+
+@pytest.mark.parametrize("option", ["--layer", "--environment", "--commit", "--context"])
+def test_second_value_of_a_single_option_is_refused(fleet, option):
+    result = novacron(fleet, *SHOP, "--commit=HEAD", "--environment=lab", "--context=hub", f"{option}=other")
+    assert result.returncode == 2
+    assert f"{option} takes only one value" in result.stderr
+
+
+def test_removal_for_the_wrong_team_names_the_existing_override(fleet):
+    novacron_output(fleet, "override", "--layer=app/billing", "--region=west", "--commit=HEAD")
+    assert "The overrides are: app/billing in west" in novacron(fleet, *SHOP, "--remove").stderr
 
 
 def test_unmerged_commit_is_refused(fleet):
@@ -110,7 +126,7 @@ def test_without_the_hub_the_error_has_a_git_command_that_lists_the_releases(fle
 def test_removal_warns_until_the_bad_release_is_reverted(fleet):
     novacron_output(fleet, *SHOP, "--commit=HEAD^")
     git(fleet.root, "commit", "--all", "--message=Roll back")
-    assert "Release shop 1" in novacron(fleet, *SHOP, "--remove", "--dry-run").stderr
+    assert "shop/uploads (added)" in novacron(fleet, *SHOP, "--remove", "--dry-run").stderr
     git(fleet.root, "revert", "--no-edit", "HEAD^")
     assert novacron(fleet, *SHOP, "--remove").stderr == ""
 
@@ -120,7 +136,7 @@ def test_removal_warns_until_the_bad_release_is_reverted(fleet):
 def test_single_region_can_be_overridden(tmp_path, mode, features, layer):
     repository = create(tmp_path, replace(FLEET, regions=(WEST,), features=features), replace(HUB, mode=mode))
     fleet = Repository(root=repository.work)
-    novacron_output(fleet, *SHOP, f"--layer={layer}", "--commit=HEAD")
+    novacron_output(fleet, "override", "--region=west", f"--layer={layer}", "--commit=HEAD")
     novacron_output(fleet, "synth")
     assert repository.head in git(fleet.root, "diff", "argocd")
 
@@ -160,7 +176,8 @@ def test_runbook_rolls_back_reverts_fixes_and_rejoins(tmp_path):
         fix = runbook.release("shop", 2)
         assert good[:8] in runbook.run("--current", NORTH)
         assert fix[:8] in runbook.run("--commit $FIX", NORTH, FIX=fix)
-        runbook.deploy()
+        assert "RUNS column" in runbook.deploy()
+        assert re.search(r"shop/web: rolling restart in .*lab/north", runbook.run("$RUNNING", RUNNING=good))
 
         for region in (WEST, NORTH):
             assert "warning" not in runbook.run("--remove", region)

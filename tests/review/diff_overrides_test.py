@@ -14,6 +14,7 @@ pytestmark = pytest.mark.slow
 
 UNKNOWN = "abcd" * 10
 NOTICE = "notice region-overridden"
+WARNING = "warning region-overridden"
 DATA_DELETED = "danger data-deleted PersistentVolumeClaim"
 LAYOUTS = {
     "rollout": {"soak": "10m"},
@@ -58,7 +59,8 @@ def test_rollback_and_its_removal_change_only_their_region(tmp_path, layout, app
     assert effects(rollback) == {"west shop/uploads: pruned", *(f"{patch} 2>1" for patch in patches)}
     assert effects(removal) == {"west shop/uploads: created", *(f"{patch} 1>2" for patch in patches)}
     assert risks(rollback) == {NOTICE, DATA_DELETED}
-    assert risks(removal) == {NOTICE}
+    assert risks(removal) == {WARNING}
+    assert "a commit that still has this object" in rollback["verdicts"][0]["risks"][0]["fix"]
     assert "argocd app confirm-deletion" in rollback["verdicts"][0]["detail"]
     for report in (rollback, removal):
         assert argocd_changes(report) == [["spec.source.targetRevision"]]
@@ -135,9 +137,64 @@ def test_urgent_fix_names_the_command_that_shows_its_changes(fleet):
 
     (risk,) = fleet.report(code=0)["risks"]
     assert "If it is behind, it receives every change" in risk["consequence"]
+    assert "ConfigMap shop/settings (patched in place)" in risk["consequence"]
+    assert risk["severity"] == "notice"
     assert "pass that commit to novacron diff" in risk["fix"]
     since_running = json.loads(novacron_output(fleet, "diff", running, "--json"))
     assert "north shop/settings: patched in place 1>2" in effects(since_running)
+
+
+def test_rollback_after_a_merged_revert_shows_what_a_lagging_region_loses(fleet):
+    good = fleet.release(shop=[deployment(1)])
+    fleet.release(shop=[deployment(2), VOLUME])
+    running = fleet.release(payments=[settings(2, "payments")])
+    fleet.release(shop=[deployment(1)])
+    fleet.release(payments=[settings(3, "payments")])
+    fleet.override(west=good)
+
+    report = fleet.report(code=0)
+    assert (effects(report), risks(report)) == (set(), {WARNING})
+    assert report["risks"][0]["consequence"].endswith(
+        f"novacron diff {running[:12]} shows what it receives: "
+        "PersistentVolumeClaim shop/uploads (pruned, danger data-deleted), "
+        "Deployment.apps shop/web (rolling restart, example.com/web:1.2.0 -> example.com/web:1.1.0)"
+    )
+    since_running = json.loads(novacron_output(fleet, "diff", running[:12], "--json"))
+    assert "west shop/uploads: pruned" in effects(since_running)
+    assert DATA_DELETED in risks(since_running)
+
+
+@pytest.mark.parametrize(("version", "warns"), [(1, False), (2, True), (3, False)])
+def test_removal_warns_only_while_the_branch_has_the_avoided_image(fleet, version, warns):
+    good = fleet.release(shop=[deployment(1)])
+    fleet.override(north=good)  # An earlier override of the same commit has avoided nothing.
+    fleet.commit()
+    fleet.release(shop=[deployment(2)])
+    fleet.override(west=good)
+    fleet.commit()
+    scaled = deployment(version)
+    scaled["spec"]["replicas"] = 3
+    fleet.release(shop=[scaled])
+
+    result = novacron(fleet, "override", "--layer=app/shop", "--region=west", "--remove")
+    fleet.set_objects()
+    (risk,) = fleet.report(code=0)["risks"]
+    assert risk["severity"] == ("warning" if warns else "notice")
+    for message in (result.stderr, risk["consequence"]):
+        assert ("containers[web].image" in message) == warns
+        assert "replicas" not in message
+
+
+def test_reports_about_a_held_region_name_the_assumed_commit(fleet):
+    good = fleet.head
+    bad = fleet.release(shop=[settings(2)])
+    assumption = f"assumes that app/shop had synced {bad[:12]} in lab/north"
+
+    for overrides, version in (({"west": good}, 2), ({"west": good}, 1), ({}, 1)):
+        fleet.set_objects(shop=[settings(version)])
+        fleet.override(**overrides)
+        assert assumption in " ".join(fleet.report(code=0)["notes"])
+        fleet.commit()
 
 
 def test_changed_override_compares_its_two_commits(fleet):
@@ -249,7 +306,7 @@ def test_removal_of_a_vanished_commit_shows_the_kept_changes(fleet):
 
     fleet.override()
     report = fleet.report(code=0)
-    assert risks(report) == {"warning region-overridden"}
+    assert risks(report) == {WARNING}
     assert "west shop/settings: patched in place 1>2" in effects(report)
 
 

@@ -66,6 +66,21 @@ class CommandParser(argparse.ArgumentParser):
         super()._check_value(action, value)
 
 
+class StoreOnce(argparse.Action):
+    """Rejects a second value for an option without a default. argparse would silently drop the first."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: Any,
+        option_string: str | None = None,
+    ) -> None:
+        if getattr(namespace, self.dest) not in (None, values):
+            parser.error(f"{option_string} takes only one value; run the command once for each value")
+        setattr(namespace, self.dest, values)
+
+
 class _HelpFormatter(argparse.HelpFormatter):
     """Wraps each paragraph, unless the paragraph has its own line breaks."""
 

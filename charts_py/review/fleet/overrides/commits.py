@@ -66,6 +66,14 @@ def find_transitions(
     return transitions
 
 
+def commit_before_last_release(root: Path, transition: Transition) -> str | None:
+    """Return the commit that the region runs if it is one release behind `old_commit`."""
+    options = ("-1", "--first-parent", transition.old_commit)
+    release = git_output(root, "rev-list", *options, "--", transition.directory).strip()
+    parents = existing_commits(root, [f"{release}^"]) if release else []
+    return parents[0] if parents else None
+
+
 class _Running(NamedTuple):
     commit: str
     is_estimate: bool = False

@@ -2,31 +2,46 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.fleet.overrides.commits import Transition
-from charts_py.review.model import Risk
+from charts_py.review.images import image_changes
+from charts_py.review.model import Report, Risk, Verdict, configuration
 
 _MAX_LISTED: Final = 5
 _FIND_RUNNING: Final = (
-    "if novacron status shows the region at an earlier commit, pass that commit to novacron diff to see what "
-    "the region receives"
+    "if the RUNS column of novacron status shows an earlier commit, pass that commit to novacron diff to see "
+    "what the region receives"
 )
+REVERT_FIRST: Final = "if one of them is the fault, revert or fix it before you remove the override"
 
 
-def override_risks(edited: Iterable[Transition], changed_directories: Collection[str]) -> Iterator[Risk]:
+@dataclass(frozen=True, kw_only=True)
+class Impact:
+    """What Git shows about the edit of one region's override."""
+
+    changes_objects: bool = False
+    remaining: Sequence[str] = ()
+    """The changes that a removed override has avoided, and that the branch still has."""
+    earlier_commit: str = ""
+    """The commit before the layer's last release, if a new override changes no object."""
+    if_behind: Sequence[Verdict] = ()
+    """What the region receives if it runs `earlier_commit`."""
+
+
+def override_risks(edited: Iterable[Transition], impacts: Mapping[str, Impact]) -> Iterator[Risk]:
     """Describe the overrides that are added, changed or removed, once for regions with the same outcome."""
-    groups = group_by(edited, lambda each: _risk(each, changes_objects=each.directory in changed_directories))
+    groups = group_by(edited, lambda each: _risk(each, impacts[each.directory]))
     for risk, group in groups.items():
         yield replace(risk, consequence=f"in {_regions(group)}, {risk.consequence}")
 
 
-def _risk(transition: Transition, *, changes_objects: bool) -> Risk:
+def _risk(transition: Transition, impact: Impact) -> Risk:
     consequence = f"{transition.place.layer} {_outcome(transition)}"
     old_override = transition.old_pin.override
 
@@ -38,11 +53,15 @@ def _risk(transition: Transition, *, changes_objects: bool) -> Risk:
             "check the region with argocd app diff, because other objects can change too",
         )
 
+    if impact.remaining:
+        consequence += f". It {remaining_clause(impact.remaining)}"
+        return Risk(RiskRule.REGION_OVERRIDDEN, consequence, REVERT_FIRST)
+
     if old_override and transition.new_pin.override:
         fix = f"make sure that it has synced {_short(old_override)}, with which this report compares"
     elif old_override:
         fix = "make sure that the branch no longer has the fault for which the override was added"
-    elif changes_objects:
+    elif impact.changes_objects:
         consequence += f". This report assumes that it has synced {_short(transition.old_commit)}"
         fix = _FIND_RUNNING
     else:
@@ -51,7 +70,30 @@ def _risk(transition: Transition, *, changes_objects: bool) -> Risk:
             "is behind, it receives every change up to that commit at once"
         )
         fix = _FIND_RUNNING
-    return Risk(RiskRule.REGION_OVERRIDDEN, consequence, fix, reduced_severity=Severity.NOTICE)
+
+    if impact.if_behind:
+        worst_first = sorted(impact.if_behind, key=lambda verdict: -verdict.severity)
+        received = join_truncated([_summary(verdict) for verdict in worst_first], _MAX_LISTED)
+        consequence += (
+            f". If it is one release behind, novacron diff {_short(impact.earlier_commit)} shows what it "
+            f"receives: {received}"
+        )
+    may_be_dangerous = Report(verdicts=impact.if_behind).fails(Severity.DANGER)
+    severity = None if may_be_dangerous else Severity.NOTICE
+    return Risk(RiskRule.REGION_OVERRIDDEN, consequence, fix, reduced_severity=severity)
+
+
+def _summary(verdict: Verdict) -> str:
+    details = [str(verdict.effect)]
+    for old, new in image_changes(configuration(verdict.old), configuration(verdict.new)):
+        if old and new:
+            details.append(f"{old.reference} -> {new.reference}")
+    details += [f"danger {risk.rule.id}" for risk in verdict.risks if risk.severity is Severity.DANGER]
+    return f"{verdict.object} ({', '.join(details)})"
+
+
+def remaining_clause(remaining: Sequence[str]) -> str:
+    return f"will receive changes that the override has avoided: {join_truncated(remaining, _MAX_LISTED)}"
 
 
 def _outcome(transition: Transition) -> str:
@@ -85,11 +127,24 @@ def _hold_clause(transition: Transition) -> str:
     if new.held_by and not old.held_by:
         return f"{layer} stays at the commit that it has, because it comes after {_blocker(transition)}"
     if old.held_by and transition.new_commit is None:
-        return (
-            f"{layer} is no longer held, and receives the changes that were merged in the meantime. This "
-            f"report assumes that it had synced {_short(transition.old_commit)}"
-        )
+        return f"{layer} is no longer held, and receives the changes that were merged in the meantime"
     return ""
+
+
+def assumption_notes(transitions: Iterable[Transition], kept_from: Sequence[Transition]) -> Iterator[str]:
+    """Yield the commit that the report assumes for each held region that the change concerns."""
+    held = []
+    for each in transitions:
+        starts_or_ends = bool(each.old_pin.held_by) != bool(each.new_pin.held_by)
+        if starts_or_ends or (each.new_pin.held_by and each in kept_from):
+            held.append(each)
+
+    for (layer, commit), group in group_by(held, lambda each: (each.place.layer, each.old_commit)).items():
+        yield (
+            f"This report assumes that {layer} had synced {_short(commit)} in {_regions(group)} when its "
+            "hold began. If the rollout stopped earlier, the images, changes and risks there can differ: "
+            f"{_FIND_RUNNING}."
+        )
 
 
 def _blocker(transition: Transition) -> str:

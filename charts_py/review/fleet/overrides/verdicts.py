@@ -29,6 +29,18 @@ def split_by_file(verdict: Verdict, key: Callable[[str], _Key]) -> dict[_Key, Ve
     return parts
 
 
+def with_override_advice(verdict: Verdict) -> Verdict:
+    """Replace the advice to sync `Prune=false` first, which a region at a fixed commit cannot follow."""
+    risks = []
+    for risk in verdict.risks:
+        if risk.rule is RiskRule.DATA_DELETED and verdict.effect is Effect.PRUNED:
+            fix = "back up the data first, or give the region a commit that still has this object"
+            risks.append(replace(risk, fix=fix))
+        else:
+            risks.append(risk)
+    return replace(verdict, risks=tuple(risks))
+
+
 def kept_verdicts(verdicts: Iterable[Verdict], kept: Mapping[str, Transition]) -> Iterator[Verdict]:
     """Given the verdicts for the change in Git, yield those of the `kept` files as not applied."""
     details = {path: kept_detail(transition) for path, transition in kept.items()}

@@ -1,0 +1,69 @@
+"""Find the changes that an override has kept from its region, and that the working tree still has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from charts_py.contract.accessors import text
+from charts_py.inputs.documents import load_documents, parse_objects
+from charts_py.inputs.git import existing_commits, file_at, git_output, git_paths, read_at_commit, read_file
+from charts_py.review.change import Change, changes
+from charts_py.review.fleet.overrides.pins import RegionLayer
+
+
+def remaining_changes(root: Path, base: str, directory: str, override: str) -> list[str]:
+    """Describe each such change by its object and field. Values are omitted, because they can be secret.
+
+    An override avoids the differences between its commit and the commit, up to `base`, that added it.
+    """
+    added_in = _adding_commit(root, base, RegionLayer.of(directory), override)
+    if added_in is None:
+        return []
+
+    options = ("--name-only", "--no-renames", "--relative")
+    paths = git_paths(root, "diff", *options, override, added_in, "--", directory)
+    pinned_files, avoided_files = read_at_commit(root, override, paths), read_at_commit(root, added_in, paths)
+    remaining: list[str] = []
+    for path, pinned, avoided in zip(paths, pinned_files, avoided_files, strict=True):
+        remaining += _remaining_in_file(pinned, avoided, read_file(root / path))
+    return remaining
+
+
+def _adding_commit(root: Path, base: str, place: RegionLayer, override: str) -> str | None:
+    """The hash alone does not identify an override: another team or an earlier incident can use it too."""
+    if not existing_commits(root, [override]):
+        return None
+
+    file = f"fleet/{place.environment}.yaml"
+    setting = ("argocd", "layers", place.layer, "overrides", place.region)
+    oldest = None
+    for commit in git_output(root, "rev-list", "--first-parent", base, "--", file).split():
+        documents = load_documents(file_at(root, commit, file) or b"")
+        if not any(text(document.value, *setting) == override for document in documents):
+            break
+        oldest = commit
+    return oldest
+
+
+def _remaining_in_file(pinned: bytes | None, avoided: bytes | None, current: bytes | None) -> Iterator[str]:
+    old, suspect, new = (parse_objects(content) or {} for content in (pinned, avoided, current))
+    for identity in {**old, **suspect}:
+        if identity not in old:
+            if identity in new:
+                yield f"{identity} (added)"
+        elif identity not in suspect:
+            if identity not in new:
+                yield f"{identity} (removed)"
+        elif identity in new:
+            upcoming = changes(old[identity], new[identity])
+            for change in changes(old[identity], suspect[identity]):
+                if any(_repeats(each, change) for each in upcoming):
+                    yield f"{identity} ({change.path})"
+
+
+def _repeats(upcoming: Change, avoided: Change) -> bool:
+    if upcoming.path != avoided.path or upcoming.op != avoided.op:
+        return False
+    # A list or a mapping that was edited again can still contain the avoided entry.
+    return isinstance(avoided.new, list | dict) or bool(upcoming.new == avoided.new)
