@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from charts_py.contract.accessors import text
@@ -57,9 +57,15 @@ def _remaining_in_file(pinned: bytes | None, avoided: bytes | None, current: byt
                 yield f"{identity} (removed)"
         elif identity in new:
             upcoming = changes(old[identity], new[identity])
-            for change in changes(old[identity], suspect[identity]):
+            for change in _without_old_names(changes(old[identity], suspect[identity])):
                 if any(_repeats(each, change) for each in upcoming):
                     yield f"{identity} ({change.path})"
+
+
+def _without_old_names(avoided: Sequence[Change]) -> list[Change]:
+    """Judge a renamed key by its new name, because a fix that renames it again also lacks the old name."""
+    extended = {change.steps[:-1] for change in avoided if change.op == "add"}
+    return [change for change in avoided if change.op != "remove" or change.steps[:-1] not in extended]
 
 
 def _repeats(upcoming: Change, avoided: Change) -> bool:
