@@ -269,7 +269,8 @@ LONG_TESTS = [
         "long-review",
         "tests/review",
         "tests/argocd_repository",
-        seconds=190,
+        "tests/e2e/history",
+        seconds=250,
         covers=[
             "charts_py/review",
             "charts_py/argocd_repository",
