@@ -2,6 +2,7 @@
 
 import json
 from contextlib import nullcontext
+from copy import deepcopy
 from types import SimpleNamespace
 
 import pytest
@@ -46,7 +47,8 @@ class Lab:
 
     def sync(self):
         head = self.origin.head
-        for application in read_hub_files(self.fleet.root).applications:
+        # The parser shares equal blocks between all documents in the process.
+        for application in map(deepcopy, read_hub_files(self.fleet.root).applications):
             metadata, source = application["metadata"], application["spec"]["source"]
             if labels.HELD_BY in metadata["annotations"]:
                 continue
