@@ -6,8 +6,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from charts_py.contract.accessors import text
-from charts_py.inputs.documents import load_documents, parse_objects
+from charts_py.inputs.documents import parse_objects
 from charts_py.inputs.git import existing_commits, file_at, git_output, git_paths, read_at_commit, read_file
+from charts_py.inputs.yaml_loader import load_documents
 from charts_py.review.change import Change, changes
 from charts_py.review.fleet.overrides.pins import RegionLayer
 
