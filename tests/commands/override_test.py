@@ -2,6 +2,7 @@
 
 import json
 import re
+from copy import deepcopy
 from dataclasses import replace
 
 import pytest
@@ -143,7 +144,8 @@ def test_single_region_can_be_overridden(tmp_path, mode, features, layer):
 
 def report_history(hub, repository, region, commits):
     applications = {each["metadata"]["name"]: each for each in read_hub_files(repository.work).applications}
-    application = applications[f"novacron-lab-{region.name}-app-shop"]
+    # The parser can share its results between tests.
+    application = deepcopy(applications[f"novacron-lab-{region.name}-app-shop"])
     application["spec"]["source"]["targetRevision"] = commits[-1]
     status = argocd_hub.healthy_status(application, "2026-01-01T00:00:00Z")
     status["history"] = [{**status["history"][0], "revision": commit} for commit in commits]
