@@ -94,7 +94,8 @@ def run(arguments: argparse.Namespace) -> int:
     file = _select_file(arguments.root, arguments.environment)
     path, layer = Path(file.source.file), arguments.layer
     targets = [
-        _target(arguments.root, file.environment, layer, name) for name in dict.fromkeys(arguments.region)
+        _checked_target(arguments.root, file.environment, layer, name)
+        for name in dict.fromkeys(arguments.region)
     ]
     choices = _choose(arguments, file, targets)
     _check_commits(file.environment, choices)
@@ -133,18 +134,22 @@ def _select_file(root: Path, name: str | None) -> FleetSource:
     return file
 
 
-def _target(root: Path, environment: Environment, layer: str, region: str) -> Target:
+def _checked_target(root: Path, environment: Environment, layer: str, region: str) -> Target:
     regions = [each.name for each in environment.regions]
     if region not in regions:
         raise UserError(f"--region {region}: unknown region; available: {', '.join(regions)}")
 
-    override = environment.argocd.layers.get(layer, LayerSettings()).overrides.get(region)
-    if override is None and layer not in (layers := _layers_in(root, environment, region)):
+    target = _target(root, environment, layer, region)
+    if target.override is None and layer not in (layers := _layers_in(root, environment, region)):
         raise UserError(f"--layer {layer}: {region} has no such layer; available: {', '.join(layers)}")
+    return target
+
+
+def _target(root: Path, environment: Environment, layer: str, region: str) -> Target:
     return Target(
         region=region,
         application=names.region_application(environment.name, region, layer),
-        override=override,
+        override=environment.argocd.layers.get(layer, LayerSettings()).overrides.get(region),
         git=LayerHistory(root=root, directory=layer_directory(environment.name, region, layer)),
     )
 
@@ -176,9 +181,13 @@ def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[
     argocd = file.environment.argocd
     if argocd.mode == "per-cluster" and len(targets) > 1:
         raise UserError("each region has its own Argo CD; pass one --region at a time, with its --context")
+
+    all_regions = []
+    for region in file.environment.regions:
+        all_regions.append(_target(arguments.root, file.environment, arguments.layer, region.name))
     try:
         kubectl = Kubectl(arguments.root, arguments.context)
-        return choose_from_hub(kubectl, argocd.namespace, targets, previous=arguments.previous)
+        return choose_from_hub(kubectl, argocd.namespace, targets, all_regions, previous=arguments.previous)
     except UserError as error:
         lines = [str(error), "Alternatively, find the commit in Git, and pass it with --commit:"]
         lines += [f"  git log --first-parent --oneline -- {target.git.directory}" for target in targets]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
@@ -36,12 +36,21 @@ class Choice:
 
 
 def choose_from_hub(
-    kubectl: Kubectl, namespace: str, targets: Sequence[Target], *, previous: bool
+    kubectl: Kubectl,
+    namespace: str,
+    targets: Sequence[Target],
+    all_regions: Sequence[Target],
+    *,
+    previous: bool,
 ) -> list[Choice]:
     with open_hub(kubectl, namespace) as hub:
         manifests = {text(each, "metadata", "name"): each for each in hub.applications()}
 
-    choose = choose_previous if previous else choose_current
+    applications = {}
+    for region in all_regions:
+        if region.application in manifests:
+            applications[region] = LiveApplication(manifest=manifests[region.application])
+
     choices = []
     for target in targets:
         if target.application not in manifests:
@@ -49,7 +58,11 @@ def choose_from_hub(
                 f"the cluster of context {kubectl.context} has no Application {target.application}; select "
                 "the cluster of its Argo CD with --context"
             )
-        choices.append(choose(target, LiveApplication(manifest=manifests[target.application])))
+        application = LiveApplication(manifest=manifests[target.application])
+        if previous:
+            choices.append(with_rollback_warning(choose_previous(target, application), applications))
+        else:
+            choices.append(choose_current(target, application))
     return choices
 
 
@@ -80,7 +93,11 @@ def choose_previous(target: Target, application: LiveApplication) -> Choice:
         return Choice(target=target, commit=rollback, warning=warning)
 
     if not commit:
-        raise UserError(f"the history of {target.application} has no earlier release")
+        message = f"the history of {target.application} has no earlier release"
+        if skipped := releases.rolled_back_releases(application, target.git):
+            message += " to return to. --previous skips releases from which the region was rolled back:"
+            message += "".join(f"\n  {target.git.last_change(each)}" for each in skipped)
+        raise UserError(message)
     newest = releases.newest_release(application)
     warning = ""
     if commit == releases.current_release(application):
@@ -89,6 +106,29 @@ def choose_previous(target: Target, application: LiveApplication) -> Choice:
             "release is the bad one, pass an older commit with --commit"
         )
     return Choice(target=target, commit=commit, rolled_back_from=newest, warning=warning)
+
+
+def with_rollback_warning(choice: Choice, applications: Mapping[Target, LiveApplication]) -> Choice:
+    """Warn if any region of the layer was rolled back from the chosen release."""
+    if choice.commit is None:
+        return choice
+
+    regions = []
+    for target, application in applications.items():
+        # Regions can receive the same release through different commits.
+        rolled_back = releases.rolled_back_releases(application, target.git)
+        if any(target.git.has_same_manifests(choice.commit, each) for each in rolled_back):
+            regions.append(target.region)
+    if not regions:
+        return choice
+
+    git = choice.target.git
+    warning = (
+        f"release {git.last_change(choice.commit)} was rolled back in {', '.join(regions)}, so it may be bad "
+        "too. To go back further, pass an older commit with --commit. To list the releases, run "
+        f"`git log --first-parent --oneline -- {git.directory}`"
+    )
+    return replace(choice, warning=f"{choice.warning}; {warning}" if choice.warning else warning)
 
 
 def _possible_rollback(target: Target, application: LiveApplication) -> str:

@@ -1,6 +1,8 @@
+from dataclasses import replace
+
 import pytest
 
-from charts_py.commands.override_choice import Target, choose_current, choose_previous
+from charts_py.commands.override_choice import Target, choose_current, choose_previous, with_rollback_warning
 from charts_py.contract import labels
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub.application import LiveApplication
@@ -73,6 +75,31 @@ def test_previous_is_the_release_that_the_region_ran_before(region, history, sta
 @pytest.mark.parametrize("history", ["old good bad good", "old good bad good revert"])
 def test_previous_skips_a_release_that_was_rolled_back(region, history):
     assert region.choose(choose_previous, history).commit == region.commits["old"]
+
+
+def test_previous_names_the_skipped_releases_if_none_remains(region):
+    with pytest.raises(UserError, match=r"was rolled back:\n.*\(skipped, .*\n.*\(bad, .*$"):
+        region.choose(choose_previous, "good skipped good bad good", compared="revert")
+
+
+@pytest.mark.parametrize(
+    ("history", "state", "warns"),
+    [
+        pytest.param("good bad good fix", {}, True, id="same commit"),
+        pytest.param("good unrelated good fix", {}, True, id="same release through another commit"),
+        pytest.param("good bad", {"target": "good"}, True, id="rollback not synced yet"),
+        pytest.param("good bad fix", {}, False, id="no rollback"),
+        pytest.param("good bad fix bad", {}, False, id="rollback to that release"),
+        pytest.param("good unrelated bad", {}, False, id="older commit of that release"),
+        pytest.param("good unknown good", {}, False, id="missing commit"),
+    ],
+)
+def test_previous_warns_about_a_release_that_another_region_rolled_back(region, history, state, warns):
+    east = region.choose(lambda target, live: {replace(target, region="east"): live}, history, **state)
+    choice = with_rollback_warning(region.choose(choose_previous, "good bad fix"), east)
+    assert choice.commit == region.commits["bad"]
+    assert ("was rolled back in east" in choice.warning) == warns
+    assert ("--commit" in choice.warning) == warns
 
 
 def test_previous_says_how_to_go_back_past_an_override(region):

@@ -35,6 +35,9 @@ class LayerHistory:
             )
         return self._tree(commit)
 
+    def has_same_manifests(self, commit: str, other: str) -> bool:
+        return self._tree(commit) == self._tree(other)
+
     def is_ancestor(self, commit: str, descendant: str) -> bool:
         return run_git(self.root, "merge-base", "--is-ancestor", commit, descendant).returncode == 0
 

@@ -6,6 +6,8 @@ lacks the commits that the region skipped, and a release that is stuck or was re
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 from charts_py.contract.accessors import mappings, text
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.commits import COMMIT
@@ -37,8 +39,7 @@ def previous_release(application: LiveApplication, git: LayerHistory) -> str:
         return ""
     newest_content = git.content(later)
 
-    for entry in reversed(mappings(application.manifest, "status", "history")):
-        commit = text(entry, "revision")
+    for commit in reversed(_history(application)):
         content = git.content(commit)
         if not git.is_ancestor(commit, later):
             continue  # the region was rolled back from this commit
@@ -46,6 +47,22 @@ def previous_release(application: LiveApplication, git: LayerHistory) -> str:
             return commit
         later = commit
     return ""
+
+
+def rolled_back_releases(application: LiveApplication, git: LayerHistory) -> list[str]:
+    """Return the commits from which the region was rolled back, except those that this clone lacks."""
+    revisions = [*_history(application), _last_attempt(application), application.target]
+    commits = []
+    for commit, following in pairwise(filter(COMMIT.fullmatch, revisions)):
+        if commit == following or commit in commits:
+            continue
+        if git.is_ancestor(following, commit) and not git.has_same_manifests(commit, following):
+            commits.append(commit)
+    return commits
+
+
+def _history(application: LiveApplication) -> list[str]:
+    return [text(entry, "revision") for entry in mappings(application.manifest, "status", "history")]
 
 
 def _last_attempt(application: LiveApplication) -> str:

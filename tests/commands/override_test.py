@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from charts_py.hub.files import read_hub_files
-from tests.e2e.history.model import NORTH, WEST
+from tests.e2e.history.model import EAST, NORTH, WEST
 from tests.e2e.history.pull_requests import FleetRepository
 from tests.e2e.history.team_fleets import HUB
 from tests.fakes import argocd_hub
@@ -176,6 +176,9 @@ def test_runbook_rolls_back_reverts_fixes_and_rejoins(tmp_path):
         runbook.run("git revert", BAD=bad)
         runbook.deploy()
         fix = runbook.release("shop", 2)
+        report_history(hub, repository, EAST, [good, bad, fix])
+        assert "was rolled back in west" in runbook.run("--previous", EAST)
+        runbook.run("--remove", EAST)
         assert good[:8] in runbook.run("--current", NORTH)
         assert fix[:8] in runbook.run("--commit $FIX", NORTH, FIX=fix)
         assert "RUNS column" in runbook.deploy()
