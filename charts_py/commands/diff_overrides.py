@@ -79,6 +79,7 @@ def review_with_overrides(
             *messages.kept_notes(kept_from),
             *unchanged_image_notes(applied, tree),
             *messages.assumption_notes(remaining.values(), kept_from),
+            *messages.possible_hold_notes(each for key, each in remaining.items() if key in changed),
         ],
     )
 

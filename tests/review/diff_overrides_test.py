@@ -185,6 +185,19 @@ def test_removal_warns_only_while_the_branch_has_the_avoided_image(fleet, versio
         assert "replicas" not in message
 
 
+def test_hold_of_a_region_that_is_behind_says_that_it_does_not_change(fleet):
+    running = fleet.head
+    fleet.release(shop=[settings(2)])
+
+    fleet.override(north=running)
+    caveat = f"in lab/north is a hold. A region that still runs {running[:12]} does not change"
+    assert caveat in novacron_output(fleet, "diff", "HEAD")
+
+    fleet.commit()
+    fleet.override()
+    assert "still runs" not in novacron_output(fleet, "diff", "HEAD")
+
+
 def test_reports_about_a_held_region_name_the_assumed_commit(fleet):
     good = fleet.head
     bad = fleet.release(shop=[settings(2)])

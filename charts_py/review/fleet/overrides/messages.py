@@ -147,6 +147,19 @@ def assumption_notes(transitions: Iterable[Transition], kept_from: Sequence[Tran
         )
 
 
+def possible_hold_notes(changed: Iterable[Transition]) -> Iterator[str]:
+    """Yield a caveat for new overrides that change objects, because the region may never have advanced."""
+    added = [each for each in changed if each.new_pin.override and not each.old_pin.override]
+    groups = group_by(added, lambda each: (each.place.layer, each.new_pin.override))
+    for (layer, commit), group in groups.items():
+        yield (
+            f"Git does not show whether the override of {layer} in {_regions(group)} is a hold. A region "
+            f"that still runs {_short(commit)} does not change: the restarts, downgrades and other changes "
+            f"that this report lists for {layer} do not happen there. Check the RUNS column of novacron "
+            "status."
+        )
+
+
 def _blocker(transition: Transition) -> str:
     regions = transition.new_pin.held_by or (transition.place.region,)
     return f"the override of {transition.place.layer} in {join_truncated(regions, _MAX_LISTED)}"
