@@ -16,7 +16,8 @@ _REFRESH_TIMEOUT: Final = timedelta(seconds=30)
 """A refresh takes a few seconds. If the network drops packets, it hangs without an error."""
 
 _CONNECTION_ERROR: Final = re.compile(
-    r"(live state|cluster version).*(dial tcp|i/o timeout|TLS handshake timeout|connection (lost|reset))",
+    r"(live state|cluster version).*?"
+    r"(?P<cause>dial tcp|i/o timeout|TLS handshake timeout|connection (lost|reset))",
     re.DOTALL,
 )
 
@@ -38,11 +39,18 @@ def with_reachability(applications: Sequence[LiveApplication], now: datetime) ->
     return result
 
 
+def connection_error(message: str) -> str:
+    """Return the network error from a message about a failed connection to a cluster, and otherwise ""."""
+    match = _CONNECTION_ERROR.search(message)
+    # An API server that reports a webhook as unreachable has responded itself.
+    if match is None or "webhook" in message:
+        return ""
+    return message[match.start("cause") :]
+
+
 def _connection_failed_at(application: LiveApplication) -> str:
     for condition in mappings(application.manifest, "status", "conditions"):
-        message = text(condition, "message")
-        # An API server that reports a webhook as unreachable has responded itself.
-        if _CONNECTION_ERROR.search(message) and "webhook" not in message:
+        if connection_error(text(condition, "message")):
             return text(condition, "lastTransitionTime")
     return ""
 

@@ -1,6 +1,9 @@
+from datetime import datetime
+
 import pytest
 
 from charts_py.contract import labels
+from charts_py.hub.report import to_json, waiting_lines
 from tests.fakes.live_applications import EARLIER, LATER, region, rollout
 
 REFUSED = "dial tcp 192.0.2.1:443: connect: connection refused"
@@ -41,3 +44,17 @@ def test_connection_error_of_one_layer_applies_to_its_cluster_until_a_later_sync
     result = rollout(failed(message), region("west"), synced, east)
     assert [each.health for each in result.regions] == [health, "Healthy", "Healthy"]
     assert result.obstacle is None
+
+
+@pytest.mark.parametrize("cause", [REFUSED, "dial tcp 192.0.2.1:443: i/o timeout"])
+def test_text_leads_with_the_connection_error_and_json_keeps_the_message(cause):
+    message = f'Failed to compare desired state to live state: Patch "https://192.0.2.1/apis": {cause}'
+    result = rollout(failed(message))
+    (line,) = waiting_lines([result])
+    assert line.endswith(f"since {EARLIER}: Argo CD could not reach the cluster: {cause}")
+    assert to_json(result, datetime.fromisoformat(LATER))["waiting_for"]["reason"] == message
+
+
+def test_text_keeps_the_message_about_an_unreachable_webhook():
+    message = f"Failed to compare desired state to live state: failed calling webhook: {REFUSED}"
+    assert waiting_lines([rollout(failed(message))])[0].endswith(message)

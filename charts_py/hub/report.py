@@ -8,10 +8,11 @@ from datetime import datetime
 from typing import Any, Final
 
 from charts_py.contract import labels
-from charts_py.hub.application import LiveApplication
+from charts_py.hub.application import LiveApplication, Obstacle
 from charts_py.hub.commits import COMMIT
 from charts_py.hub.override_status import Override, Start
 from charts_py.hub.progress import Rollout
+from charts_py.hub.reachability import connection_error
 
 _OVERRIDE_STATES: Final = {
     "pending": "is not in effect yet",
@@ -132,8 +133,15 @@ def waiting_lines(rollouts: Sequence[Rollout]) -> list[str]:
         if obstacle := rollout.obstacle:
             name = _name(rollout)
             since = f" since {obstacle.since}" if obstacle.since else ""
-            lines.append(f"{name} waits for {obstacle.application}{since}: {obstacle.reason}")
+            lines.append(f"{name} waits for {obstacle.application}{since}: {_reason(obstacle)}")
             for override in rollout.overrides:
                 if step := override.manual_step:
                     lines.append(f"The override in {override.application.region} needs a manual step: {step}")
     return lines
+
+
+def _reason(obstacle: Obstacle) -> str:
+    """Argo CD puts the cause of a failed connection at the end of several hundred characters."""
+    if cause := connection_error(obstacle.reason):
+        return f"Argo CD could not reach the cluster: {cause}"
+    return obstacle.reason
