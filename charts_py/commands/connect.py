@@ -85,7 +85,8 @@ def run(arguments: argparse.Namespace) -> int:
         if names.ADD_ONS in files.roots:
             apply(roots.pop(0))
             if any(step.name not in live for step in roots):
-                waiting = _wait_for_add_ons(files, hub, checkout, arguments.timeout)
+                add_ons = _wait_for_add_ons(files, hub, checkout, arguments.timeout)
+                waiting = waiting_lines(add_ons, full_errors=arguments.json)
         for step in [] if waiting else roots:
             apply(step)
 
@@ -187,12 +188,14 @@ def _apply(kubectl: Kubectl, step: _Step, *options: str) -> None:
         raise UserError(f"context {kubectl.context} rejects {step.name}: {error}\n{step.advice}") from error
 
 
-def _wait_for_add_ons(files: HubFiles, hub: HubClient, checkout: Checkout, timeout_seconds: int) -> list[str]:
-    """Return what the add-ons are still waiting for after the timeout."""
+def _wait_for_add_ons(
+    files: HubFiles, hub: HubClient, checkout: Checkout, timeout_seconds: int
+) -> list[Rollout]:
+    """Return the add-ons' rollouts when they are complete, or after the timeout."""
     goal = Goal(checkout.head, checkout.is_contained_in)
 
     def read() -> list[Rollout]:
         rollouts = find_rollouts(files.applications, hub.applications(), datetime.now(UTC), goal)
         return [rollout for rollout in rollouts if rollout.identity.layer == names.ADD_ONS]
 
-    return waiting_lines(wait_for_rollouts(read, timeout_seconds))
+    return wait_for_rollouts(read, timeout_seconds)

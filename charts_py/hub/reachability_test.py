@@ -53,6 +53,7 @@ def test_text_leads_with_the_connection_error_and_json_keeps_the_message(cause):
     (line,) = waiting_lines([result])
     assert line.endswith(f"since {EARLIER}: Argo CD could not reach the cluster: {cause}")
     assert to_json(result, datetime.fromisoformat(LATER))["waiting_for"]["reason"] == message
+    assert waiting_lines([result], full_errors=True)[0].endswith(message)
 
 
 def test_text_keeps_the_message_about_an_unreachable_webhook():

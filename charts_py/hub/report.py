@@ -126,21 +126,22 @@ def _name(rollout: Rollout) -> str:
     return "/".join(filter(None, rollout.identity))
 
 
-def waiting_lines(rollouts: Sequence[Rollout]) -> list[str]:
+def waiting_lines(rollouts: Sequence[Rollout], *, full_errors: bool = False) -> list[str]:
     """Return one line for each rollout that is not complete, and the manual steps that it needs."""
     lines = []
     for rollout in rollouts:
         if obstacle := rollout.obstacle:
             name = _name(rollout)
             since = f" since {obstacle.since}" if obstacle.since else ""
-            lines.append(f"{name} waits for {obstacle.application}{since}: {_reason(obstacle)}")
+            reason = obstacle.reason if full_errors else _short_reason(obstacle)
+            lines.append(f"{name} waits for {obstacle.application}{since}: {reason}")
             for override in rollout.overrides:
                 if step := override.manual_step:
                     lines.append(f"The override in {override.application.region} needs a manual step: {step}")
     return lines
 
 
-def _reason(obstacle: Obstacle) -> str:
+def _short_reason(obstacle: Obstacle) -> str:
     """Argo CD puts the cause of a failed connection at the end of several hundred characters."""
     if cause := connection_error(obstacle.reason):
         return f"Argo CD could not reach the cluster: {cause}"
