@@ -9,10 +9,11 @@ from typing import Any
 
 from charts_py.causes.verdicts import Sources
 from charts_py.commands.diff_waivers import waive_fleet_risk
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import layer_directory
+from charts_py.contract.repository import ARGOCD, layer_directory
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.generated_files.destinations import Destinations
 from charts_py.generated_files.git_tree import ChangedFile, WorkingTree
@@ -128,13 +129,18 @@ def _with_causes(
     verdicts: Iterable[Verdict], transitions: Mapping[str, Transition], sources: Sources
 ) -> list[Verdict]:
     """Attribute the changes in a region that gets another commit to the edits of its layer's overrides."""
-    causes = {}
+    causes, by_application = {}, {}
     for directory, transition in transitions.items():
         if not transition.stays:
             causes[directory] = _override_edits(transition, sources)
+        if transition.edits_override:
+            by_application[names.region_application(*transition.place)] = _override_edits(transition, sources)
 
     attributed, others = [], []
     for verdict in verdicts:
+        if _changes_only_the_commit(verdict) and by_application.get(verdict.object.name):
+            attributed.append(replace(verdict, causes=by_application[verdict.object.name]))
+            continue
         for edits, part in split_by_file(
             verdict, lambda path: causes.get(directory_among(path, causes))
         ).items():
@@ -143,6 +149,12 @@ def _with_causes(
             else:
                 others.append(part)
     return [*attributed, *sources.with_causes(others)]
+
+
+def _changes_only_the_commit(verdict: Verdict) -> bool:
+    if verdict.clusters[0] != ARGOCD or len(verdict.changes) != 1:
+        return False
+    return verdict.changes[0].is_under("spec.source.targetRevision")
 
 
 def _override_edits(transition: Transition, sources: Sources) -> tuple[str, ...]:

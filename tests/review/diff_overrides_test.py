@@ -352,3 +352,19 @@ def test_shorter_soak_fails_on_warnings_until_it_is_waived(tmp_path):
     fleet.write({FLEET: (fleet.root / FLEET).read_text() + waiver})
     fleet.set_objects()
     assert risks(fleet.report(code=0)) == {"notice rollout-weakened"}
+
+
+def test_each_application_names_its_own_override_if_two_teams_change_theirs(fleet):
+    for version in (2, 3):
+        fleet.release(shop=[settings(version)], payments=[settings(version, "payments")])
+        layers = {f"app/{team}": {"overrides": {"west": fleet.head}} for team in ("shop", "payments")}
+        fleet.set_argocd(layers=layers)
+        fleet.set_objects()
+
+    causes = {}
+    for verdict in fleet.report(code=0)["verdicts"]:
+        if verdict["clusters"] == ["argocd"]:
+            (causes[verdict["object"].rpartition("-")[2]],) = verdict["causes"]
+    assert causes.keys() == {"shop", "payments"}
+    for team, cause in causes.items():
+        assert f"app/{team}" in cause
