@@ -56,6 +56,12 @@ _REJECTION_COUNTER = re.compile(
     re.MULTILINE,
 )
 
+_ENVOY_FILTER_CAUTION = (
+    "Schema validation warning: EnvoyFilter exposes internal implementation details that may change at any "
+    "time. Prefer other APIs if possible, and exercise extreme caution, especially around upgrades."
+)
+"""Istio reports this for every EnvoyFilter, whatever it contains."""
+
 
 @functools.cache
 def regions() -> dict[str, Region]:
@@ -146,7 +152,7 @@ class Mesh:
         return pod
 
     def analyze(self) -> list[str]:
-        """The warnings and errors of `istioctl analyze` for the whole cluster."""
+        """The warnings and errors of `istioctl analyze` for the whole cluster, except its fixed caution."""
         options = ("--all-namespaces", "--output=json", "--output-threshold=Warning", "--timeout=3m")
         result = subprocess.run(
             [BINARIES / "istioctl", "analyze", *options],
@@ -156,7 +162,8 @@ class Mesh:
             check=False,
         )
         assert result.stdout.lstrip().startswith("["), f"istioctl analyze failed: {result.stderr}"
-        return [f"{each['code']} {each['origin']}: {each['message']}" for each in json.loads(result.stdout)]
+        findings = [each for each in json.loads(result.stdout) if each["message"] != _ENVOY_FILTER_CAUTION]
+        return [f"{each['code']} {each['origin']}: {each['message']}" for each in findings]
 
     @contextmanager
     def simulated_proxies(self, pods: Iterable[Object]) -> Iterator[None]:
