@@ -79,7 +79,9 @@ nav:
       - Operate:
           - guides/operations.md
           - guides/canary-releases.md
+          - guides/backups.md
           - guides/backup-and-restore.md
+          - guides/retained-volumes.md
           - guides/monitoring.md
           - guides/tracing.md
           - guides/nodes.md

@@ -127,12 +127,12 @@ CORE: Final[Components] = {
     ),
     "backup": ComponentEntry(
         backup.manifests,
-        "[Backups](../guides/backup-and-restore.md#backup-schedules-and-retention) with Velero",
+        "[Backups](../guides/backups.md#backup-schedules-and-retention) with Velero",
         _BACKUP,
     ),
     "drill": ComponentEntry(
         drill.manifests,
-        "[A monthly restore test](../guides/backup-and-restore.md#restore-tests) of the newest backup",
+        "[A monthly restore test](../guides/backups.md#restore-tests) of the newest backup",
         f"drill: {{}}\n{_BACKUP}",
     ),
     "vms": ComponentEntry(

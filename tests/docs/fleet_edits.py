@@ -119,9 +119,7 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
     page = "guides/manage-regions"
     two = edited(plain, shown(page, "dwcpEndpoint"))
     public = edited(plain, re.sub(r", dwcpCIDRs: \[.*\]", "", shown(page, "dwcpEndpoint")))
-    backed_up = edited(
-        two, _HAS_SHOP, shown("guides/backup-and-restore", "crossRegion"), "{drill: {}, postgresql: {}}"
-    )
+    backed_up = edited(two, _HAS_SHOP, shown("guides/backups", "crossRegion"), "{drill: {}, postgresql: {}}")
     staffed = edited(backed_up, shown("concepts/security-model", "breakGlass"))
     restored = edited(backed_up, "postgresql: {rebuilds: 1}")
     recovering = edited(restored, "backup: {recovering: true}", shown("guides/argocd", "lostRegions"))
@@ -187,7 +185,7 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
             "scheme: internal",
             "managed: false",
         ),
-        "backups": follow("guides/backup-and-restore", edited(plain, _HAS_SHOP), "crossRegion", "drill:"),
+        "backups": follow("guides/backups", edited(plain, _HAS_SHOP), "crossRegion", "drill:"),
         "certificates": follow("guides/certificates", yaml.safe_load(ONE_REGION), "cert-manager"),
         "cluster-autoscaler": follow("guides/nodes", plain, "autoscaler: cluster-autoscaler", "sparePods"),
         "customize": follow("guides/fleet-configuration", plain, "cost-centre", "$patch"),

@@ -5,7 +5,8 @@ from typing import Final
 from tests.docs.doc_examples import examples
 
 PAGES: Final = tuple(
-    f"docs/guides/{name}.md" for name in ("argocd", "backup-and-restore", "operations", "uninstall")
+    f"docs/guides/{name}.md"
+    for name in ("argocd", "backups", "backup-and-restore", "retained-volumes", "operations", "uninstall")
 )
 
 RUN_BY: Final = {
