@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import Final
 
-from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
@@ -24,8 +22,6 @@ from charts_py.restore.decisions.inventory import (
     uid,
 )
 from charts_py.restore.decisions.switching import RETAINED_LABEL
-
-_ETCD_RECORD: Final = f"{names.SYSTEM_NAMESPACE}/{names.ETCD_CLUSTER_RECORD}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,16 +44,22 @@ class Survivor:
 
 
 def find(
-    backup: BackupContents, recovery_point: str, storage: Storage, claims: Collection[str]
+    backup: BackupContents,
+    recovery_point: str,
+    storage: Storage,
+    claims: Collection[str],
+    etcd_record: Manifest | None = None,
 ) -> list[Survivor]:
     """Return the surviving disks of these claims, by claim. One etcd member's claim stands for all members.
 
-    `recovery_point` is the time at which the backup started.
+    `recovery_point` is the time at which the backup started. `etcd_record` is the live ConfigMap in which
+    the operator records the members' volumes.
     """
     in_scope = set(claims)
     if in_scope.intersection(MEMBER_CLAIMS):
         in_scope.update(MEMBER_CLAIMS)
 
+    voters = _voters_at(recovery_point, etcd_record, storage)
     survivors = []
     for name, volume in storage.volumes.items():
         claim = claim_reference(volume)
@@ -65,7 +67,7 @@ def find(
             continue
         if released_at(volume) and released_at(volume) < recovery_point:
             continue
-        if _was_backed_up(volume, backup, recovery_point):
+        if name in voters or _was_backed_up(volume, backup):
             size = text(volume, "spec", "capacity", "storage")
             survivors.append(
                 Survivor(name=name, uid=uid(volume), claim=claim, size=size, released_at=released_at(volume))
@@ -127,27 +129,39 @@ def _has_outlived_its_claim(volume: Manifest, storage: Storage) -> bool:
     return True
 
 
-def _was_backed_up(volume: Manifest, backup: BackupContents, recovery_point: str) -> bool:
+def _was_backed_up(volume: Manifest, backup: BackupContents) -> bool:
     """Return whether the volume's claim used this disk when the backup was taken."""
     claim = claim_reference(volume)
     stored_claim = backup.of("persistentvolumeclaims").get(claim)
     if stored_claim is None:
-        return claim in MEMBER_CLAIMS and _was_etcd_voter(volume, backup, recovery_point)
+        return False
 
     stored_name = text(stored_claim, "spec", "volumeName")
     if stored_volume := backup.of("persistentvolumes").get(stored_name):
         return is_same_disk(stored_volume, volume)
-    return stored_name == qualified_name(volume) and text(volume, "spec", "claimRef", "uid") == uid(
-        stored_claim
-    )
+    has_same_claim = text(volume, "spec", "claimRef", "uid") == uid(stored_claim)
+    return has_same_claim and qualified_name(volume) == stored_name
 
 
-def _was_etcd_voter(volume: Manifest, backup: BackupContents, recovery_point: str) -> bool:
-    """Backups omit the members' PVCs, but contain the operator's record of their volumes' names.
+def recorded_etcd_volumes(etcd_record: Manifest | None, storage: Storage) -> list[Manifest]:
+    """Return the volumes that the operator saw in the current etcd cluster, or in one that was lost."""
+    volumes = []
+    for key in ("volumes", "formerVolumes"):
+        for name in text(etcd_record, "data", key).split():
+            volume = storage.volumes.get(name)
+            if volume is not None and claim_reference(volume) in MEMBER_CLAIMS:
+                volumes.append(volume)
+    return volumes
 
-    A volume that already existed then is the one that had this name.
+
+def _voters_at(recovery_point: str, etcd_record: Manifest | None, storage: Storage) -> list[str]:
+    """Return the volumes that etcd used during the backup, which contains neither them nor their PVCs.
+
+    The operator's record merges all lost clusters. A member has one volume at a time, so its volume during
+    the backup is the first that was released afterwards.
     """
-    voters = text(backup.of("configmaps").get(_ETCD_RECORD), "data", "volumes").split()
-    return (
-        qualified_name(volume) in voters and text(volume, "metadata", "creationTimestamp") <= recovery_point
-    )
+    by_claim: dict[str, str] = {}
+    for volume in sorted(recorded_etcd_volumes(etcd_record, storage), key=released_at):
+        if text(volume, "metadata", "creationTimestamp") <= recovery_point <= released_at(volume):
+            by_claim.setdefault(claim_reference(volume), qualified_name(volume))
+    return list(by_claim.values())
