@@ -152,6 +152,11 @@ def read_progress(cluster: Cluster, *, may_be_unreadable: bool = False) -> Progr
     return progress
 
 
+def read_operations(cluster: Cluster) -> list[Progress]:
+    progress = read_progress(cluster)
+    return [progress] if progress else []
+
+
 def _read(cluster: Cluster) -> Manifest | None:
     return cluster.find("configmaps", _CONFIG_MAP, names.VELERO_NAMESPACE)
 

@@ -142,7 +142,7 @@ def plan_undo(progress: Progress, storage: Storage) -> Return:
 def _plan_return(previous: dict[str, str], progress: Progress, storage: Storage) -> Return:
     plan = Return()
     for claim, volume in previous.items():
-        if problem := _return_problem(claim, volume, progress, storage):
+        if problem := return_problem(claim, volume, storage, is_foreign=is_foreign(claim, progress, storage)):
             plan.impossible[claim] = problem
         else:
             plan.targets[claim] = volume
@@ -154,21 +154,21 @@ def _plan_return(previous: dict[str, str], progress: Progress, storage: Storage)
     # An interrupted switch that cannot be reversed is completed, so that its workload can start.
     for new in progress.volumes:
         is_stranded = new.claim in plan.impossible and new.claim in progress.switching
-        if is_stranded and new.claim not in MEMBER_CLAIMS and not _is_foreign(new.claim, progress, storage):
+        if is_stranded and new.claim not in MEMBER_CLAIMS and not is_foreign(new.claim, progress, storage):
             is_usable = target_problem(new.claim, new.checked, storage, progress.id) is None
             plan.targets[new.claim] = new.checked if is_usable else ""
     return plan
 
 
-def _return_problem(claim: str, volume: str, progress: Progress, storage: Storage) -> str | None:
+def return_problem(claim: str, volume: str, storage: Storage, *, is_foreign: bool) -> str | None:
     if not volume:
         return None if claim in MEMBER_CLAIMS else "it had no volume before the restore"
-    if claim not in MEMBER_CLAIMS and _is_foreign(claim, progress, storage):
+    if claim not in MEMBER_CLAIMS and is_foreign:
         return "it now has a volume that the restore did not create"
-    return target_problem(claim, volume, storage, progress.id)
+    return target_problem(claim, volume, storage)
 
 
-def _is_foreign(claim: str, progress: Progress, storage: Storage) -> bool:
+def is_foreign(claim: str, progress: Progress, storage: Storage) -> bool:
     if format_1.has_created(progress, storage.claims.get(claim)):
         return False
     known = (progress.before.volumes.get(claim), progress.earlier.volumes.get(claim), *progress.new_volumes)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Literal
@@ -9,10 +10,14 @@ from typing import Any, Literal
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.backup.restore import Loss
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, namespace_of, namespaces_of
+
+Kind = Literal["restore", "undo", "switch"]
+"""The command that started an *operation*. An undo or a switch is a restore that downloads nothing."""
 
 State = Literal["restoring", "finished", "canceling", "canceled", "undoing", "undone"]
 
-Method = Literal["empty", "file-system", "data-mover", "disk-snapshot"]
+Method = Literal["empty", "file-system", "data-mover", "disk-snapshot", "existing"]
 """How a new volume gets its data. `disk-snapshot` stands for every method that needs a plugin of Velero."""
 
 
@@ -26,6 +31,8 @@ class Request:
     parts: tuple[str, ...] = ()
     """The namespaces and claims of a partial restore, which leaves etcd alone."""
     skipped: tuple[str, ...] = ()
+    use_volumes: tuple[str, ...] = ()
+    """The names of the PersistentVolumes that take the place of their claims' downloads."""
     backup: str | None = None
     replace_keys: bool = False
     keep_volumes: bool = False
@@ -67,6 +74,10 @@ class Origin:
     lease: Manifest | None = None
     """The bootstrap Lease that belongs to the etcd members' volumes."""
 
+    @property
+    def members(self) -> dict[str, str]:
+        return {claim: volume for claim, volume in self.volumes.items() if claim in MEMBER_CLAIMS}
+
 
 @dataclass(kw_only=True)
 class Progress:
@@ -79,6 +90,13 @@ class Progress:
     incident: str = ""
     """See `region.incident`."""
     is_format_1: bool = False
+    kind: Kind = "restore"
+    number: int = 0
+    """Orders the cluster's operations, because the clocks of two terminals can differ."""
+    reverses: str = ""
+    """For an undo: the ID of the operation that it reverses."""
+    has_history: bool = False
+    """Whether the volumes' annotations record this operation."""
 
     state: State = "restoring"
     finished_steps: list[str] = field(default_factory=list)
@@ -102,6 +120,8 @@ class Progress:
     """The UID of the pod whose copy of the snapshot has passed the test."""
     keys: int | None = None
     """The number of permanent keys in the snapshot. Images before 3.4 do not count them."""
+    lease: Manifest | None = None
+    """The bootstrap Lease of the existing volumes that the members get, if it is known."""
 
     namespaces: list[str] = field(default_factory=list)
     """The namespaces whose objects are compared with the backup."""
@@ -146,6 +166,47 @@ class Progress:
     @property
     def has_ended(self) -> bool:
         return self.state in ("finished", "canceled", "undone")
+
+    @property
+    def title(self) -> str:
+        return f"restore of backup {self.backup}" if self.kind == "restore" else self.kind
+
+    @property
+    def downloads(self) -> list[Volume]:
+        return [each for each in self.volumes if each.method != "existing"]
+
+    @property
+    def targets(self) -> dict[str, str]:
+        return {each.claim: each.checked for each in self.volumes}
+
+    @property
+    def loads_snapshot(self) -> bool:
+        return any(each.claim in MEMBER_CLAIMS for each in self.downloads)
+
+    @property
+    def needed_volumes(self) -> set[str]:
+        """The UIDs of the PersistentVolumes without which the operation cannot finish or be reversed."""
+        if self.has_ended:
+            return set()
+        volumes = {*self.before.volumes.values(), *self.earlier.volumes.values(), *self.targets.values()}
+        return volumes.union(each.replaces for each in self.volumes) - {""}
+
+    @property
+    def reserved(self) -> list[str]:
+        """The namespaces and claims that no other operation may change until this one ends."""
+        parts = {*self.parts, *self.targets, *self.before.volumes, *self.earlier.volumes}
+        if self.kind == "restore" and not self.parts:
+            parts.update(MEMBER_CLAIMS)
+        return sorted(parts.union(namespaces_of(self.secrets)))
+
+    def overlaps(self, parts: Collection[str]) -> bool:
+        reserved = self.reserved
+        return any(covers(parts, each) for each in reserved) or any(covers(reserved, each) for each in parts)
+
+
+def covers(parts: Collection[str], name: str) -> bool:
+    """Return whether a claim or namespace is within these claims and namespaces. None stand for all."""
+    return not parts or name in parts or namespace_of(name) in parts
 
 
 def timestamp(seconds: float) -> str:

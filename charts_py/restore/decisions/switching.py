@@ -72,12 +72,12 @@ def next_action(targets: Mapping[str, str], storage: Storage, restore_id: str) -
     return Action("bind", unbound) if unbound else None
 
 
-def target_problem(claim: str, target: str, storage: Storage, restore_id: str) -> str | None:
+def target_problem(claim: str, target: str, storage: Storage, restore_id: str = "") -> str | None:
     volume = storage.volume_with_uid(target)
     if volume is None or is_terminating(volume):
         return "the PersistentVolume with its data was deleted"
     holder = claim_reference(volume)
-    if holder != claim and not is_staged(holder, restore_id):
+    if holder != claim and not (restore_id and is_staged(holder, restore_id)):
         return f"its PersistentVolume {qualified_name(volume)} was given to another PVC"
     return None
 
