@@ -4,15 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.restore.world import World
+from tests.restore.world import World, with_backups
 
 
 @pytest.fixture
 def world(tmp_path: Path) -> World:
-    """A region whose data is `live`, with the backups `good` and `wrong`, whose data is their name."""
-    region = World(tmp_path)
-    for backup in ("good", "wrong"):
-        region.write(backup)
-        region.back_up(backup)
-    region.write("live")
-    return region
+    return with_backups(tmp_path)

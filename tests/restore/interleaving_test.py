@@ -90,7 +90,7 @@ class History:
 
     def _outside_objects(self):
         objects = self.world.objects
-        pods = [objects["pods"].get(name) for name, claims in PODS.items() if claims[0] in self.outside]
+        pods = [self.world.pod(name) for name, claims in PODS.items() if claims[0] in self.outside]
         volumes = [(objects[PVC].get(claim), objects[PV].get(self.original[claim])) for claim in self.outside]
         return pods, volumes, dict(objects["secrets"])
 

@@ -7,7 +7,9 @@ from charts_py.restore import rollback, steps
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import KubectlError
 from charts_py.restore.decisions.progress import Request
-from tests.restore.world import ETCD, LEASE, REGION, clone
+from tests.restore.model import postgresql
+from tests.restore.model.objects import clone, labels_of, phase
+from tests.restore.world import ETCD, LEASE, REGION
 
 
 class Terminal(Cluster):
@@ -22,7 +24,12 @@ class Terminal(Cluster):
         self._copies = {}
 
     def restore(self, until=None, **options):
-        defaults = {"source": REGION, "target": REGION, "backup": "good", "confirmed": True}
+        defaults = {
+            "source": self.world.region,
+            "target": self.world.region,
+            "backup": "good",
+            "confirmed": True,
+        }
         defaults |= {"loss": None} if "parts" in options else {"loss": "data", "replace_keys": True}
         return steps.execute(Request(**defaults | options), self, until=until)
 
@@ -52,19 +59,16 @@ class Terminal(Cluster):
         return True
 
     def find(self, resource, name, namespace=""):
-        return clone(self.world.objects[resource.partition(".")[0]].get(f"{namespace}/{name}".lstrip("/")))
+        return clone(self.world.collection(resource).get(f"{namespace}/{name}".lstrip("/")))
 
     def items(self, resources, namespace="", selector="", version=""):
         if resources.startswith("downloadrequests"):
             signed, self._signed = self._signed, []
             return signed
-        key, _, value = selector.partition("=")
         matches = []
         for resource in resources.split(","):
-            for each in self.world.all(resource.partition(".")[0]):
-                labels = each["metadata"].get("labels", {})
-                is_selected = not key or (key in labels and value in ("", labels[key]))
-                if is_selected and each["metadata"].get("namespace", "") == namespace:
+            for each in self.world.all(resource):
+                if namespace in ("", each["metadata"].get("namespace")) and _is_selected(each, selector):
                     matches.append(each)
         return clone(matches)
 
@@ -80,8 +84,7 @@ class Terminal(Cluster):
         if verb == "create":
             result = world.create(body)
         elif verb == "replace":
-            world.matching(manifest, body["metadata"])
-            result = world.patch(clone(body))
+            result = world.replace(body)
         else:
             result = world.matching(manifest, body["preconditions"])
             world.delete(result)
@@ -93,8 +96,10 @@ class Terminal(Cluster):
         if "--execute" in command:
             self.before_write("execute", {"kind": "Pod", "metadata": {"name": container.pod}})
         pod = world.objects["pods"].get(f"{container.namespace}/{container.pod}", {})
-        if "status" not in pod:
+        if phase(pod) != "Running":
             raise KubectlError("error: the container is not running")
+        if container.name == "postgres":
+            return "no server running" if postgresql.is_fenced(world) else "server is running (PID: 1)"
         if stdout is not None:
             stdout.write(pod["metadata"]["annotations"]["snapshot"].encode())
         if stdin is not None:
@@ -107,17 +112,26 @@ class Terminal(Cluster):
 
     def _consensus(self, command):
         world, disk = self.world, self.world.disk_of(ETCD)
-        has_quorum = bool(world.disks.get(disk))
+        has_quorum = disk in world.epochs
         if "--execute" in command:
             if has_quorum or disk not in self._copies:
                 raise KubectlError("the plan was rejected")
             annotations = {EPOCH_ANNOTATION: str(world.epoch + 1)}
             world.patch(world.objects["leases"][LEASE], metadata={"annotations": annotations})
-            world.disks[disk], world.epochs[disk] = self._copies[disk], world.epoch
+            world.write(self._copies[disk], [ETCD])
         if "status" in command:
             quorum = {"held": has_quorum, "healthy": REGION.dwcp.acp.nodes}
             return {"quorum": quorum, "epoch": world.epochs.get(disk), "waiting_for": ["follow the runbook"]}
         return {"snapshot": "1.db", "keys": 1, "permanent_keys": 1, "source": {"kind": "snapshot"}}
+
+
+def _is_selected(manifest, selector):
+    labels = labels_of(manifest)
+    for requirement in filter(None, selector.split(",")):
+        key, _, value = requirement.partition("=")
+        if key not in labels or value not in ("", labels[key]):
+            return False
+    return True
 
 
 def leftovers(world):

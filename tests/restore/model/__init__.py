@@ -1,0 +1,1 @@
+"""The API server and the controllers of the in-memory cluster in `world.py`."""

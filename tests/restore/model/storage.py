@@ -1,0 +1,113 @@
+"""The PersistentVolume controller and a CSI provisioner. A disk has the name of its PersistentVolume."""
+
+from charts_py.restore.decisions.inventory import is_terminating, uid
+from tests.restore.model.objects import (
+    PV,
+    PVC,
+    SELECTED_NODE,
+    ZONE,
+    annotations_of,
+    claims_of,
+    key_of,
+    labels_of,
+    make,
+    phase,
+)
+
+DRIVER = "disks.example.com"
+_PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
+
+
+def reconcile_claims(world):
+    for claim in world.all(PVC):
+        if is_terminating(claim):
+            if not _is_in_use(world, claim) and not claim["metadata"].get("finalizers"):
+                world.remove(claim)
+        elif "volumeName" in claim["spec"]:
+            _bind(world, claim)
+        elif "selector" not in claim["spec"] and not waits_for_consumer(world, claim):
+            provision(world, claim, "")
+
+
+def _is_in_use(world, claim):
+    return any("nodeName" in pod["spec"] and key_of(claim) in claims_of(pod) for pod in world.all("pods"))
+
+
+def _class_of(world, claim):
+    return world.objects["storageclasses"].get(claim["spec"].get("storageClassName"), {})
+
+
+def waits_for_consumer(world, claim):
+    is_delayed = _class_of(world, claim).get("volumeBindingMode") == "WaitForFirstConsumer"
+    return is_delayed and "volumeName" not in claim["spec"] and SELECTED_NODE not in annotations_of(claim)
+
+
+def _reference(claim):
+    return {key: claim["metadata"][key] for key in ("namespace", "name", "uid")}
+
+
+def _bind(world, claim):
+    volume = world.objects[PV].get(claim["spec"]["volumeName"])
+    reserved = volume["spec"].get("claimRef", {}) if volume else {}
+    is_taken = any(reserved.get(key, value) != value for key, value in _reference(claim).items())
+    if volume is None or is_taken:
+        if phase(claim) == "Bound":
+            world.set_status(claim, phase="Lost")
+    elif phase(claim) != "Bound":
+        _set_phase(world, world.patch(volume, spec={"claimRef": _reference(claim)}), "Bound")
+        world.set_status(claim, phase="Bound", capacity=volume["spec"]["capacity"])
+
+
+def provision(world, claim, content):
+    storage_class = _class_of(world, claim)
+    if not storage_class:
+        return
+    name = f"pvc-{uid(claim)}"
+    node = world.objects["nodes"].get(annotations_of(claim).get(SELECTED_NODE)) or world.all("nodes")[0]
+    in_zone = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [labels_of(node)[ZONE]]}]}
+    spec = {
+        "accessModes": claim["spec"]["accessModes"],
+        "capacity": claim["spec"]["resources"]["requests"],
+        "volumeMode": claim["spec"].get("volumeMode", "Filesystem"),
+        "storageClassName": key_of(storage_class),
+        "claimRef": _reference(claim),
+        "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy", "Delete"),
+        "csi": {"driver": DRIVER, "volumeHandle": name},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [in_zone]}},
+    }
+    world.create(
+        make("PersistentVolume", name, metadata={"annotations": {_PROVISIONED_BY: DRIVER}}, spec=spec)
+    )
+    world.disks[name] = content
+    _bind(world, world.patch(claim, spec={"volumeName": name}))
+
+
+def reconcile_volumes(world):
+    """Only the policy Delete deletes a disk. Deleting its PersistentVolume leaves the disk behind."""
+    claim_uids = {each["metadata"]["uid"] for each in world.all(PVC)}
+    for volume in world.all(PV):
+        holder = volume["spec"].get("claimRef", {}).get("uid")
+        if holder in claim_uids:
+            continue
+        if is_terminating(volume):
+            if not volume["metadata"].get("finalizers"):
+                world.remove(volume)
+        elif holder is None:
+            _set_phase(world, volume, "Available")
+        elif phase(volume) not in ("Released", "Failed"):
+            _set_phase(world, volume, "Released")
+        elif volume["spec"]["persistentVolumeReclaimPolicy"] == "Delete":
+            _delete_disk(world, volume)
+
+
+def _delete_disk(world, volume):
+    if _PROVISIONED_BY not in annotations_of(volume):
+        world.set_status(volume, phase="Failed", message="no deletable volume plugin matched")
+    elif key_of(volume) not in world.faults:
+        world.disks.pop(key_of(volume), None)
+        world.delete(volume)
+
+
+def _set_phase(world, volume, new):
+    if phase(volume) != new:
+        world.set_status(volume, phase=new, lastPhaseTransitionTime=world.timestamp)
