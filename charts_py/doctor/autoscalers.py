@@ -13,15 +13,21 @@ from typing import Final
 from charts_py.contract import clouds, labels, names
 from charts_py.contract.accessors import mapping, mappings, string_map, text, texts
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.node_filters import (
+    Node,
+    Pod,
+    capacity_obstacle,
+    eligibility_obstacle,
+    topology_obstacles,
+)
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object, allows_label, amounts, node_terms
-from charts_py.doctor.node_filters import Node, capacity_obstacle, eligibility_obstacle, topology_obstacles
 from charts_py.doctor.scheduler import Schedule
-from charts_py.doctor.workloads import Pod, of_kind
+from charts_py.doctor.workloads import of_kind
 
 NODE_POOLS_PATH: Final = "/apis/karpenter.sh/v1/nodepools"
 NODE_CLASSES_PATH: Final = "/apis/karpenter.k8s.aws/v1/ec2nodeclasses"
-STATUS_PATH: Final = f"/api/v1/namespaces/{names.KUBE_NAMESPACE}/configmaps/cluster-autoscaler-status"
+STATUS_PATH: Final = f"/api/v1/namespaces/{names.KUBE_NAMESPACE}/configmaps/{names.AUTOSCALER_STATUS}"
 PATHS: Final = (NODE_POOLS_PATH, NODE_CLASSES_PATH, STATUS_PATH)
 
 _GROUP_SIZES: Final = re.compile(r"cloudProviderTarget[=:] ?(\d+).*?maxSize[=:] ?(\d+)", re.DOTALL)

@@ -7,17 +7,17 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from charts_py.contract import labels, names
+from charts_py.contract import labels, names, node_filters
 from charts_py.contract.accessors import mapping, mappings
 from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.node_filters import Node, Obstacle, capacity_obstacle, eligibility_obstacle
 from charts_py.contract.program.wording import pluralize
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import amounts
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.images import IMAGES
-from charts_py.doctor import autoscalers, node_filters, results
+from charts_py.doctor import autoscalers, results
 from charts_py.doctor.autoscalers import Autoscalers
-from charts_py.doctor.node_filters import Node, Obstacle, capacity_obstacle, eligibility_obstacle
 from charts_py.doctor.results import fleet_line
 from charts_py.doctor.scheduler import Placement, Schedule
 from charts_py.doctor.workloads import Workload, of_kind

@@ -11,15 +11,16 @@ from dataclasses import dataclass, field, replace
 
 from charts_py.contract import selectors
 from charts_py.contract.accessors import mapping, mappings, string_map, text
-from charts_py.contract.scheduling import Object
-from charts_py.doctor.node_filters import (
+from charts_py.contract.node_filters import (
     Node,
     Obstacle,
+    Pod,
     capacity_obstacle,
     eligibility_obstacle,
     topology_obstacles,
 )
-from charts_py.doctor.workloads import Pod, Workload
+from charts_py.contract.scheduling import Object
+from charts_py.doctor.workloads import Workload
 
 
 @dataclass(kw_only=True)

@@ -2,48 +2,16 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 
 from charts_py.contract import labels, names
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
+from charts_py.contract.node_filters import Pod
 from charts_py.contract.region import Region
-from charts_py.contract.scheduling import REQUIRED, Object, pod_resources
-from charts_py.contract.schema.quantity import parse
+from charts_py.contract.scheduling import REQUIRED, Object
 from charts_py.validation.checks.pods import PodTemplate, pod_template
-
-
-@dataclass(frozen=True, kw_only=True, eq=False)
-class Pod:
-    namespace: str
-    labels: Mapping[str, str]
-    spec: Object
-
-    @cached_property
-    def priority(self) -> int:
-        return integer(self.spec, "priority", default=0)
-
-    @cached_property
-    def requests(self) -> Counter[str]:
-        """What the scheduler reserves, in billionths of each resource's unit."""
-        return pod_resources(self.spec, "requests") + Counter(pods=parse("1").nano)
-
-    @cached_property
-    def host_ports(self) -> set[str]:
-        field = "containerPort" if self.spec.get("hostNetwork") else "hostPort"
-        ports = set()
-        for container in mappings(self.spec, "containers"):
-            for port in mappings(container, "ports"):
-                if port.get(field):
-                    ports.add(f"{port[field]}/{port.get('protocol', 'TCP')}")
-        return ports
-
-    @cached_property
-    def anti_affinity(self) -> list[Object]:
-        return mappings(self.spec, "affinity", "podAntiAffinity", REQUIRED)
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)

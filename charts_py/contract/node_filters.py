@@ -8,12 +8,21 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final
 
 from charts_py.contract import labels, selectors
 from charts_py.contract.accessors import integer, mapping, mappings, string_map, text, texts
-from charts_py.contract.scheduling import REQUIRED, Object, amounts, node_terms, satisfies, untolerated_taint
-from charts_py.doctor.workloads import Pod
+from charts_py.contract.scheduling import (
+    REQUIRED,
+    Object,
+    amounts,
+    node_terms,
+    pod_resources,
+    satisfies,
+    untolerated_taint,
+)
+from charts_py.contract.schema.quantity import parse
 
 UNMATCHED: Final = "node selector or affinity"
 TAINT: Final = "taint"
@@ -32,6 +41,36 @@ class Obstacle:
 
     def __str__(self) -> str:
         return f"{self.kind} {self.subject}".strip()
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Pod:
+    namespace: str
+    labels: Mapping[str, str]
+    spec: Object
+
+    @cached_property
+    def priority(self) -> int:
+        return integer(self.spec, "priority", default=0)
+
+    @cached_property
+    def requests(self) -> Counter[str]:
+        """What the scheduler reserves, in billionths of each resource's unit."""
+        return pod_resources(self.spec, "requests") + Counter(pods=parse("1").nano)
+
+    @cached_property
+    def host_ports(self) -> set[str]:
+        field = "containerPort" if self.spec.get("hostNetwork") else "hostPort"
+        ports = set()
+        for container in mappings(self.spec, "containers"):
+            for port in mappings(container, "ports"):
+                if port.get(field):
+                    ports.add(f"{port[field]}/{port.get('protocol', 'TCP')}")
+        return ports
+
+    @cached_property
+    def anti_affinity(self) -> list[Object]:
+        return mappings(self.spec, "affinity", "podAntiAffinity", REQUIRED)
 
 
 @dataclass(kw_only=True, eq=False)
@@ -81,7 +120,11 @@ def _matches_node(pod: Pod, node: Node) -> bool:
         return False
     if not string_map(pod.spec, "nodeSelector").items() <= node.labels.items():
         return False
-    terms = node_terms(pod.spec)
+    return matches_terms(node_terms(pod.spec), node)
+
+
+def matches_terms(terms: Sequence[Object], node: Node) -> bool:
+    """Evaluate the required node affinity of a pod or a PersistentVolume."""
     return not terms or any(_matches_term(term, node) for term in terms)
 
 
@@ -107,6 +150,11 @@ def topology_obstacles(pod: Pod, nodes: Sequence[Node]) -> dict[Node, Obstacle]:
             if key not in node.labels or not (is_first or counts[node.labels[key]]):
                 obstacles[node] = Obstacle("pod affinity", key)
 
+    return obstacles | anti_affinity_obstacles(pod, nodes)
+
+
+def anti_affinity_obstacles(pod: Pod, nodes: Sequence[Node]) -> dict[Node, Obstacle]:
+    obstacles = {}
     taken = _taken_domains(pod, nodes)
     for node in nodes:
         for key, _ in taken & node.labels.items():
