@@ -11,7 +11,7 @@ import urllib.request
 import zlib
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
-from typing import IO, Final
+from typing import IO, Any, Final
 from urllib.parse import urlsplit
 
 from charts_py.contract import names
@@ -50,9 +50,13 @@ def read_objects(url: str, resources: Collection[str] = ()) -> dict[str, dict[st
 
 def stored_volumes(cluster: Cluster, backup: str) -> list[Manifest]:
     """Return Velero's record of each volume whose data it tried to back up."""
-    with _download(signed_urls(cluster, "BackupVolumeInfos", [backup])[backup]) as response:
-        records = json.loads(gzip.decompress(response.read())) or []
+    records = read_json(signed_urls(cluster, "BackupVolumeInfos", [backup])[backup]) or []
     return [record for record in records if not record.get("skipped")]
+
+
+def read_json(url: str) -> Any:
+    with _download(url) as response:
+        return json.loads(gzip.decompress(response.read()))
 
 
 @contextmanager

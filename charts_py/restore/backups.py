@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Final
 
 from charts_py.contract import names
@@ -13,10 +14,11 @@ from charts_py.kubectl import MAX_CONCURRENT_REQUESTS
 from charts_py.resources.backup import locations, restore
 from charts_py.restore import backup_files, marker
 from charts_py.restore.cluster import Cluster
+from charts_py.restore.decisions import backup_errors
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import BackupContents
 from charts_py.restore.decisions.progress import Request
-from charts_py.restore.decisions.selection import Backup
+from charts_py.restore.decisions.selection import Backup, Gaps
 from charts_py.restore.polling import poll
 from charts_py.restore.region import LEASES, LOCATIONS, lease_epoch, lease_id
 from charts_py.synth.streams import print_diagnostic
@@ -87,6 +89,7 @@ def list_backups(cluster: Cluster, locations: Collection[str]) -> list[Backup]:
             manifests[manifest["metadata"]["name"]] = manifest
     contents = _read_identities(cluster, list(manifests))
     uploaded = _backups_with_snapshot_volume(cluster)
+    gaps = _read_gaps(cluster, manifests, contents)
 
     backups = []
     for name, manifest in manifests.items():
@@ -103,9 +106,33 @@ def list_backups(cluster: Cluster, locations: Collection[str]) -> list[Backup]:
             data_id=lease_id(lease),
             epoch=lease_epoch(lease),
             is_half_restored=marker.is_in(contents[name]),
+            gaps=gaps.get(name, "unknown"),
         )
         backups.append(backup)
     return sorted(backups, key=lambda each: each.started_at, reverse=True)
+
+
+def _read_gaps(
+    cluster: Cluster, manifests: Mapping[str, Manifest], contents: Mapping[str, BackupContents]
+) -> dict[str, Gaps]:
+    """Read the errors of the backups that have partially failed."""
+    failed = [name for name, each in manifests.items() if each["status"]["phase"] == "PartiallyFailed"]
+    namespaces = cluster.items("namespaces") if failed else []
+    gaps: dict[str, Gaps] = {}
+    for start in range(0, len(failed), _BATCH_SIZE):
+        batch = failed[start : start + _BATCH_SIZE]
+        result_urls = backup_files.signed_urls(cluster, "BackupResults", batch)
+        volume_urls = backup_files.signed_urls(cluster, "BackupVolumeInfos", batch)
+        for name in batch:
+            try:
+                results = backup_files.read_json(result_urls[name])
+                backup = replace(contents[name], volumes=backup_files.read_json(volume_urls[name]) or [])
+            except RestoreError as error:
+                print_diagnostic(f"warning: {error}")
+                continue
+            count = integer(manifests[name], "status", "errors", default=0)
+            gaps[name] = backup_errors.gaps(count, results, backup, namespaces)
+    return gaps
 
 
 def _backups_with_snapshot_volume(cluster: Cluster) -> set[str]:
@@ -119,7 +146,7 @@ def _backups_with_snapshot_volume(cluster: Cluster) -> set[str]:
 
 
 def _read_identities(cluster: Cluster, backups: Sequence[str]) -> dict[str, BackupContents]:
-    """Return the Leases and ConfigMaps of each backup. One damaged backup does not hide the others."""
+    """Return each backup's Leases, ConfigMaps and Namespaces. One damaged backup does not hide the others."""
     contents: dict[str, BackupContents] = {}
     with ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool:
         for start in range(0, len(backups), _BATCH_SIZE):
@@ -127,7 +154,7 @@ def _read_identities(cluster: Cluster, backups: Sequence[str]) -> dict[str, Back
             print_diagnostic(f"  reading backups {start + 1} to {start + len(batch)} of {len(backups)}")
             urls = backup_files.signed_urls(cluster, "BackupContents", batch)
             downloads = {
-                name: pool.submit(backup_files.read_objects, urls[name], (LEASES, "configmaps"))
+                name: pool.submit(backup_files.read_objects, urls[name], (LEASES, "configmaps", "namespaces"))
                 for name in batch
             }
             for name, download in downloads.items():

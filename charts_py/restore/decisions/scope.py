@@ -131,6 +131,8 @@ def _select_volumes(scope: Scope, situation: Situation) -> None:
             scope.not_restored.append(f"PVC {claim}: you passed --keep-volumes")
         elif claim in request.skipped:
             scope.not_restored.append(skipped_note(claim))
+        elif record is None and text(stored, "status", "phase") == "Pending":
+            scope.not_restored.append(f"PVC {claim}: it had no volume at the time of the backup")
         elif record is None:
             scope.failures.append(
                 f"PVC {claim}: the backup has none of its data, because Velero took no snapshot of it"
@@ -158,12 +160,18 @@ def _add_volume(scope: Scope, situation: Situation, claim: str, record: Manifest
     scope.claims[claim] = claim_manifest(current, keep_owners=live is not None)
 
     spec = {key: current["spec"][key] for key in _STAGED_FIELDS if key in current["spec"]}
-    largest = max(current["spec"], (stored or current)["spec"], key=requested_bytes)
-    spec["resources"] = {"requests": largest["resources"]["requests"]}
+    spec["resources"] = {"requests": {"storage": _largest_size(current, stored)}}
     volume = Volume(claim=claim, method="empty", spec=spec, replaces=uid(situation.storage.volume_of(claim)))
     if record is not None:
         _set_source(volume, record)
     scope.volumes.append(volume)
+
+
+def _largest_size(*claims: Manifest | None) -> str:
+    """A PVC that was recreated from Git can request less than the capacity of its expanded volume."""
+    sizes = [text(each, "spec", "resources", "requests", "storage") for each in claims]
+    sizes += [text(each, "status", "capacity", "storage") for each in claims]
+    return max(sizes, key=lambda size: parse_quantity(size) or 0)
 
 
 def _set_source(volume: Volume, record: Manifest) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import groupby
-from typing import Final
+from typing import Final, Literal
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore.decisions.progress import Request
@@ -17,6 +17,9 @@ from charts_py.restore.decisions.progress import Request
 _ROWS_PER_ID: Final = 5
 _MAX_BACKUPS_OF_REPLACEMENT: Final = 6
 """With more backups, an etcd cluster has run for hours, and may be the data that the user wants back."""
+
+Gaps = Literal["none", "surviving-teams", "teams", "unknown"]
+"""`teams` are namespaces other than NovaCron's. With `unknown`, any data may be missing."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,6 +34,8 @@ class Backup:
     epoch: int = 1
     is_half_restored: bool = False
     """Whether the backup was taken while a restore had replaced only some of the data."""
+    gaps: Gaps = "unknown"
+    """Where a backup that has partially failed lacks data."""
 
 
 def choose(
@@ -49,13 +54,19 @@ def choose(
     if not has_all_buckets:
         raise choice_required("an unavailable bucket may have newer backups")
 
-    backup = default_backup(backups, live_id)
+    backup = default_backup(backups, live_id, _harmless_gaps(request))
     of_running = sum(each.data_id == live_id for each in backups) if live_id else 0
     if of_running > _MAX_BACKUPS_OF_REPLACEMENT or (
         of_running and is_accepted and request.loss == "namespace"
     ):
         raise choice_required(f"the region has used another etcd cluster since backup {backup.name}")
     return backup
+
+
+def _harmless_gaps(request: Request) -> Sequence[Gaps]:
+    if request.is_into_other_region:
+        return ("none", "surviving-teams", "teams")
+    return ("none", "surviving-teams") if request.loss == "namespace" else ("none",)
 
 
 def named_backup(backups: Sequence[Backup], name: str, *, needs_snapshot: bool = True) -> Backup:
@@ -69,13 +80,15 @@ def named_backup(backups: Sequence[Backup], name: str, *, needs_snapshot: bool =
     return backup
 
 
-def default_backup(backups: Sequence[Backup], live_id: str | None) -> Backup:
+def default_backup(backups: Sequence[Backup], live_id: str | None, harmless: Sequence[Gaps] = ()) -> Backup:
     """Return the newest complete backup of the lost data. `backups` are sorted newest first.
 
     Raises:
         UserError: The backups do not prove which data was lost.
     """
-    complete = [each for each in backups if each.has_snapshot and each.phase == "Completed"]
+    complete = [
+        each for each in backups if each.has_snapshot and (each.phase == "Completed" or each.gaps in harmless)
+    ]
     if not complete:
         raise choice_required("no backup is complete")
     lost = [each for each in complete if live_id is None or each.data_id != live_id]
