@@ -7,19 +7,21 @@ receives the file system downloads, and measures the result.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.node_filters import Node
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
 from charts_py.restore import disk_snapshots, measure, temporary, velero
-from charts_py.restore.cluster import Container
-from charts_py.restore.decisions import placement, staging, workloads
+from charts_py.restore.cluster import Cluster, Container
+from charts_py.restore.decisions import controllers, node_agent, placement, staging, workloads
 from charts_py.restore.decisions.errors import RestoreError, VolumeError
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
+    BackupContents,
     Storage,
     by_name,
     is_terminating,
@@ -29,7 +31,7 @@ from charts_py.restore.decisions.inventory import (
     uid,
 )
 from charts_py.restore.decisions.placement import Placement
-from charts_py.restore.decisions.progress import Volume
+from charts_py.restore.decisions.progress import Progress, Volume
 from charts_py.restore.polling import Obstacle
 from charts_py.restore.recovery import Recovery
 
@@ -38,12 +40,17 @@ from charts_py.restore.recovery import Recovery
 class _Helper:
     volumes: Sequence[Volume]
     placement: Placement
-    pull_secrets: Sequence[str]
+    pull_secrets: Sequence[str] = ()
+
+
+def check_nodes(cluster: Cluster, progress: Progress, backup: BackupContents) -> None:
+    """Raise RestoreError if a volume can be used only on nodes where Velero cannot download it."""
+    _plan_helpers(cluster, progress, backup)
 
 
 def download(recovery: Recovery) -> None:
     owner, cluster, progress = recovery.owner, recovery.cluster, recovery.progress
-    helpers = _plan_helpers(recovery)
+    helpers = _prepare_helpers(recovery)
     owner.retry_until_done(lambda: _delete_rejected_and_create_claims(recovery))
     disk_snapshots.start(recovery)
 
@@ -83,26 +90,52 @@ def _read_staged(recovery: Recovery) -> Storage:
     return recovery.cluster.storage(namespaces_of(staged))
 
 
-def _plan_helpers(recovery: Recovery) -> list[_Helper]:
-    cluster, progress = recovery.cluster, recovery.progress
-    claims = [each.claim for each in progress.volumes]
-    namespaces = {each: staging_namespace(progress.id, each) for each in namespaces_of(claims)}
-    pull_secrets = {each: temporary.prepare_namespace(recovery, each) for each in namespaces.values()}
+def _prepare_helpers(recovery: Recovery) -> list[_Helper]:
+    pull_secrets: dict[str, list[str]] = {}
+    helpers = []
+    for helper in _plan_helpers(recovery.cluster, recovery.progress, recovery.backup):
+        namespace = staging_namespace(recovery.progress.id, namespace_of(helper.volumes[0].claim))
+        if namespace not in pull_secrets:
+            pull_secrets[namespace] = temporary.prepare_namespace(recovery, namespace)
+        helpers.append(replace(helper, pull_secrets=pull_secrets[namespace]))
+    return helpers
 
-    live = cluster.storage(namespaces)
-    nodes = placement.usable_nodes(cluster.items("nodes"))
-    users = workloads.consumers(claims, live.pods.values(), cluster.workloads(namespaces))
+
+def _plan_helpers(cluster: Cluster, progress: Progress, backup: BackupContents) -> list[_Helper]:
+    claims = [each.claim for each in progress.volumes]
+    live = cluster.storage(namespaces_of(claims))
+    users = workloads.consumers(claims, live.pods.values(), cluster.workloads(namespaces_of(claims)))
     # Argo CD may not have recreated a workload yet.
     unused = set(claims).difference(*(each.claims for each in users))
-    users += workloads.consumers(unused, recovery.backup.of("pods").values(), [])
+    users += workloads.consumers(unused, backup.of("pods").values(), [])
+
+    manifests = by_name(cluster.items("nodes"))
+    usable = placement.usable_nodes(manifests.values())
+    nodes = [Node.of(manifests[name]) for name in sorted(usable)]
+    unserved = _unserved_nodes(cluster, nodes)
+    classes = by_name(cluster.items("storageclasses.storage.k8s.io"))
 
     helpers = []
     for volumes in placement.helper_groups(progress.volumes, users):
-        namespace = namespaces[namespace_of(volumes[0].claim)]
+        namespace = staging_namespace(progress.id, namespace_of(volumes[0].claim))
         consumer = next((each for each in users if volumes[0].claim in each.claims), None)
-        chosen = placement.place(consumer, claims, live, nodes, namespace) if consumer else Placement()
-        helpers.append(_Helper(volumes=volumes, placement=chosen, pull_secrets=pull_secrets[namespace]))
+        chosen = placement.place(consumer, claims, live, usable, namespace) if consumer else Placement()
+        if all(placement.follows_helper(each, classes) for each in volumes):
+            for volume in volumes:
+                placement.keep_zone(chosen, live.volume_of(volume.claim), nodes)
+        node_agent.restrict(chosen, volumes, nodes, unserved)
+        helpers.append(_Helper(volumes=volumes, placement=chosen))
     return helpers
+
+
+def _unserved_nodes(cluster: Cluster, nodes: Sequence[Node]) -> dict[str, str]:
+    agent = cluster.find("daemonsets.apps", names.VELERO_NODE_AGENT, names.VELERO_NAMESPACE)
+    unserved = node_agent.unserved_nodes(agent, nodes)
+    # An agent stays on a node that got a NoSchedule taint later.
+    for pod in cluster.items("pods", names.VELERO_NAMESPACE) if unserved else ():
+        if controllers.owner_of(pod).get("uid") == uid(agent) and controllers.is_ready(pod):
+            unserved.pop(pod["spec"]["nodeName"], None)
+    return unserved
 
 
 def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
@@ -169,26 +202,50 @@ def _advance(
             return Obstacle("its download is starting again")
     if request is not None and not velero.is_finished(request):
         copied = velero.copied_mebibytes(recovery.cluster, request)
-        return Obstacle(f"{copied} MiB downloaded", _mount_problem(pod))
+        return Obstacle(f"{copied} MiB downloaded", _start_download_pod(recovery, request, pod))
     if request is not None and (failure := velero.failure(recovery.cluster, request)):
         raise VolumeError(failure)
 
     new = uid(storage.volume_of(name))
-    if _mount_problem(pod) or not storage.is_bound(name, new):
-        return Obstacle(f"pod {qualified_name(pod)} is mounting its new volume", _mount_problem(pod))
+    problem = _mount_problem(recovery.cluster, pod)
+    if problem or not storage.is_bound(name, new):
+        return Obstacle(f"pod {qualified_name(pod)} is mounting its new volume", problem)
     _check(recovery, volume, staged, pod)
     volume.checked = new
     recovery.progress.new_volumes.append(new)
     return None
 
 
-def _mount_problem(pod: Manifest) -> str:
-    statuses = mappings(pod, "status", "initContainerStatuses")
-    if statuses and "waiting" not in statuses[0]["state"]:
+def _start_download_pod(recovery: Recovery, request: Manifest, helper: Manifest) -> str:
+    """Let Velero's pod join the helper on a tainted node. Return why the download has not started, or ""."""
+    cluster = recovery.cluster
+    if request["kind"] == "Restore":
+        return _mount_problem(cluster, helper)
+    if text(request, "status", "phase") == "InProgress":
         return ""
-    reasons = [text(each, "state", "waiting", "message") for each in statuses]
-    reasons += [text(each, "message") for each in mappings(pod, "status", "conditions")]
-    return f"pod {qualified_name(pod)} has not started ({next(filter(None, reasons), 'see its events')})"
+    pod = cluster.find("pods", request["metadata"]["name"], names.VELERO_NAMESPACE)
+    if pod is None:
+        reason = f"Velero has created no pod for {request['kind']} {qualified_name(request)}"
+        return ", and ".join(filter(None, [reason, _mount_problem(cluster, helper)]))
+
+    if missing := node_agent.missing_tolerations(pod, request, helper):
+        # Kubernetes allows additions to the tolerations of an existing pod.
+        recovery.owner.update(
+            pod, {"spec": {"tolerations": [*mappings(pod, "spec", "tolerations"), *missing]}}
+        )
+    if text(pod, "status", "phase") == "Running":
+        return f"pod {qualified_name(pod)} needs Velero's node agent on node {text(pod, 'spec', 'nodeName')}"
+    return _not_started(cluster, pod)
+
+
+def _mount_problem(cluster: Cluster, pod: Manifest) -> str:
+    statuses = mappings(pod, "status", "initContainerStatuses")
+    return "" if statuses and "waiting" not in statuses[0]["state"] else _not_started(cluster, pod)
+
+
+def _not_started(cluster: Cluster, pod: Manifest) -> str:
+    events = cluster.items("events", pod["metadata"]["namespace"])
+    return f"pod {qualified_name(pod)} has not started ({controllers.waiting_reason(pod, events)})"
 
 
 def _check(recovery: Recovery, volume: Volume, staged: Manifest, pod: Manifest) -> None:

@@ -12,6 +12,7 @@ from charts_py.synth.streams import print_diagnostic
 
 _MAX_POLL_SECONDS: Final = 5.0
 _QUIET_SECONDS: Final = 1.0
+_STALLED_SECONDS: Final = 20.0
 _REMINDER_SECONDS: Final = 60.0
 
 
@@ -20,7 +21,7 @@ class Obstacle:
     summary: str
     """One or more states, separated by semicolons."""
     details: str = ""
-    """Shown only after a timeout. Unlike a new summary, new details are not progress."""
+    """Shown when the wait stalls. Unlike a new summary, new details are not progress."""
 
 
 Attempt = Callable[[], Obstacle | str | None]
@@ -31,6 +32,7 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
     seen: set[str] = set()
     printed_at: dict[str, float] = {}
     started_at = progressed_at = cluster.now()
+    explained_at = started_at
     interval = 0.3
     while True:
         result = _call(attempt)
@@ -44,6 +46,12 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
             progressed_at = now
         if now - started_at >= _QUIET_SECONDS:
             _print_news(obstacle, printed_at, now)
+        # One download can be stuck while another makes progress.
+        if not obstacle.details:
+            explained_at = now
+        elif obstacle.summary and now - explained_at >= _STALLED_SECONDS:
+            _print_news(Obstacle(obstacle.details), printed_at, now)
+            explained_at = now
         if now - progressed_at > cluster.timeout:
             reason = ": ".join(filter(None, (obstacle.summary, obstacle.details)))
             raise RestoreError(

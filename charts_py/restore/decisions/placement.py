@@ -9,10 +9,12 @@ from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.node_filters import Node, Pod, eligibility_obstacle, matches_terms
 from charts_py.contract.scheduling import REQUIRED
 from charts_py.restore.decisions.database_plan import has_condition
 from charts_py.restore.decisions.inventory import Storage
 from charts_py.restore.decisions.progress import Volume
+from charts_py.restore.decisions.rescheduling import volume_terms, zone_terms
 from charts_py.restore.decisions.workloads import Consumer, connected
 
 _PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -55,8 +57,7 @@ def place(
     # The pod must also reach its volumes that are not restored.
     for claim in consumer.claims:
         if claim not in restored:
-            terms = mappings(live.volume_of(claim), "spec", "nodeAffinity", "required", "nodeSelectorTerms")
-            _require_any(affinity, terms)
+            _require_any(affinity, volume_terms(live.volume_of(claim)))
 
     node = text(source, "nodeName")
     if node not in nodes:
@@ -71,6 +72,46 @@ def place(
     else:
         affinity.setdefault("nodeAffinity", {})[_PREFERRED] = [{"weight": 100, "preference": on_node}]
     return Placement(spec=spec, labels=labels)
+
+
+def eligible_nodes(placement: Placement, nodes: Iterable[Node]) -> list[Node]:
+    pod = Pod(namespace="", labels={}, spec=placement.spec)
+    return [node for node in nodes if not eligibility_obstacle(pod, node)]
+
+
+def avoid_nodes(placement: Placement, nodes: Collection[str]) -> None:
+    # A field requirement accepts only one value.
+    fields = [{"key": "metadata.name", "operator": "NotIn", "values": [node]} for node in nodes]
+    if fields:
+        _require_any(placement.spec.setdefault("affinity", {}), [{"matchFields": fields}])
+
+
+def follows_helper(volume: Volume, classes: Mapping[str, Manifest]) -> bool:
+    """Return whether the helper's node decides where the volume is created."""
+    mode = text(classes.get(text(volume.spec, "storageClassName")), "volumeBindingMode")
+    return mode == "WaitForFirstConsumer" and volume.method != "disk-snapshot"
+
+
+def keep_zone(placement: Placement, replaced: Manifest | None, nodes: Sequence[Node]) -> None:
+    """Keep the zone of the replaced volume while it has one of the usable `nodes`.
+
+    The scheduler does not know where the stopped members of a workload have their volumes.
+    """
+    affinity = placement.spec.setdefault("affinity", {})
+    for term in volume_terms(replaced):
+        preferences = affinity.setdefault("nodeAffinity", {}).setdefault(_PREFERRED, [])
+        preferences.append({"weight": 100, "preference": term})
+
+    # A pod that should run may be Pending precisely because another pod occupies its volume's zone.
+    if any(mappings(affinity, key, REQUIRED) for key in _POD_RULES):
+        return
+
+    # An autoscaler may have removed all nodes of a stopped workload's pool.
+    candidates = eligible_nodes(placement, nodes) or nodes
+    zones = zone_terms(replaced)
+    if zones and any(matches_terms(zones, node) for node in candidates):
+        _require_any(affinity, zones)
+        placement.spec.pop(_SPREAD, None)
 
 
 def _require_any(affinity: Manifest, terms: Sequence[Mapping[str, Any]]) -> None:
