@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 from typing import get_args
 
-from charts_py.commands import ROOT_OPTION, exit_codes, restore_output, restore_plan
+from charts_py.commands import ROOT_OPTION, exit_codes, restore_output, restore_plan, restore_volumes
 from charts_py.commands.restore_output import GUIDE
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
@@ -85,6 +85,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     for command in (cancel_parser, undo_parser):
         _add_region_arguments(command, "the region that was restored")
         _add_execution_arguments(command)
+
+    _add_region_arguments(
+        restore_volumes.add_list_parser(commands), "the region whose volumes you want to list"
+    )
+    delete_parser = restore_volumes.add_delete_parser(commands)
+    _add_region_arguments(delete_parser, "the region that has the volumes")
+    delete_parser.add_argument("volumes", nargs="+", metavar="VOLUME", help="the name of a PersistentVolume")
+    _add_execution_arguments(delete_parser)
 
 
 def _add_scope_arguments(command: argparse.ArgumentParser) -> None:
@@ -187,6 +195,10 @@ def run(arguments: argparse.Namespace) -> int:
         )
     if arguments.restore_command in ("cancel", "undo"):
         return _roll_back(arguments, source.region)
+    if arguments.restore_command == "volumes":
+        return restore_volumes.print_volumes(arguments, _cluster(arguments, source.region), source.region)
+    if arguments.restore_command == "delete-volumes":
+        return restore_volumes.delete_volumes(arguments, _cluster(arguments, source.region), source.region)
     if arguments.after is not None and arguments.into is not None:
         raise UserError(
             "--after and --into cannot be combined: --after restores the region in place, and --into "

@@ -10,6 +10,7 @@ from typing import Final
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract.external import SecretContent
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
 from charts_py.fleet.read import read_regions
 from charts_py.resources import external_secrets
@@ -97,8 +98,4 @@ def _describe_content(secret: RequiredSecret) -> str:
 
 
 def _align_columns(rows: Sequence[Sequence[str]]) -> str:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join(
-        "  " + "  ".join(f"{cell:{width}}" for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in rows
-    )
+    return "\n".join(f"  {line}" for line in align_columns(rows))

@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Final
 
 from charts_py.contract import labels
+from charts_py.contract.program.wording import align_columns, short_duration
 from charts_py.hub.application import LiveApplication, Obstacle
 from charts_py.hub.commits import COMMIT
 from charts_py.hub.override_status import Override, Start
@@ -61,8 +62,7 @@ def region_table(rollouts: Sequence[Rollout]) -> str:
     rows = [["LAYER", "REGION", "RUNS", "SYNC", "HEALTH"]]
     for rollout in rollouts:
         rows += [_row(rollout, region) for region in rollout.regions]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    return "\n".join(align_columns(rows))
 
 
 def _row(rollout: Rollout, region: LiveApplication) -> list[str]:
@@ -108,9 +108,7 @@ def _age_seconds(start: Start, now: datetime) -> int:
 def _age(start: Start | None, now: datetime) -> str:
     if start is None:
         return "age unknown"
-    hours, minutes = divmod(_age_seconds(start, now) // 60, 60)
-    days, hours = divmod(hours, 24)
-    age = f"{days}d{hours}h" if days else f"{hours}h{minutes}m".removeprefix("0h")
+    age = short_duration(_age_seconds(start, now))
     return f"{age} old" if start.is_exact else f"at least {age} old"
 
 

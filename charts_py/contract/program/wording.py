@@ -1,4 +1,4 @@
-"""Format counts and lists in messages."""
+"""Format counts, lists, durations and tables in messages."""
 
 from __future__ import annotations
 
@@ -14,3 +14,15 @@ def join_truncated(names: Sequence[str], limit: int | None) -> str:
     if limit is None or len(names) <= limit + 1:
         return ", ".join(names)
     return f"{', '.join(names[:limit])} and {len(names) - limit} more"
+
+
+def short_duration(seconds: int) -> str:
+    """Return a duration such as `5m`, `2h5m` or `3d2h`."""
+    hours, minutes = divmod(seconds // 60, 60)
+    days, hours = divmod(hours, 24)
+    return f"{days}d{hours}h" if days else f"{hours}h{minutes}m".removeprefix("0h")
+
+
+def align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]

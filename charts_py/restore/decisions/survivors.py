@@ -8,10 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from typing import Final
 
+from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
+from charts_py.restore.decisions import history
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
     BackupContents,
@@ -22,6 +25,9 @@ from charts_py.restore.decisions.inventory import (
     uid,
 )
 from charts_py.restore.decisions.switching import RETAINED_LABEL
+
+ANNOTATION: Final = f"{names.API_GROUP}/survived"
+"""Records that a restore identified the disk, because the backup that proves it expires."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,6 +55,7 @@ def find(
     storage: Storage,
     claims: Collection[str],
     etcd_record: Manifest | None = None,
+    backup_name: str = "",
 ) -> list[Survivor]:
     """Return the surviving disks of these claims, by claim. One etcd member's claim stands for all members.
 
@@ -67,7 +74,11 @@ def find(
             continue
         if released_at(volume) and released_at(volume) < recovery_point:
             continue
-        if name in voters or _was_backed_up(volume, backup):
+        if (
+            name in voters
+            or _was_backed_up(volume, backup)
+            or _is_successor(volume, backup, backup_name, storage)
+        ):
             size = text(volume, "spec", "capacity", "storage")
             survivors.append(
                 Survivor(name=name, uid=uid(volume), claim=claim, size=size, released_at=released_at(volume))
@@ -98,6 +109,19 @@ def choose(survivors: Collection[Survivor], volume_names: Collection[str]) -> di
     return chosen
 
 
+def mark(volume: Manifest) -> Manifest:
+    """Return the changes that record a survivor. They do not apply to a copy, or after another PVC."""
+    return {"metadata": {"annotations": {ANNOTATION: _binding(volume)}}}
+
+
+def is_marked(volume: Manifest) -> bool:
+    return text(volume, "metadata", "annotations", ANNOTATION) == _binding(volume)
+
+
+def _binding(volume: Manifest) -> str:
+    return f"{uid(volume)}/{text(volume, 'spec', 'claimRef', 'uid')}"
+
+
 def released_at(volume: Manifest) -> str:
     is_released = text(volume, "status", "phase") == "Released"
     return text(volume, "status", "lastPhaseTransitionTime") if is_released else ""
@@ -119,7 +143,9 @@ def disk_handle(volume: Manifest) -> str:
 def _has_outlived_its_claim(volume: Manifest, storage: Storage) -> bool:
     if is_terminating(volume) or text(volume, "spec", "persistentVolumeReclaimPolicy") != "Retain":
         return False
-    if text(volume, "metadata", "labels", RETAINED_LABEL):
+    record = history.read(volume)
+    was_replaced = record.retained_at if record else text(volume, "metadata", "labels", RETAINED_LABEL)
+    if was_replaced and not is_marked(volume):
         return False
     # A second PersistentVolume may have given the disk to a PVC again.
     for claim in storage.claims:
@@ -143,14 +169,39 @@ def _was_backed_up(volume: Manifest, backup: BackupContents) -> bool:
     return has_same_claim and qualified_name(volume) == stored_name
 
 
+def _is_successor(volume: Manifest, backup: BackupContents, backup_name: str, storage: Storage) -> bool:
+    """Return whether switches lead to the volume from the disk in the backup, or from its download."""
+    claim, own = claim_reference(volume), history.read(volume)
+    if own is None or own.claim != claim or own.is_replacement or claim in MEMBER_CLAIMS:
+        return False
+
+    stored_name = text(backup.of("persistentvolumeclaims").get(claim), "spec", "volumeName")
+    lineage = {uid(backup.of("persistentvolumes").get(stored_name))} - {""}
+    switches = []
+    for other in storage.volumes.values():
+        record = history.read(other)
+        if record is None or record.claim != claim:
+            continue
+        switches.append(record.switch)
+        if _was_backed_up(other, backup) or (backup_name and record.backup == backup_name):
+            lineage.add(uid(other))
+
+    for switch in sorted(switches, key=lambda each: each.number):
+        if switch.previous.get(claim) in lineage:
+            lineage.add(switch.new)
+    return uid(volume) in lineage
+
+
 def recorded_etcd_volumes(etcd_record: Manifest | None, storage: Storage) -> list[Manifest]:
     """Return the volumes that the operator saw in the current etcd cluster, or in one that was lost."""
+    recorded = (
+        text(etcd_record, "data", "volumes").split() + text(etcd_record, "data", "formerVolumes").split()
+    )
     volumes = []
-    for key in ("volumes", "formerVolumes"):
-        for name in text(etcd_record, "data", key).split():
-            volume = storage.volumes.get(name)
-            if volume is not None and claim_reference(volume) in MEMBER_CLAIMS:
-                volumes.append(volume)
+    for name, volume in storage.volumes.items():
+        # The operator forgets the lost clusters after a restore.
+        if claim_reference(volume) in MEMBER_CLAIMS and (name in recorded or is_marked(volume)):
+            volumes.append(volume)
     return volumes
 
 
