@@ -38,7 +38,8 @@ def add_delete_parser(commands: argparse._SubParsersAction[Any]) -> argparse.Arg
         description="Delete volumes that `novacron restore volumes` lists, and wait until their provisioner "
         "has deleted the disks. The command asks for confirmation. It refuses a volume that is bound, that "
         "an unfinished restore, undo or switch needs, or whose origin is unknown.",
-        example="novacron restore delete-volumes production/us-east-1 pvc-0b6f3c1e-5d2a-4c87-9e41-7a8d2f60c913",
+        example="novacron restore delete-volumes production/us-east-1 "
+        "pvc-0b6f3c1e-5d2a-4c87-9e41-7a8d2f60c913",
         **exit_codes.help_options(exit_codes.failed_if("a disk was not deleted")),
     )
     return parser

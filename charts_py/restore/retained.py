@@ -86,7 +86,7 @@ def delete_volumes(
     situation = _observe(cluster, volumes, chosen)
     _check_deletable(chosen, situation)
     lines = [
-        f"This permanently deletes these volumes and their disks in {target.path} (context {cluster.context}):"
+        f"This permanently deletes these volumes and disks in {target.path} (context {cluster.context}):"
     ]
     for each in unused_volumes.describe_all(situation, ()):
         if each.name in chosen:
