@@ -9,6 +9,7 @@ from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.databases import Postgresql, Redis
+from charts_py.contract.settings.platform import Backup, Bucket
 from charts_py.contract.settings.workloads import Api
 from charts_py.doctor import autoscalers, ownership, placement, storage
 from charts_py.doctor.scheduler import Schedule
@@ -82,6 +83,19 @@ def test_api_is_counted_once_at_the_minimum_of_its_autoscaler(strategy):
 def test_running_pod_counts_only_if_the_sync_does_not_replace_it(namespace, expected):
     running = pod("1500m", namespace, nodeName="a")
     assert outcome(place([pod("1500m")], {placement.PODS_PATH: [running]})[1]) == expected
+
+
+@pytest.mark.parametrize(
+    ("namespace", "node_name", "warns"),
+    [("novacron", "b", True), ("novacron", "a", False), ("other", "b", False)],
+)
+def test_backed_up_volume_on_a_node_without_veleros_agent_is_a_warning(namespace, node_name, warns):
+    region = lab(backup=Backup(enabled=True, bucket=Bucket(name="backups", region="us-east-1")))
+    agent = pod("0", "velero", nodeName="a")
+    agent["metadata"]["ownerReferences"] = [{"name": "node-agent"}]
+    user = pod("0", namespace, nodeName=node_name, volumes=[{"persistentVolumeClaim": {}}])
+    rows = placement.check_placement(region, [], [], cluster({placement.PODS_PATH: [agent, user]}))
+    assert any(row.warning and "missing on b" in row.found for row in rows) == warns
 
 
 def test_preemption_of_other_pods_is_a_warning():

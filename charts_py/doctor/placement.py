@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from charts_py.contract import labels, names, node_filters
-from charts_py.contract.accessors import mapping, mappings
+from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.node_filters import Node, Obstacle, capacity_obstacle, eligibility_obstacle
-from charts_py.contract.program.wording import pluralize
+from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.region import Region
-from charts_py.contract.scheduling import amounts
+from charts_py.contract.scheduling import Object, amounts
 from charts_py.contract.schema.quantity import parse
 from charts_py.contract.settings.images import IMAGES
 from charts_py.doctor import autoscalers, results
@@ -21,6 +21,7 @@ from charts_py.doctor.autoscalers import Autoscalers
 from charts_py.doctor.results import fleet_line
 from charts_py.doctor.scheduler import Placement, Schedule
 from charts_py.doctor.workloads import Workload, of_kind
+from charts_py.resources.backup.backup import included_namespaces
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, Prerequisite
 
@@ -67,6 +68,29 @@ def check_placement(
         problems += _problems(placement, schedule, scalers)
     yield from problems or [results.passed(NAME, f"all pods fit on {pluralize(len(schedule.nodes), 'node')}")]
     yield from _check_platforms(region, schedule)
+    if region.backup.enabled:
+        yield from _check_velero_agents(region, mappings(responses[PODS_PATH], "items"))
+
+
+def _check_velero_agents(region: Region, pods: Sequence[Object]) -> Iterator[Prerequisite]:
+    """A snapshot can be uploaded from any node, so successful backups do not prove that a restore works."""
+    with_agent, with_volume = set(), set()
+    backed_up = included_namespaces(region)
+    for pod in pods:
+        namespace, node = text(pod, "metadata", "namespace"), text(pod, "spec", "nodeName")
+        owners = [each.get("name") for each in mappings(pod, "metadata", "ownerReferences")]
+        has_claim = any("persistentVolumeClaim" in each for each in mappings(pod, "spec", "volumes"))
+        is_excluded = text(pod, "metadata", "labels", "velero.io/exclude-from-backup") == "true"
+        if namespace == names.VELERO_NAMESPACE and names.VELERO_NODE_AGENT in owners:
+            with_agent.add(node)
+        elif node and has_claim and namespace in backed_up and not is_excluded:
+            with_volume.add(node)
+
+    # Another check reports a cluster without any agent.
+    if with_agent and (lacking := sorted(with_volume - with_agent)):
+        found = f"missing on {join_truncated(lacking, 3)}, so volumes cannot be restored there"
+        advice = "add the taints to nodeAgent.tolerations; see docs/reference/add-ons.md#tainted-nodes"
+        yield results.warning("Velero's node agent", found, advice)
 
 
 def _totals(schedule: Schedule, manifests: Sequence[Manifest]) -> str:
