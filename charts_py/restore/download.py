@@ -86,7 +86,7 @@ def download(recovery: Recovery) -> None:
 
 def _read_staged(recovery: Recovery) -> Storage:
     progress = recovery.progress
-    staged = [staging.staged_name(each.claim, progress.id) for each in progress.volumes]
+    staged = [staging.staged_name(each.claim, progress.id) for each in progress.downloads]
     return recovery.cluster.storage(namespaces_of(staged))
 
 
@@ -102,8 +102,8 @@ def _prepare_helpers(recovery: Recovery) -> list[_Helper]:
 
 
 def _plan_helpers(cluster: Cluster, progress: Progress, backup: BackupContents) -> list[_Helper]:
-    claims = [each.claim for each in progress.volumes]
-    live = cluster.storage(namespaces_of(claims))
+    claims = [each.claim for each in progress.downloads]
+    live = placement.with_existing_targets(cluster.storage(namespaces_of(claims)), progress.volumes)
     users = workloads.consumers(claims, live.pods.values(), cluster.workloads(namespaces_of(claims)))
     # Argo CD may not have recreated a workload yet.
     unused = set(claims).difference(*(each.claims for each in users))
@@ -116,10 +116,13 @@ def _plan_helpers(cluster: Cluster, progress: Progress, backup: BackupContents) 
     classes = by_name(cluster.items("storageclasses.storage.k8s.io"))
 
     helpers = []
-    for volumes in placement.helper_groups(progress.volumes, users):
+    for volumes in placement.helper_groups(progress.downloads, users):
         namespace = staging_namespace(progress.id, namespace_of(volumes[0].claim))
         consumer = next((each for each in users if volumes[0].claim in each.claims), None)
-        chosen = placement.place(consumer, claims, live, usable, namespace) if consumer else Placement()
+        chosen = Placement()
+        if consumer is not None:
+            reachable = placement.nodes_with_kept_volumes(consumer, claims, live, nodes)
+            chosen = placement.place(consumer, claims, live, reachable, namespace)
         if all(placement.follows_helper(each, classes) for each in volumes):
             for volume in volumes:
                 placement.keep_zone(chosen, live.volume_of(volume.claim), nodes)
@@ -143,7 +146,7 @@ def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
     storage = _read_staged(recovery)
     # An earlier run may have chosen a node that can no longer be used.
     outdated = [pod for pod in storage.pods.values() if "nodeName" not in pod["spec"]]
-    for volume in progress.volumes:
+    for volume in progress.downloads:
         name = staging.staged_name(volume.claim, progress.id)
         live = storage.claims.get(name)
         if live is None:

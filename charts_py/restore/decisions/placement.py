@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from charts_py.contract.accessors import mapping, mappings, text, walk_mappings
@@ -43,6 +43,24 @@ def usable_nodes(nodes: Iterable[Manifest]) -> set[str]:
         if has_condition(node, "Ready") and not mapping(node, "spec").get("unschedulable"):
             usable.add(node["metadata"]["name"])
     return usable
+
+
+def with_existing_targets(live: Storage, volumes: Iterable[Volume]) -> Storage:
+    """Show each claim that gets an existing volume as bound to it. Its pod's downloads must join it."""
+    claims = dict(live.claims)
+    for each in volumes:
+        if each.method == "existing" and (target := live.volume_with_uid(each.checked)):
+            claims[each.claim] = {"spec": {"volumeName": target["metadata"]["name"]}}
+    return replace(live, claims=claims)
+
+
+def nodes_with_kept_volumes(
+    consumer: Consumer, restored: Collection[str], live: Storage, nodes: Sequence[Node]
+) -> set[str]:
+    """Return the nodes that can mount the consumer's volumes that are not downloaded."""
+    for claim in set(consumer.claims).difference(restored):
+        nodes = [node for node in nodes if matches_terms(volume_terms(live.volume_of(claim)), node)]
+    return {node.name for node in nodes}
 
 
 def place(
