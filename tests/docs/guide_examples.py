@@ -27,12 +27,17 @@ RUN_BY: Final = {
     "argocd cluster rm": "tests/recovery/scenario.py",
     "--after data": "tests/recovery/scenario.py",
     "--namespace shop --backup": "tests/recovery/team_scenario.py",
-    "--volume shop/": "tests/recovery/team_scenario.py",
+    "--volume shop/uploads --backup": "tests/recovery/undo_scenario.py",
     "--volume novacron/": "tests/recovery/team_scenario.py",
-    "restore cancel": "tests/recovery/team_scenario.py",
-    "restore undo": "tests/recovery/scenario.py",
+    "restore cancel": "tests/recovery/undo_scenario.py",
+    "undo production/us-east-1 --volume": "tests/recovery/undo_scenario.py",
+    "restore volumes": "tests/recovery/undo_scenario.py",
+    "restore switch": "tests/recovery/undo_scenario.py",
+    "delete-volumes": "tests/recovery/undo_scenario.py",
+    "undo production/us-east-1 --replace-keys": "tests/recovery/scenario.py",
+    "--use-volume": "tests/recovery/scenario.py",
     "--into": "tests/recovery/scenario.py",
-    "--after namespace": "tests/recovery/scenario.py",
+    "--after namespace --replace-keys\n": "tests/recovery/scenario.py",
 }
 """The file that contains and runs each example, by a substring of the example."""
 

@@ -13,4 +13,4 @@ def test_every_guide_example_is_in_the_table_exactly_once():
 
 def test_file_that_runs_a_guide_example_contains_its_substring():
     for substring, path in RUN_BY.items():
-        assert substring in (ROOT / path).read_text(), f"{path} doesn't run {substring!r}"
+        assert substring.strip() in (ROOT / path).read_text(), f"{path} doesn't run {substring!r}"

@@ -12,6 +12,7 @@ from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from tests.fakes import key_client
 from tests.harness.apply import wait_for_workload
+from tests.harness.kubectl import Object, is_ready
 from tests.harness.report import CheckError, check_equal
 from tests.harness.wait import wait_until
 from tests.recovery.containers import MEMBERS
@@ -46,6 +47,12 @@ def wait_for_workloads(site: Site) -> None:
             "get", "deployments,statefulsets", "-n", namespace, "-o", "name"
         ).split():
             wait_for_workload(site.kubectl, workload, namespace)
+
+
+def check_pod_is_ready(site: Site, namespace: str, app: str) -> None:
+    """Check without waiting, because a command must not succeed before its workloads run again."""
+    pods = site.kubectl.items("pods", "-n", namespace, "-l", f"app={app}")
+    check_equal(f"the readiness of the pods of {namespace}/{app}", [True], [is_ready(pod) for pod in pods])
 
 
 def write_key(site: Site, value: str) -> None:
@@ -88,10 +95,10 @@ def check(site: Site, value: str) -> None:
 def live_objects(site: Site, namespaces: Sequence[str] = tuple(CLAIMS)) -> dict[str, str]:
     """Return the UID of each pod and PVC."""
     objects = {}
-    for namespace in namespaces:
-        for each in site.kubectl.items("pods,pvc", "-n", namespace):
-            if "deletionTimestamp" not in each["metadata"]:
-                objects[f"{each['kind']} {namespace}/{each['metadata']['name']}"] = each["metadata"]["uid"]
+    for each in site.kubectl.items("pods,pvc", "--all-namespaces"):
+        metadata = each["metadata"]
+        if metadata["namespace"] in namespaces and "deletionTimestamp" not in metadata:
+            objects[f"{each['kind']} {metadata['namespace']}/{metadata['name']}"] = metadata["uid"]
     return objects
 
 
@@ -115,12 +122,25 @@ def check_no_temporary_objects(site: Site) -> None:
     )
 
 
-def back_up(site: Site, name: str, schedule: str = names.HOURLY_BACKUP) -> None:
+def back_up(site: Site, name: str, schedule: str = names.HOURLY_BACKUP, *, phase: str = "Completed") -> None:
+    status = _create_backup(site, name, phase, "--from-schedule", schedule)
+    check_equal("the hooks that took an etcd snapshot", 1, status.get("hookStatus", {}).get("hooksAttempted"))
+
+
+def back_up_namespace(site: Site, namespace: str) -> None:
+    """Create a backup that is named like the namespace."""
+    options = (f"--include-namespaces={namespace}", "--snapshot-move-data", "--storage-location=novacron")
+    _create_backup(site, namespace, "Completed", *options)
+
+
+def _create_backup(site: Site, name: str, phase: str, *options: str) -> Object:
+    """Return the status of the backup, which must end in `phase`."""
     available = "--for=jsonpath={.status.phase}=Available"
     site.kubectl(
         "wait", "backupstoragelocations", "--all", "-n", names.VELERO_NAMESPACE, available, "--timeout=2m"
     )
-    velero(site.plane, "backup", "create", name, "--from-schedule", schedule, "--wait")
-    status = site.kubectl.get(f"backups.velero.io/{name}", "-n", names.VELERO_NAMESPACE)["status"]
-    if status["phase"] != "Completed" or status.get("hookStatus", {}).get("hooksAttempted") != 1:
+    velero(site.plane, "backup", "create", name, *options, "--wait")
+    status: Object = site.kubectl.get(f"backups.velero.io/{name}", "-n", names.VELERO_NAMESPACE)["status"]
+    if status["phase"] != phase:
         raise CheckError(velero(site.plane, "backup", "describe", name))
+    return status

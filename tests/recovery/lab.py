@@ -45,7 +45,7 @@ OTHER_REGION = "eu-west-1"
 TIMEOUT_SECONDS = 400
 PULL_SECRET = "registry"
 
-_RELEASES = {"3.3.0": "d1bf0da9", "3.4.0": "4319e97c"}
+_RELEASES = {"3.3.0": "d1bf0da9", "3.4.0": "4319e97c", "3.5.0": "847cab96"}
 _ADD_ONS = ("certManager", "externalDns", "metricsServer", "snapshotController", "velero")
 """The suite provides or omits these add-ons, so that Argo CD downloads no chart."""
 _ISSUER = {
@@ -151,9 +151,10 @@ class Lab:
         for region in self.fleet["regions"] if version == "3.3.0" else ():
             del region["backup"]["namespaces"]
 
-    def with_release(self, command: str) -> str:
-        """Return the command as the release of `use_release` runs it."""
-        return f"PYTHONPATH={shlex.quote(str(self._generator))} {command}"
+    def with_release(self, command: str, version: str) -> str:
+        """Return the command as a release runs it."""
+        source = export_release(_RELEASES[version], self.directory, "dwcp_runtime")
+        return f"PYTHONPATH={shlex.quote(str(source))} {command}"
 
     def upgrade_generator(self) -> None:
         self._generator = CHECKOUT

@@ -1,15 +1,46 @@
 """The steps that several scenarios share."""
 
+import json
+import re
+
 from charts_py.contract import names
 from tests.docs.guide_examples import example
+from tests.harness.report import CheckError, check_equal
 from tests.recovery import backup_checks, data
-from tests.recovery.lab import Lab
+from tests.recovery.lab import REGION, Lab
 
 GUIDE_BACKUP = "novacron-hourly-backup-20260301090000"
+
+RUN = f"novacron restore run {REGION}"
+CANCEL = f"novacron restore cancel {REGION}"
+UNDO = f"novacron restore undo {REGION}"
 
 
 def guide_command(option: str) -> str:
     return example(option).strip()
+
+
+def printed_switch(output: str, volume: str) -> str:
+    """Return the last command in `output` that switches to this volume."""
+    for command in reversed(re.findall(r"novacron restore switch [^`\n]+", output)):
+        if volume in command:
+            return str(command)
+    raise CheckError(f"expected a command that switches to {volume}\noutput: {output}")
+
+
+def retained_volumes(lab: Lab) -> dict[str, str]:
+    """Return the claim of each listed volume."""
+    listing = json.loads(lab.shell(f"novacron restore volumes {REGION} --json"))
+    return {each["name"]: each["claim"] for each in listing["volumes"]}
+
+
+def check_refused(lab: Lab, command: str, *, code: int) -> str:
+    """Check that a confirmed command fails without replacing a pod or PVC, and return its output."""
+    namespaces = [*data.CLAIMS, "pool"]
+    before = data.live_objects(lab.site, namespaces)
+    output = lab.shell(command, code=code)
+    check_equal("the pods and PVCs", before, data.live_objects(lab.site, namespaces))
+    return output
 
 
 def deploy(lab: Lab) -> None:

@@ -8,23 +8,40 @@ from __future__ import annotations
 import json
 import os
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from charts_py.contract import names
 from charts_py.resources.backup.restore import RUN_LABEL
+from dwcp_runtime.operator.decisions.etcd_cluster_record import EtcdClusterRecord
 from tests.docs.doc_examples import examples
 from tests.docs.guide_examples import example
 from tests.harness.report import check_contains, check_equal
-from tests.recovery import backup_checks, data, kills, team_scenario, unfinished_scenario, velero
+from tests.recovery import (
+    backup_checks,
+    claims,
+    data,
+    kills,
+    team_scenario,
+    undo_scenario,
+    unfinished_scenario,
+    velero,
+    workload_scenario,
+)
 from tests.recovery.lab import OTHER_REGION, PULL_SECRET, REGION, Lab
 from tests.recovery.procedures import (
     GUIDE_BACKUP,
+    UNDO,
     back_up_and_change,
+    check_refused,
     deploy,
     end_recovery,
     ensure_guide_backup,
     guide_command,
 )
+
+_AFTER_NAMESPACE = "--after namespace --replace-keys\n"
+_SURVIVOR = "example.com/survivor=true"
+"""The label with which later steps find the disks of the deleted namespace."""
 
 
 def _back_up_with_release(lab: Lab) -> None:
@@ -66,6 +83,9 @@ def _check_backup_without_id(lab: Lab) -> None:
 def _end_recovery_and_upgrade(lab: Lab) -> None:
     lab.upgrade_fleet()
     end_recovery(lab)
+    # All members are also ready between two restarts of the update.
+    lab.site.kubectl("rollout", "status", f"statefulset/{names.CONSENSUS}", "-n", names.NAMESPACE)
+    data.wait_until_running(lab)
 
 
 def _corrupt_data(lab: Lab) -> None:
@@ -121,7 +141,7 @@ def _start_over(lab: Lab) -> None:
 
 
 def _undo(lab: Lab) -> None:
-    lab.shell(guide_command("restore undo"))
+    lab.shell(guide_command("undo production/us-east-1 --replace-keys"))
     data.check(lab.site, "too late")
     data.check_no_temporary_objects(lab.site)
 
@@ -151,18 +171,32 @@ def _forget_terminal(lab: Lab) -> None:
     data.check(lab.site, "in service")
 
 
+def _record_etcd_volumes(lab: Lab, *, lost: Iterable[str] = ()) -> None:
+    """Write the record of the members' volumes, as the operator does."""
+    current = [claims.volume(lab.site, claim) for claim in claims.ETCD]
+    record = EtcdClusterRecord(volumes=frozenset(current), former_volumes=frozenset(lost))
+    metadata = {"name": names.ETCD_CLUSTER_RECORD, "namespace": names.SYSTEM_NAMESPACE}
+    lab.site.kubectl.apply(
+        [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": record.to_data()}]
+    )
+
+
 def _merge_too_early(lab: Lab) -> None:
-    command = guide_command("--after namespace")
+    command = guide_command(_AFTER_NAMESPACE)
     lab.merge(recovering=True)
     lab.shell(f"{command} --backup {GUIDE_BACKUP} --until etcd")
     end_recovery(lab)
-    data.back_up(lab.site, "early")
+    back_up_and_change(lab, "early")
 
+    _record_etcd_volumes(lab)
+    survivors = [claims.retain(lab.site, claim) for claim in claims.ETCD]
     lab.site.kubectl("delete", "namespace", names.NAMESPACE)
     lab.merge(recovering=True)
     check_contains("backup early is of a half-restored region", lab.shell(f"{command} --start-over", code=2))
-    lab.shell(f"{command} --start-over --backup {GUIDE_BACKUP}")
-    data.check_files_and_secrets(lab.site, GUIDE_BACKUP, [names.NAMESPACE])
+    lab.shell(f"{guide_command('--use-volume')} --start-over --backup early", VOLUME=survivors[0])
+    data.check_keys(lab.site, "too late")
+    check_equal("etcd's volumes", survivors, [claims.volume(lab.site, claim) for claim in claims.ETCD])
+    data.check_files_and_secrets(lab.site, "early", [names.NAMESPACE])
     end_recovery(lab)
 
 
@@ -176,17 +210,42 @@ def _check_expiry(lab: Lab) -> None:
 
 
 def _lose_namespace(lab: Lab) -> None:
-    back_up_and_change(lab, "before-deletion")
+    deploy(lab)
+    data.write(lab.site, "before-deletion")
+    # Velero fails on a PVC that no pod has used yet. The backup still has all data that will be lost.
+    lab.site.kubectl.apply([claims.manifest("shop/unused")])
+    data.back_up(lab.site, "before-deletion", phase="PartiallyFailed")
+    lab.site.kubectl("delete", "pvc", "unused", "-n", "shop")
+    data.write(lab.site, "too late")
+
+    for claim in (claims.STORE, *claims.ETCD):
+        lab.site.kubectl("label", "pv", claims.retain(lab.site, claim), _SURVIVOR)
     lab.site.kubectl("delete", "namespace", names.NAMESPACE)
     data.wait_until_running(lab)
+    survivors = _survivors(lab)
+    _record_etcd_volumes(lab, lost=[survivors[claim] for claim in claims.ETCD])
     data.back_up(lab.site, "empty")
     lab.merge(recovering=True)
 
 
+def _survivors(lab: Lab) -> dict[str, str]:
+    """Return the name of each claim's surviving volume."""
+    survivors = {}
+    for volume in lab.site.kubectl.items("pv", "-l", _SURVIVOR):
+        claim = volume["spec"]["claimRef"]
+        survivors[f"{claim['namespace']}/{claim['name']}"] = volume["metadata"]["name"]
+    return survivors
+
+
 def _check_consent(lab: Lab) -> None:
-    command = guide_command("--after namespace")
+    command = guide_command(_AFTER_NAMESPACE)
     check_contains("add --replace-keys", lab.shell(command.replace("--replace-keys", "--yes"), code=2))
-    check_contains("not confirmed", lab.shell(command, answer="no", code=2))
+    output = lab.shell(command, answer="no", code=2)
+    check_contains("not confirmed", output)
+    check_contains("This restores backup before-deletion", output)
+    survivors = _survivors(lab)
+    for claim in (claims.STORE, claims.ETCD[0]):
+        check_contains(f"--use-volume {survivors[claim]}", output)
     data.check_files_and_secrets(lab.site, "too late", ["shop"])
 
 
@@ -194,12 +253,21 @@ def _restore_with_kills(lab: Lab) -> None:
     site, teams = lab.site, ["shop", "blog"]
     before = data.live_objects(site, teams)
     site.kubectl("delete", "secret", "token", "-n", "shop")
-    kills.run_with_kills(lab, guide_command("--after namespace"))
+    kills.run_with_kills(lab, guide_command(_AFTER_NAMESPACE))
 
     data.check_keys(site, "before-deletion")
     data.check_files_and_secrets(site, "before-deletion", [names.NAMESPACE])
     check_equal("the teams' pods and PVCs", before, data.live_objects(site, teams))
     check_equal("the revoked Secret", None, site.kubectl.find("secret", "token", "-n", "shop"))
+
+
+def _switch_to_survivors(lab: Lab) -> None:
+    survivors = _survivors(lab)
+    targets = f"--to {survivors[claims.STORE]} --to {survivors[claims.ETCD[1]]}"
+    lab.shell(f"novacron restore switch {REGION} {targets} --replace-keys")
+    data.check_keys(lab.site, "too late")
+    data.check_files_and_secrets(lab.site, "too late", [names.NAMESPACE])
+    check_equal("the volumes", survivors, {claim: claims.volume(lab.site, claim) for claim in survivors})
 
 
 def _lose_cluster(lab: Lab) -> None:
@@ -231,6 +299,13 @@ def _restore_cluster(lab: Lab) -> None:
     output = lab.shell(guide_command("--after cluster"))
     check_equal("alarming words", [], [word for word in ("failed", "error", "runbook") if word in output])
     data.check(lab.site, "before-loss")
+
+
+def _refuse_undo_in_service(lab: Lab) -> None:
+    data.write(lab.site, "in service")
+    for command in (f"{UNDO} --yes", f"{UNDO} --yes --replace-keys"):
+        check_contains("backup.recovering", check_refused(lab, command, code=2))
+    data.check(lab.site, "in service")
 
 
 def _check_guide_backup(lab: Lab) -> None:
@@ -284,15 +359,18 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "one command undoes all these restores": _undo,
         "an old backup expires only after the second commit": _check_expiry,
     },
+    "undo": undo_scenario.STEPS,
+    "workloads": workload_scenario.STEPS,
     "teams": team_scenario.STEPS,
     "terminals": {
         "a forgotten terminal changes nothing in a region in service": _forget_terminal,
-        "a backup after an early second commit is not the default": _merge_too_early,
+        "a half-restored backup is not the default, and etcd gets its surviving disks": _merge_too_early,
     },
     "namespace": {
         "self-heal recreates it, and Velero backs it up empty": _lose_namespace,
-        "the restore needs consent and a confirmation": _check_consent,
+        "the confirmation has the newest backup and the surviving disks": _check_consent,
         "a restore that is killed in every step returns only the lost data": _restore_with_kills,
+        "a switch returns etcd and the replica store to their newer disks": _switch_to_survivors,
         "the second commit ends the recovery": end_recovery,
     },
     "cluster": {
@@ -300,6 +378,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "the checks name the issuer, a pull Secret and the Kopia password": _check_missing_credentials,
         "the new cluster gets all data": _restore_cluster,
         "the second commit ends the recovery": end_recovery,
+        "an undo does not empty the region in service": _refuse_undo_in_service,
     },
     "drill": {
         "the guide's manual backup has an etcd snapshot": _check_guide_backup,

@@ -52,7 +52,7 @@ def namespace_loss(lab: Lab) -> Steps:
         "the empty PostgreSQL changes nothing in the bucket, even after the first commit": partial(
             _check_archive_protected, lab
         ),
-        "one command restores the namespace": partial(_restore, lab, "--after namespace"),
+        "one command restores the namespace": partial(_restore, lab, "--after namespace --replace-keys\n"),
     }
 
 
@@ -92,6 +92,7 @@ def _lose_and_restore(lab: Lab, disaster: Disaster, report: Report) -> None:
 
     kubectl = lab.kubectl
     report.step("after the second commit, every Application is Healthy", partial(_end_recovery, lab))
+    report.step("an undo of the region in service is refused", partial(_check_undo_refused, lab))
     report.step("the keys are back", partial(data.check_keys, kubectl, written))
     report.step("the recovery point is back", partial(data.check_recovery_point, written))
     report.step("the team's Secret is back", partial(data.check_secret, kubectl, written))
@@ -99,7 +100,7 @@ def _lose_and_restore(lab: Lab, disaster: Disaster, report: Report) -> None:
     report.step("the rows are back, and PostgreSQL archives new ones", partial(_check_rows, lab, rows))
     report.step("Velero backs up the restored region", partial(velero.back_up, kubectl, "restored"))
     report.step("one command restores only the team's volume", partial(_restore_volume, lab, written))
-    report.step("one command undoes that", partial(_undo, lab))
+    report.step("one command undoes that, and another redoes it", partial(_undo_and_redo, lab, written))
 
 
 def _run_until_failure(report: Report, steps: Steps) -> bool:
@@ -202,14 +203,24 @@ def _restore_volume(lab: Lab, written: data.Data) -> None:
     member = ("pod", f"{names.CONSENSUS}-0", "-n", names.NAMESPACE)
     before = lab.kubectl.get(*member)["metadata"]["uid"]
     data.corrupt_file(lab.kubectl)
-    lab.shell(example("--volume shop/"), typed=f"{REGION}\n")
+    lab.shell(example("--volume shop/uploads --backup"), typed=f"{REGION}\n")
     data.check_file(lab.kubectl, written)
     check_equal("the etcd pod", before, lab.kubectl.get(*member)["metadata"]["uid"])
 
 
-def _undo(lab: Lab) -> None:
-    lab.shell(example("restore undo"), typed=f"{REGION}\n")
+def _check_undo_refused(lab: Lab) -> None:
+    command = example("undo production/us-east-1 --replace-keys")
+    check_contains("backup.recovering", lab.shell(f"! {command}", typed=f"{REGION}\n"))
+
+
+def _undo_and_redo(lab: Lab, written: data.Data) -> None:
+    restored = lab.kubectl.get("pvc", "uploads", "-n", TEAM_NAMESPACE)["spec"]["volumeName"]
+    lab.shell(example("undo production/us-east-1 --volume"), typed=f"{REGION}\n")
     data.check_file_is_corrupt(lab.kubectl)
+
+    check_contains(restored, lab.shell(example("restore volumes")))
+    lab.shell(f"VOLUME={restored}\n{example('restore switch')}", typed=f"{REGION}\n")
+    data.check_file(lab.kubectl, written)
 
 
 def _end_recovery(lab: Lab) -> None:
