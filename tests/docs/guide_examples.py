@@ -35,7 +35,7 @@ RUN_BY: Final = {
     "restore switch": "tests/recovery/undo_scenario.py",
     "delete-volumes": "tests/recovery/undo_scenario.py",
     "undo production/us-east-1 --replace-keys": "tests/recovery/scenario.py",
-    "--use-volume": "tests/recovery/scenario.py",
+    "--use-volume $VOLUME": "tests/recovery/scenario.py",
     "--into": "tests/recovery/scenario.py",
     "--after namespace --replace-keys\n": "tests/recovery/scenario.py",
 }
