@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import argparse
 import re
+import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from typing import get_args
 
@@ -18,7 +20,7 @@ from charts_py.fleet import find_region
 from charts_py.fleet.find_region import LocatedRegion
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.backup.restore import Loss
-from charts_py.restore import rollback, steps
+from charts_py.restore import operations, steps
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.progress import Request
 from charts_py.synth.streams import print_json, print_output
@@ -66,23 +68,51 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
     cancel_parser = commands.add_parser(
         "cancel",
-        help="end an unfinished restore, and delete its temporary objects",
-        description="End the region's unfinished restore, and delete its admission policies, downloads and "
-        "temporary objects. A workload whose switch was interrupted returns to its previous volumes. Data "
-        "that is already replaced stays until you run `novacron restore undo`.",
+        help="end an unfinished restore, undo or switch, and delete its temporary objects",
+        description="End an unfinished restore, undo or switch, and delete its admission policies, downloads "
+        "and temporary objects. A workload whose switch was interrupted returns to its previous volumes. "
+        "Data that is already replaced stays. If several are unfinished, choose one with --namespace or "
+        "--volume.",
         example="novacron restore cancel production/us-east-1",
         **exit_codes.help_options(exit_codes.failed_if("a step failed")),
     )
     undo_parser = commands.add_parser(
         "undo",
         help="return to the volumes and etcd keys from before the last restore",
-        description="Return to the volumes and etcd keys from before the region's last restore, and from "
-        "before those that its --start-over abandoned. The restored volumes are retained. Secrets and "
-        "PostgreSQL do not change.",
-        example="novacron restore undo production/us-east-1",
+        description="Return to the volumes and etcd keys from before the last restore or switch, and from "
+        "before the restores that its --start-over abandoned. Without --namespace or --volume, this is the "
+        "last one of any team in the region. The current volumes are retained, and the command prints how to "
+        "return to them. Secrets and PostgreSQL do not change.",
+        example="novacron restore undo production/us-east-1 --namespace shop",
         **exit_codes.help_options(exit_codes.failed_if("a step failed, or a previous volume cannot be used")),
     )
+    switch_parser = commands.add_parser(
+        "switch",
+        help="switch PVCs to retained or surviving volumes",
+        description="Switch the PVC of each volume to that volume, with the checks of a restore. Use it to "
+        "reverse an undo, to go back further, or to attach a disk that survived its namespace. The current "
+        "volumes are retained. If the command is interrupted, run it again.",
+        example="novacron restore switch production/us-east-1 --to pvc-0a1b2c3d",
+        **exit_codes.help_options(*EXIT_CODES),
+    )
+    switch_parser.add_argument(
+        "--to",
+        action="append",
+        required=True,
+        metavar="VOLUME",
+        help="a PersistentVolume from `novacron restore volumes`. The volume of one etcd member selects "
+        "those of all members. Repeatable",
+    )
+    for command in (undo_parser, switch_parser):
+        _add_key_consent(command)
     for command in (cancel_parser, undo_parser):
+        command.add_argument(
+            "--namespace", action="append", metavar="NAME", help="consider only this namespace. Repeatable"
+        )
+        command.add_argument(
+            "--volume", action="append", metavar="NAMESPACE/NAME", help="consider only this PVC. Repeatable"
+        )
+    for command in (cancel_parser, undo_parser, switch_parser):
         _add_region_arguments(command, "the region that was restored")
         _add_execution_arguments(command)
 
@@ -115,6 +145,20 @@ def _add_scope_arguments(command: argparse.ArgumentParser) -> None:
         metavar="NAMESPACE/NAME",
         help="leave this PVC as it is, for example because its download fails. Repeatable",
     )
+    command.add_argument(
+        "--use-volume",
+        action="append",
+        metavar="VOLUME",
+        help="attach this surviving PersistentVolume instead of downloading its PVC's data. Repeatable",
+    )
+
+
+def _add_key_consent(command: argparse.ArgumentParser) -> None:
+    command.add_argument(
+        "--replace-keys",
+        action="store_true",
+        help="allow replacing the keys of an etcd cluster that has been in service",
+    )
 
 
 def _add_execution_arguments(command: argparse.ArgumentParser) -> None:
@@ -145,11 +189,7 @@ def _add_shared_arguments(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--into", metavar="REGION", help="instead of --after: replace the etcd keys of this other region"
     )
-    command.add_argument(
-        "--replace-keys",
-        action="store_true",
-        help="allow replacing the keys of an etcd cluster that has been in service",
-    )
+    _add_key_consent(command)
     command.add_argument(
         "--keep-volumes", action="store_true", help="replace no volumes except those of etcd"
     )
@@ -193,7 +233,7 @@ def run(arguments: argparse.Namespace) -> int:
             f"{source.region.path} has no backups: backup.enabled is false in {source.source}. Use --fleet "
             "FILE to pass a fleet file in which it was true"
         )
-    if arguments.restore_command in ("cancel", "undo"):
+    if arguments.restore_command in ("cancel", "undo", "switch"):
         return _roll_back(arguments, source.region)
     if arguments.restore_command == "volumes":
         return restore_volumes.print_volumes(arguments, _cluster(arguments, source.region), source.region)
@@ -207,7 +247,13 @@ def run(arguments: argparse.Namespace) -> int:
     target = source.region if arguments.after else _target_region(arguments, source.region)
     if arguments.restore_command == "plan":
         return restore_plan.print_plan(arguments, source, target)
-    parts = _parts(arguments)
+    parts = _parts(arguments, arguments.skip_volume or ())
+    for option in ("after", "into", "keep_volumes", "replace_keys"):
+        if parts and getattr(arguments, option):
+            raise UserError(
+                f"--{option.replace('_', '-')} applies to the restore of a whole region, and cannot be "
+                "combined with --namespace or --volume; omit it"
+            )
     if target is None and not parts:
         raise UserError(
             "specify what was lost with --after, --namespace or --volume, or another region to restore into "
@@ -216,21 +262,15 @@ def run(arguments: argparse.Namespace) -> int:
     return _restore(arguments, source, target or source.region, parts)
 
 
-def _parts(arguments: argparse.Namespace) -> tuple[str, ...]:
+def _parts(arguments: argparse.Namespace, skipped: Sequence[str] = ()) -> tuple[str, ...]:
     namespaces, volumes = arguments.namespace or [], arguments.volume or []
     for name in namespaces:
         if not re.fullmatch(r"[a-z0-9-]+", name):
             raise UserError(f"--namespace {name}: expected the name of one namespace, such as shop")
-    for name in (*volumes, *(arguments.skip_volume or [])):
+    for name in (*volumes, *skipped):
         if not re.fullmatch(r"[a-z0-9-]+/[a-z0-9.-]+", name):
             raise UserError(
                 f"{name} is not a valid volume: expected a PVC as NAMESPACE/NAME, such as shop/uploads"
-            )
-    for option in ("after", "into", "keep_volumes", "replace_keys"):
-        if (namespaces or volumes) and getattr(arguments, option):
-            raise UserError(
-                f"--{option.replace('_', '-')} applies to the restore of a whole region, and cannot be "
-                "combined with --namespace or --volume; omit it"
             )
     return tuple(sorted({*namespaces, *volumes}))
 
@@ -243,13 +283,26 @@ def _cluster(arguments: argparse.Namespace, target: Region) -> Cluster:
 
 def _roll_back(arguments: argparse.Namespace, target: Region) -> int:
     cluster = _cluster(arguments, target)
-    action = rollback.cancel if arguments.restore_command == "cancel" else rollback.undo
-    outcome = action(cluster, target, is_confirmed=arguments.yes)
+    if arguments.restore_command == "cancel":
+        outcome = operations.cancel(cluster, target, _parts(arguments), is_confirmed=arguments.yes)
+    else:
+        consent = {"replace_keys": arguments.replace_keys, "is_confirmed": arguments.yes}
+        if arguments.restore_command == "undo":
+            outcome = operations.undo(cluster, target, _parts(arguments), **consent)
+        else:
+            outcome = operations.switch(cluster, target, arguments.to, **consent)
+    outcome.reverse_command = _in_context(outcome.reverse_command, arguments)
     if arguments.json:
         print_json(restore_output.rollback_json(outcome, cluster.context))
     else:
         print_output("\n".join(restore_output.rollback_lines(outcome, target.path)))
     return exit_codes.CHECK_FAILED if outcome.has_failed else exit_codes.OK
+
+
+def _in_context(command: str, arguments: argparse.Namespace) -> str:
+    if command and arguments.context:
+        return f"{command} --context {shlex.quote(arguments.context)}"
+    return command
 
 
 def _find_source_region(arguments: argparse.Namespace) -> LocatedRegion:
@@ -304,6 +357,7 @@ def _restore(
         loss=arguments.after,
         parts=parts,
         skipped=tuple(arguments.skip_volume or ()),
+        use_volumes=tuple(arguments.use_volume or ()),
         start_over=arguments.start_over,
         backup=arguments.backup,
         replace_keys=arguments.replace_keys,
@@ -311,6 +365,7 @@ def _restore(
         confirmed=arguments.yes,
     )
     recovery = steps.execute(request, _cluster(arguments, target), until=arguments.until)
+    recovery.survivors_command = _in_context(recovery.survivors_command, arguments)
 
     if arguments.json:
         print_json(restore_output.restore_json(recovery))

@@ -1,12 +1,13 @@
-"""Format the results of `novacron restore run`, `cancel` and `undo`."""
+"""Format the results of `novacron restore run`, `cancel`, `undo` and `switch`."""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
+from charts_py.restore.decisions import lifecycle
 from charts_py.restore.decisions.progress import Progress
+from charts_py.restore.operations import Outcome
 from charts_py.restore.recovery import Recovery
-from charts_py.restore.rollback import Outcome
 
 GUIDE: Final = "docs/guides/backup-and-restore.md"
 
@@ -24,6 +25,8 @@ def restore_json(recovery: Recovery) -> dict[str, Any]:
         "not_restored": progress.not_restored,
         "failures": progress.failures,
         "retained_volumes": progress.retained_volumes,
+        "surviving_volumes": recovery.surviving_volumes,
+        "switch_command": recovery.survivors_command,
     }
 
 
@@ -40,6 +43,10 @@ def restore_lines(recovery: Recovery) -> list[str]:
         f"Recovery point: {progress.recovery_point} (backup {progress.backup}). Time taken: "
         f"{progress.seconds} s.",
     ]
+    for name, claim in recovery.surviving_volumes.items():
+        lines.append(f"PersistentVolume {name} of {claim} survived, and is newer than the backup.")
+    if recovery.survivors_command:
+        lines.append(f"To use the surviving disks instead, run `{recovery.survivors_command}`.")
     if progress.failures:
         lines.append(f"The restore is incomplete; see {GUIDE}#if-the-restore-fails.")
     elif progress.loss is not None:
@@ -62,21 +69,32 @@ def rollback_json(outcome: Outcome, context: str) -> dict[str, Any]:
         "not_undone": outcome.not_undone,
         "half_restored": outcome.half_restored,
         "retained_volumes": outcome.progress.retained_volumes,
+        "reverse_command": outcome.reverse_command,
     }
 
 
 def rollback_lines(outcome: Outcome, region: str) -> list[str]:
     progress = outcome.progress
     state = f"partly {progress.state}" if outcome.has_failed else progress.state
+    label = "FAILED        " if progress.state == "finished" else "not undone    "
+    title = progress.title
+    if progress.state == "undone":
+        title = f"restore of backup {progress.backup}" if progress.backup else "switch"
+    summary = f"The {title} is {state}."
+    if not progress.volumes and progress.kind != "restore":
+        summary = "No volume can be returned." if outcome.not_undone else "The volumes are already in use."
     lines = [
         *(f"verified      {each}" for each in outcome.verified),
         *_retained_lines(progress),
-        *(f"not undone    {each}" for each in outcome.not_undone),
+        *(f"{label}{each}" for each in outcome.not_undone),
         *(f"not restored  PVC {each}" for each in outcome.half_restored),
-        f"The restore of backup {progress.backup} is {state}.",
+        summary,
     ]
-    if progress.state == "canceled" and outcome.not_undone:
-        lines.append(f"To return to the data from before it, run `novacron restore undo {region}`.")
+    reverse = outcome.reverse_command
+    if progress.kind == "restore" and progress.state == "canceled" and outcome.not_undone:
+        reverse = lifecycle.command("undo", region, progress)
+    if reverse:
+        lines.append(f"To return to the data from before the {progress.kind}, run `{reverse}`.")
     if outcome.half_restored:
         lines.append(f"The region is half-restored; see {GUIDE}#cancel-or-undo-a-restore.")
     return lines

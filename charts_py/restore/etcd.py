@@ -30,23 +30,27 @@ _FIRST_MEMBER: Final = Container(
 _RECOVER: Final = (RUNTIME, "consensus", "recover")
 
 
-def empty_members(recovery: Recovery) -> None:
-    """Give all members empty volumes, and a Lease that makes them wait for the snapshot."""
+def switch_members(recovery: Recovery) -> None:
+    """Give the members existing volumes, or empty ones and a Lease that makes them wait for the snapshot."""
     owner, progress = recovery.owner, recovery.progress
-    snapshot.fetch(recovery)
+    if progress.loads_snapshot:
+        snapshot.fetch(recovery)
     if MEMBER_CLAIMS[0] not in progress.before.volumes:
         previous = region.read_lease(recovery.cluster)
         progress.before.lease = previous
         progress.epoch = max(progress.epoch, region.lease_epoch(previous))
 
-    (first,) = (each for each in progress.volumes if each.claim in MEMBER_CLAIMS)
-    targets = dict.fromkeys(MEMBER_CLAIMS, "") | {first.claim: first.checked}
-    holder = f"restore-{progress.id}"
-    lease = bootstrap_lease(
-        names.NAMESPACE, holder=holder, epoch=progress.epoch, mark=progress.data_id, bootstrapped=True
-    )
+    targets = {claim: progress.targets.get(claim, "") for claim in MEMBER_CLAIMS}
     switch.begin(owner, targets)
-    replace_members(owner, targets, lease)
+    if progress.loads_snapshot:
+        holder = f"restore-{progress.id}"
+        lease = bootstrap_lease(
+            names.NAMESPACE, holder=holder, epoch=progress.epoch, mark=progress.data_id, bootstrapped=True
+        )
+        replace_members(owner, targets, lease)
+    else:
+        replace_members(owner, targets, progress.lease)
+        progress.switching = [claim for claim in progress.switching if claim not in MEMBER_CLAIMS]
 
 
 def replace_members(owner: Owner, targets: Mapping[str, str], lease: Manifest | None) -> None:
@@ -79,6 +83,8 @@ def _replace_lease(owner: Owner, desired: Manifest | None) -> None:
 
 def load_snapshot(recovery: Recovery) -> None:
     owner, cluster, progress = recovery.owner, recovery.cluster, recovery.progress
+    if not progress.loads_snapshot:
+        return
     owner.retry_until_done(lambda: _member_obstacle(cluster, healthy=0))
 
     # An interrupted run may have submitted the plan. The agent updates the Lease before it deletes the plan.
@@ -167,6 +173,17 @@ def _verify_keys(recovery: Recovery) -> None:
         recovery.record_check(comparison)
 
 
-def verify_members(cluster: Cluster, expected: int) -> str:
-    poll(cluster, lambda: _member_obstacle(cluster, healthy=expected))
-    return f"{expected} of {expected} etcd members are healthy"
+def verify_members(recovery: Recovery) -> None:
+    cluster, expected = recovery.cluster, recovery.request.target.dwcp.acp.nodes
+    try:
+        poll(cluster, lambda: _member_obstacle(cluster, healthy=expected))
+    except RestoreError:
+        if recovery.progress.kind == "restore":
+            raise
+        # The operation ends, so that the user can reverse it at once.
+        recovery.progress.failures.append(
+            "etcd: it is not healthy on these volumes. Switch back, restore it from a backup, or see "
+            "docs/runbooks/novacron-consensus-quorum-lost.md"
+        )
+    else:
+        recovery.record_check(f"{expected} of {expected} etcd members are healthy")

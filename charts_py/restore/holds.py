@@ -7,7 +7,7 @@ scaling. A temporary admission policy is not in Git, so it stays until the resto
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from charts_py.contract import names
@@ -35,7 +35,7 @@ def place(owner: Owner, volumes: Mapping[str, str]) -> None:
     The new hold replaces each earlier one that has one of these claims.
     """
     allowed = json.dumps(volumes, sort_keys=True)
-    name = f"{_CLAIMS_POLICY}-{short_digest([allowed])}"
+    name = f"{_CLAIMS_POLICY}-{short_digest([owner.progress.id, allowed])}"
     is_allowed = (
         f"request.resource.resource == 'configmaps' ? object.metadata.name != '{name}' : "
         "!(variables.claim in variables.volumes) || "
@@ -55,7 +55,7 @@ def place(owner: Owner, volumes: Mapping[str, str]) -> None:
             owner.create_if_missing(manifest)
         if not _is_in_effect(owner.cluster, name):
             return f"the policy {name} is not in effect yet"
-        for other in _holding(owner.cluster, volumes):
+        for other in holding(all_policies(owner.cluster), volumes):
             if _name(other) != name and _name(other).startswith(_CLAIMS_POLICY):
                 owner.delete(other)
         return None
@@ -69,7 +69,7 @@ def release(owner: Owner, claims: Collection[str]) -> None:
     deleted: set[str] = set()
 
     def delete_policies() -> str | None:
-        for each in _holding(cluster, claims):
+        for each in holding(all_policies(cluster), claims):
             deleted.add(_name(each))
             owner.delete(each)
         active = [name for name in deleted if _is_in_effect(cluster, name)]
@@ -93,8 +93,8 @@ def all_policies(cluster: Cluster) -> list[Manifest]:
     return [each for each in candidates if _name(each).startswith(f"{names.RESTORE_NAMESPACE}-")]
 
 
-def _holding(cluster: Cluster, claims: Collection[str]) -> list[Manifest]:
-    objects = all_policies(cluster)
+def holding(objects: Sequence[Manifest], claims: Collection[str]) -> list[Manifest]:
+    """Return the policies that hold one of the claims, and their bindings."""
     matching = set()
     for each in objects:
         # The first variable is JSON that has the claims.

@@ -12,7 +12,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.restore.decisions.inventory import BackupContents
+from charts_py.restore.decisions.inventory import BackupContents, is_terminating
 from charts_py.restore.ownership import Owner
 
 NAME: Final = f"{names.RESTORE_NAMESPACE}-unfinished"
@@ -23,6 +23,9 @@ def is_in(backup: BackupContents) -> bool:
 
 
 def add(owner: Owner, claims: Collection[str]) -> None:
+    namespace = owner.cluster.find("namespaces", names.NAMESPACE)
+    if namespace is None or is_terminating(namespace):
+        return
     metadata = {"name": NAME, "namespace": names.NAMESPACE}
     live = owner.create_if_missing({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata})
     added = set(claims) - _claims(live)

@@ -1,4 +1,4 @@
-"""Store the progress of a restore in a ConfigMap, and let only its current owner change the cluster.
+"""Let only the current owner of an operation change the cluster. `ledger.py` stores who that is.
 
 A command can be suspended between its check of the ownership and its next request. It therefore first
 announces each update or deletion in the ConfigMap, which succeeds only for the owner. The request itself
@@ -11,25 +11,23 @@ it arrives late: it is empty, needs a second object, or is garbage-collected wit
 
 from __future__ import annotations
 
-import json
 import secrets
-from dataclasses import asdict
+from collections.abc import Sequence
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.merge_patch import merge_patch
-from charts_py.restore import region
+from charts_py.restore import ledger, region
 from charts_py.restore.cluster import Cluster, resource_of
-from charts_py.restore.decisions import format_1
+from charts_py.restore.decisions import history, lifecycle
 from charts_py.restore.decisions.errors import ConflictError, RestoreError
-from charts_py.restore.decisions.inventory import is_terminating, namespaces_of
+from charts_py.restore.decisions.inventory import is_terminating
 from charts_py.restore.decisions.progress import Progress
 from charts_py.restore.polling import Attempt, Obstacle, poll
 
-_FORMAT: Final = "2"
-_CONFIG_MAP: Final = names.RESTORE_NAMESPACE
+_OVERTAKEN: Final = "another terminal has started or ended a restore; run the command again"
 _TOUCHED_ANNOTATION: Final = f"{names.API_GROUP}/restore-request"
 
 
@@ -42,69 +40,96 @@ class Owner:
         self.token = secrets.token_hex(4)
         self._incident = incident
         self._stored: Manifest = {}
+        self._request: dict[str, str] | None = None
 
-    def take_over(self, expected: Progress | None) -> None:
-        """Become the owner, if the cluster's restore is still `expected`, and adopt its latest progress."""
-        poll(self.cluster, lambda: self._claim_record(expected))
-        poll(self.cluster, self._invalidate_announced_request)
+    @classmethod
+    def start(cls, cluster: Cluster, progress: Progress, replaced: Sequence[Progress]) -> Owner:
+        """Own a new operation, unless its claims are in another one than the ended `replaced` ones."""
+        owner = cls(cluster, progress, progress.incident)
+        poll(cluster, lambda: owner._add_entry({each.id for each in replaced}))
+        return owner
 
-    def _claim_record(self, expected: Progress | None) -> None:
+    @classmethod
+    def take_over(cls, cluster: Cluster, expected: Progress, incident: str = "") -> Owner:
+        """Own an operation, if it is still in the expected state, and adopt its latest progress."""
+        owner = cls(cluster, expected, incident)
+        poll(cluster, owner._claim_entry)
+        poll(cluster, owner._invalidate_announced_request)
+        return owner
+
+    def _add_entry(self, replaced: set[str]) -> None:
         self._check_incident()
-        stored = _read(self.cluster)
-        if stored is not None and text(stored, "data", "owner") == self.token:
-            self._stored = stored
+        progress, current = self.progress, ledger.read(self.cluster, may_be_unreadable=True)
+        if progress.id in current.entries:
+            # The command has missed the response to its own request.
+            self.check()
             return
-        current = _parse(self.cluster, stored)
-        if _stage(current) != _stage(expected):
-            raise RestoreError("another terminal has started or ended a restore; run the command again")
 
-        self.progress = current or self.progress
-        if stored is None:
-            metadata = {"name": _CONFIG_MAP, "namespace": names.VELERO_NAMESPACE}
-            record = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": self._data()}
-            self._stored = self.cluster.create_object(record)
-        else:
-            self._stored = self.cluster.update_object(stored, {"data": self._data()})
+        # The history outlives a ConfigMap that someone deletes.
+        switches = history.latest_switches(self.cluster.storage([])).values()
+        progress.number = max([current.next_number, *(each.number + 1 for each in switches)])
+        for other in current.operations:
+            if other.id in replaced:
+                del current.entries[other.id]
+            elif other.overlaps(progress.reserved):
+                raise RestoreError(_OVERTAKEN)
+        current.compact()
+        current.entries[progress.id] = ledger.Entry(progress=progress, owner=self.token)
+        self._stored = ledger.write(self.cluster, current)
+
+    def _claim_entry(self) -> None:
+        self._check_incident()
+        current = ledger.read(self.cluster, may_be_unreadable=True)
+        entry = current.entries.get(self.progress.id)
+        if entry is None or entry.progress.state != self.progress.state:
+            raise RestoreError(_OVERTAKEN)
+        entry.owner = self.token
+        self.progress, self._request = entry.progress, entry.request
+        self._stored = ledger.write(self.cluster, current)
 
     def _invalidate_announced_request(self) -> None:
-        announced = json.loads(text(self._stored, "data", "request") or "null")
+        announced = self._request
         if announced is None:
             return
         live = self.cluster.find(announced["resource"], announced["name"], announced["namespace"])
         if live is not None and live["metadata"]["resourceVersion"] == announced["resourceVersion"]:
             self.cluster.update_object(live, _new_annotation())
 
-    def _data(self) -> dict[str, str]:
-        return {"format": _FORMAT, "owner": self.token, "progress": json.dumps(asdict(self.progress))}
-
     def check(self) -> None:
         """Raise RestoreError if the command may change nothing more."""
-        stored = _read(self.cluster)
-        if stored is None or text(stored, "data", "owner") != self.token:
+        current = ledger.read(self.cluster, may_be_unreadable=True)
+        entry = current.entries.get(self.progress.id)
+        # An earlier release takes over the whole region.
+        is_our_format = text(current.stored, "data", "format") == ledger.FORMAT
+        if current.stored is None or not is_our_format or entry is None or entry.owner != self.token:
             raise RestoreError("another terminal has taken over the restore, so this command stops")
-        self._stored = stored
+        self._stored = current.stored
         self._check_incident()
 
     def _check_incident(self) -> None:
         if self._incident and region.incident(self.cluster) != self._incident:
             raise RestoreError(
                 "the region has left recovery mode or lost its namespace again, so this command stops. "
-                f"Run `novacron restore cancel {self.progress.source}`, or set backup.recovering and restore "
-                "with --start-over"
+                f"Run `{lifecycle.command('cancel', self.progress.source, self.progress)}`, or set "
+                "backup.recovering and restore with --start-over"
             )
 
     def save(self, *, announced: Manifest | None = None) -> None:
-        data = self._data()
         if announced is not None:
             keys = ("name", "namespace", "resourceVersion")
             request = {key: text(announced, "metadata", key) for key in keys}
-            data["request"] = json.dumps({"resource": resource_of(announced), **request})
-        try:
-            self._stored = self.cluster.update_object(self._stored, {"data": data})
-        except ConflictError:
-            # The command may have missed the response to its own last update.
-            self.check()
-            raise
+            self._request = {"resource": resource_of(announced), **request}
+        data = ledger.Entry(progress=self.progress, owner=self.token, request=self._request).data
+        while True:
+            observed = self._stored
+            try:
+                self._stored = self.cluster.update_object(observed, {"data": data})
+                break
+            except ConflictError:
+                # Another operation may have saved its own entry.
+                self.check()
+                if self._stored == observed:
+                    raise
         self._check_incident()
 
     def create(self, manifest: Manifest) -> Manifest:
@@ -140,41 +165,9 @@ class Owner:
         poll(self.cluster, checked_attempt)
 
 
-def read_progress(cluster: Cluster, *, may_be_unreadable: bool = False) -> Progress | None:
-    """Return the progress of the cluster's latest restore, if it had one."""
-    stored = _read(cluster)
-    progress = _parse(cluster, stored)
-    if stored is not None and progress is None and not may_be_unreadable:
-        raise RestoreError(
-            f"cannot read the ConfigMap {names.VELERO_NAMESPACE}/{_CONFIG_MAP}; use the version of novacron "
-            "that started that restore, or restore with --start-over"
-        )
-    return progress
-
-
-def read_operations(cluster: Cluster) -> list[Progress]:
-    progress = read_progress(cluster)
-    return [progress] if progress else []
-
-
-def _read(cluster: Cluster) -> Manifest | None:
-    return cluster.find("configmaps", _CONFIG_MAP, names.VELERO_NAMESPACE)
-
-
-def _parse(cluster: Cluster, stored: Manifest | None) -> Progress | None:
-    version = text(stored, "data", "format")
-    try:
-        fields = json.loads(text(stored, "data", "progress"))
-        if version == "1":
-            namespaces = namespaces_of([names.NAMESPACE, *fields["volumes"]])
-            return format_1.convert(fields, cluster.storage(namespaces), cluster.workloads(namespaces))
-        return Progress.from_json(fields) if version == _FORMAT else None
-    except (KeyError, TypeError, ValueError):
-        return None
-
-
-def _stage(progress: Progress | None) -> str:
-    return f"{progress.id} {progress.state}" if progress else ""
+def read_operations(cluster: Cluster, *, may_be_unreadable: bool = False) -> list[Progress]:
+    """Return the unfinished and the recent operations, oldest first."""
+    return ledger.read(cluster, may_be_unreadable=may_be_unreadable).operations
 
 
 def _new_annotation() -> Manifest:

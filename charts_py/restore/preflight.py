@@ -14,19 +14,31 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.prerequisites.externals import externals, user_provided_secrets
 from charts_py.resources.prerequisites.prerequisites import api_path
-from charts_py.restore import backup_files, backups, database, region
+from charts_py.restore import admission, backup_files, backups, database, download, region
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.confirmation import confirm
-from charts_py.restore.decisions import consequences, scope, selection
+from charts_py.restore.decisions import (
+    consequences,
+    history,
+    lifecycle,
+    scope,
+    selection,
+    survivors,
+    switching,
+    targets,
+    workloads,
+)
 from charts_py.restore.decisions.errors import RestoreError
-from charts_py.restore.decisions.inventory import by_name, namespaces_of
-from charts_py.restore.decisions.progress import Progress, Request
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, by_name, namespaces_of, uid
+from charts_py.restore.decisions.progress import Progress, Request, existing_volumes
 from charts_py.restore.decisions.selection import Backup
 from charts_py.synth.streams import print_diagnostic
 
 
-def plan_and_confirm(cluster: Cluster, request: Request, incident: str, notes: Sequence[str]) -> Progress:
-    """Return the progress of the new restore. `notes` are additional lines of the confirmation."""
+def plan_and_confirm(
+    cluster: Cluster, request: Request, incident: str, operations: Sequence[Progress]
+) -> Progress:
+    """Return the progress of the new restore. `operations` are those in the ledger."""
     available = backups.open_locations(cluster, request)
     candidates = backups.list_backups(cluster, [name for name in available if available[name]])
     lease = region.read_lease(cluster)
@@ -43,15 +55,59 @@ def plan_and_confirm(cluster: Cluster, request: Request, incident: str, notes: S
     situation = _observe(cluster, request, backup)
     progress = _new_progress(request, backup, scope.decide(situation), lease)
     progress.incident = incident
+    storage = history.including(operations, situation.storage)
+    claims = [] if request.is_into_other_region else list(progress.targets)
+    found = survivors.find(
+        situation.backup, backup.started_at, storage, claims, record, backup_name=backup.name
+    )
+    notes = _use_survivors(progress, situation, found)
+    for previous in operations:
+        if previous.overlaps(progress.reserved):
+            notes += consequences.for_previous(previous, lifecycle.how_to_start(request, previous, incident))
+
+    admission.require(cluster, progress.all_targets, progress.claims)
+    download.check_nodes(cluster, progress, situation.backup)
     if not request.parts:
         _check_dependencies(cluster, request, progress)
     if request.loss is not None:
         database.select(cluster, request.target, progress, candidates)
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
-    lines = [title, *notes, *consequences.of_restore(request, progress, situation.storage)]
+    lines = [title, *notes, *consequences.of_restore(request, progress, storage)]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
     return progress
+
+
+def _use_survivors(
+    progress: Progress, situation: scope.Situation, found: Sequence[survivors.Survivor]
+) -> list[str]:
+    """Put the disks of --use-volume in the place of their downloads. Return lines that offer the others."""
+    request, storage = situation.request, situation.storage
+    chosen = survivors.choose(found, request.use_volumes)
+    if any(claim in MEMBER_CLAIMS for claim in chosen):
+        chosen = {each.claim: each for each in found if each.claim in MEMBER_CLAIMS} | chosen
+    used = {claim: each.uid for claim, each in chosen.items()}
+    used = targets.with_all_members(used, request.target.dwcp.acp.nodes)
+
+    progress.use_volumes = sorted(request.use_volumes)
+    progress.volumes = [each for each in progress.volumes if each.claim not in used]
+    for volume in existing_volumes(used):
+        volume.replaces = uid(storage.volume_of(volume.claim))
+        progress.volumes.append(volume)
+        progress.new_volumes.append(volume.checked)
+        if template := workloads.claim_from_template(volume.claim, situation.workloads):
+            progress.claims.setdefault(volume.claim, switching.claim_manifest(template))
+
+    store = f"{names.NAMESPACE}/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
+    if any(each.claim == store for each in progress.downloads):
+        progress.not_restored.append("older recovery points: a backup has only the latest of each VM")
+
+    lines = [f"{each.description}. It is used instead of the backup." for each in chosen.values()]
+    for survivor in found:
+        if survivor.claim not in used:
+            progress.survivors[survivor.claim] = survivor.uid
+            lines.append(f"{survivor.description}. To use it instead, add --use-volume {survivor.name}")
+    return lines
 
 
 def _observe(cluster: Cluster, request: Request, backup: Backup) -> scope.Situation:
@@ -90,8 +146,6 @@ def _new_progress(request: Request, backup: Backup, chosen: scope.Scope, lease: 
         progress.not_restored.append("Secrets, volumes and PostgreSQL: --into restores only the etcd keys")
     if request.loss is not None and request.target.redis is not None:
         progress.not_restored.append("Redis: it has no backup")
-    if f"{names.NAMESPACE}/{names.DWCP_DATA}-{names.DWCP_STORE}-0" in progress.claims:
-        progress.not_restored.append("older recovery points: a backup has only the latest of each VM")
     return progress
 
 

@@ -19,6 +19,9 @@ class Recovery:
     owner: Owner
     verified: list[str] = field(default_factory=list)
     """The checks that this run has made."""
+    surviving_volumes: dict[str, str] = field(default_factory=dict)
+    """The claim of each of `Progress.survivors`, by the volume's name."""
+    survivors_command: str = ""
 
     @property
     def cluster(self) -> Cluster:

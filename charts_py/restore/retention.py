@@ -15,6 +15,14 @@ def retain(owner: Owner, claim: str, volume: Manifest, *, is_temporary: bool = T
     owner.update(volume, retention(volume, owner.progress.id, is_temporary=is_temporary))
 
 
+def label_unused(owner: Owner) -> None:
+    """Label the volumes that 3.4.0 retained, which it listed only in its progress."""
+    for name, volume in owner.cluster.storage([]).volumes.items():
+        is_listed = owner.progress.retained_volumes.get(name) == claim_reference(volume)
+        if is_listed and text(volume, "status", "phase") == "Released":
+            owner.update(volume, {"metadata": {"labels": {RETAINED_LABEL: owner.progress.id}}})
+
+
 def release_used_and_delete_staged(owner: Owner) -> None:
     """Leave only the volumes in `retained_volumes` that no PVC uses and that the user must delete."""
     progress = owner.progress
@@ -26,7 +34,10 @@ def release_used_and_delete_staged(owner: Owner) -> None:
         claim = claim_reference(volume)
         if name not in progress.retained_volumes and not is_staged(claim, progress.id):
             continue
-        is_ours = claim in copies or text(volume, "metadata", "labels", RETAINED_LABEL)
+        retained_by = text(volume, "metadata", "labels", RETAINED_LABEL)
+        is_ours = (
+            claim in copies or retained_by == progress.id or (retained_by and claim in progress.reserved)
+        )
         changes = end_of_retention(volume, storage, progress.id)
         if changes is not None and is_ours:
             owner.update(volume, changes)

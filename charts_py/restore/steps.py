@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -15,21 +15,23 @@ from charts_py.restore import (
     backups,
     database,
     download,
+    ending,
     etcd,
     marker,
     objects,
     preflight,
     region,
-    rollback,
+    restarts,
     snapshot,
     temporary,
     volumes,
 )
 from charts_py.restore.cluster import Cluster
-from charts_py.restore.decisions import consequences, lifecycle
+from charts_py.restore.decisions import lifecycle
 from charts_py.restore.decisions.errors import ConflictError, KubectlError, RestoreError
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS
 from charts_py.restore.decisions.progress import Progress, Request
-from charts_py.restore.ownership import Owner, read_progress
+from charts_py.restore.ownership import Owner, read_operations
 from charts_py.restore.polling import poll
 from charts_py.restore.recovery import Recovery
 from charts_py.synth.streams import print_diagnostic
@@ -56,7 +58,7 @@ def steps_for(loss: Loss | None, target: Region | None, *, is_partial: bool) -> 
             Step("postgresql", "start PostgreSQL's recovery from its archive", database.delete_previous)
         )
     if not is_partial:
-        steps.append(Step("empty-etcd", "switch the etcd members to empty volumes", etcd.empty_members))
+        steps.append(Step("empty-etcd", "switch the etcd members to empty volumes", etcd.switch_members))
         steps.append(Step("etcd", "start etcd from the snapshot and count its keys", etcd.load_snapshot))
     if is_partial or loss is not None:
         steps.append(Step("volumes", "switch the workloads to the checked volumes", volumes.replace))
@@ -64,23 +66,35 @@ def steps_for(loss: Loss | None, target: Region | None, *, is_partial: bool) -> 
     return [*steps, Step("verify", "verify the result", _verify)]
 
 
+def steps_of_switch(progress: Progress) -> list[Step]:
+    """Return the steps of an undo or a switch: those of a restore that need no backup."""
+    shared = {step.name: step for step in steps_for(None, None, is_partial=True)}
+    steps = [shared["retain"]]
+    if MEMBER_CLAIMS[0] in progress.targets:
+        steps.append(Step("etcd", "switch the etcd members and their Lease", etcd.switch_members))
+    return [*steps, shared["volumes"], shared["clean-up"], shared["verify"]]
+
+
 def execute(request: Request, cluster: Cluster, *, until: str | None = None) -> Recovery:
     """Run the steps that the cluster's unfinished restore lacks, or those of a new restore."""
     recovery = Recovery(request=request, owner=_become_owner(request, cluster))
-    progress = recovery.progress
-    steps = steps_for(request.loss, request.target, is_partial=bool(request.parts))
+    run(recovery, steps_for(request.loss, request.target, is_partial=bool(request.parts)), until)
+    volumes.name_survivors(recovery)
+    return recovery
+
+
+def run(recovery: Recovery, steps: Sequence[Step], until: str | None = None) -> None:
+    cluster, progress = recovery.cluster, recovery.progress
     for number, step in enumerate(steps, 1):
         if step.name not in progress.finished_steps:
             print_diagnostic(f"[{number}/{len(steps)}] {step.description}")
             poll(cluster, partial(_run_step, step, recovery))
             progress.finished_steps.append(step.name)
             progress.seconds = round(time.time() - progress.started_at)
-            if step is steps[-1]:
-                progress.state = "finished"
             poll(cluster, recovery.owner.save)
-        if step.name == until:
-            break
-    return recovery
+        if step.name == until and step is not steps[-1]:
+            return
+    ending.end(recovery.owner, progress.final_state)
 
 
 def _run_step(step: Step, recovery: Recovery) -> None:
@@ -96,36 +110,49 @@ def _run_step(step: Step, recovery: Recovery) -> None:
 def _become_owner(request: Request, cluster: Cluster) -> Owner:
     region.check_access(cluster)
     incident = region.wait_until_synced(cluster, request)
-    previous = read_progress(cluster, may_be_unreadable=request.start_over)
-    start = lifecycle.how_to_start(request, previous, incident)
+    operations = read_operations(cluster, may_be_unreadable=request.start_over)
+    for previous in operations:
+        if not previous.overlaps(request.parts or MEMBER_CLAIMS):
+            continue
+        start = lifecycle.how_to_start(request, previous, incident)
+        if start == "continue":
+            print_diagnostic(f"The {previous.title} continues. For a new one, pass --start-over.")
+            owner = Owner.take_over(cluster, previous, incident)
+            lifecycle.skip_volumes(owner.progress, request.skipped)
+            return owner
+        if start == "replace" and not request.start_over:
+            # The user has already chosen this backup in 3.4.0, and agreed to replace the keys.
+            request = replace(request, backup=previous.backup, replace_keys=True)
 
-    if previous is not None and start == "continue":
-        print_diagnostic(
-            f"The restore of backup {previous.backup} continues. For a new one, pass --start-over."
-        )
-        owner = Owner(cluster, previous, incident)
-        owner.take_over(previous)
-        lifecycle.skip_volumes(owner.progress, request.skipped)
-        return owner
-
-    if previous is not None and start == "replace" and not request.start_over:
-        # The user has already chosen this backup in 3.4.0, and agreed to replace the keys.
-        request = replace(request, backup=previous.backup, replace_keys=True)
-    progress = _plan(request, cluster, incident, consequences.for_previous_restore(previous, start))
-    owner = Owner(cluster, progress, incident)
-    owner.take_over(previous)
-    if start == "replace":
-        interrupted = list(owner.progress.switching)
-        rollback.abandon(owner, keep_locations=owner.progress.source == progress.source)
-        lifecycle.inherit(progress, owner.progress, interrupted)
-    owner.progress = progress
-    poll(cluster, owner.save)
-    return owner
+    progress = _plan(request, cluster, incident, operations)
+    overlapping = [each for each in operations if each.overlaps(progress.reserved)]
+    starts = {each.id: lifecycle.how_to_start(request, each, incident) for each in overlapping}
+    replaced = free_claims(cluster, progress, overlapping)
+    for previous in replaced:
+        if starts[previous.id] == "replace":
+            lifecycle.inherit(progress, previous)
+    return Owner.start(cluster, progress, replaced)
 
 
-def _plan(request: Request, cluster: Cluster, incident: str, notes: list[str]) -> Progress:
+def free_claims(cluster: Cluster, progress: Progress, previous: Sequence[Progress]) -> list[Progress]:
+    """End the previous operations on the claims of a new one, and return their final progress."""
+    ended = []
+    for each in previous:
+        owner = Owner.take_over(cluster, each, progress.incident)
+        for volume in progress.volumes:
+            if volume.claim in (*each.switching, *owner.progress.switching):
+                # The cancel changes the volume that the user saw in the confirmation.
+                volume.replaces = ""
+        if not each.has_ended:
+            progress.running += owner.progress.running
+        ending.abandon(owner, keep_locations=each.source == progress.source, is_undo=progress.kind == "undo")
+        ended.append(owner.progress)
+    return ended
+
+
+def _plan(request: Request, cluster: Cluster, incident: str, operations: Sequence[Progress]) -> Progress:
     try:
-        return preflight.plan_and_confirm(cluster, request, incident, notes)
+        return preflight.plan_and_confirm(cluster, request, incident, operations)
     except UserError:
         if request.is_into_other_region:
             with suppress(RestoreError):
@@ -134,27 +161,27 @@ def _plan(request: Request, cluster: Cluster, incident: str, notes: list[str]) -
 
 
 def _delete_unused_locations(cluster: Cluster, source: str) -> None:
-    running = read_progress(cluster)
-    if running is None or running.has_ended or running.source != source:
+    if all(each.has_ended or each.source != source for each in read_operations(cluster)):
         for each in backups.foreign_objects(cluster, source):
             cluster.delete_object(each)
 
 
 def _test_backup(recovery: Recovery) -> None:
-    if not recovery.request.parts:
+    if recovery.progress.loads_snapshot:
         snapshot.fetch(recovery)
 
 
 def _clean_up(recovery: Recovery) -> None:
-    marker.remove(recovery.owner, [each.claim for each in recovery.progress.volumes])
+    marker.remove(recovery.owner, [*recovery.progress.targets, *recovery.progress.unmarks])
     temporary.delete_all(recovery.owner)
 
 
 def _verify(recovery: Recovery) -> None:
-    request = recovery.request
-    if not request.parts:
-        recovery.record_check(etcd.verify_members(recovery.cluster, request.target.dwcp.acp.nodes))
-    if not request.is_into_other_region:
+    progress = recovery.progress
+    if MEMBER_CLAIMS[0] in progress.targets:
+        etcd.verify_members(recovery)
+    if progress.kind == "restore" and not recovery.request.is_into_other_region:
         database.verify(recovery)
-        volumes.verify(recovery)
         objects.verify(recovery)
+    volumes.verify(recovery)
+    progress.failures += restarts.wait(recovery.cluster, progress.running)

@@ -7,13 +7,14 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from charts_py.contract.accessors import text
 from charts_py.contract.merge_patch import merge_patch
-from charts_py.restore import holds, retention
-from charts_py.restore.decisions import switching, workloads
+from charts_py.restore import admission, holds, restarts, retention
+from charts_py.restore.decisions import lifecycle, switching, workloads
 from charts_py.restore.decisions.errors import ConflictError, KubectlError, RestoreError, VolumeError
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
     Storage,
     by_name,
+    is_terminating,
     namespaces_of,
     qualified_name,
     uid,
@@ -37,6 +38,8 @@ def begin(owner: Owner, claims: Collection[str]) -> None:
             progress.before.volumes[claim] = uid(storage.volume_of(claim))
             progress.before.time = progress.before.time or time.time()
             progress.switching.append(claim)
+            if live := storage.claims.get(claim):
+                progress.claims.setdefault(claim, switching.claim_manifest(live))
     owner.save()
 
 
@@ -59,6 +62,8 @@ def replace_claims(
     """
     if not targets:
         return
+    if owner.progress.state != "canceling":
+        _check_replacements(owner, targets, groups)
     names = {uid(each): qualified_name(each) for each in owner.cluster.items("persistentvolumes")}
     holds.place(owner, {claim: names.get(target, "") for claim, target in targets.items()})
     unfinished = list(groups)
@@ -88,8 +93,21 @@ def replace_claims(
 
     owner.retry_until_done(advance_groups)
     if failures:
-        raise RestoreError(f"{'; '.join(failures)}. Run `novacron restore cancel`, or pass --start-over")
+        raise RestoreError(f"{'; '.join(failures)}. {lifecycle.way_out(owner.progress)}")
     holds.release(owner, targets)
+
+
+def _check_replacements(owner: Owner, targets: Mapping[str, str], groups: Sequence[Sequence[str]]) -> None:
+    """Refuse to stop a workload that could not start again. One that is already stopped must go on."""
+    cluster, progress = owner.cluster, owner.progress
+    storage = cluster.storage(namespaces_of(targets))
+    intact = {}
+    for group in groups:
+        live = [storage.claims.get(claim) for claim in group if progress.before.volumes[claim]]
+        if all(each is not None and not is_terminating(each) for each in live):
+            intact |= {claim: targets[claim] for claim in group}
+    admission.require(cluster, intact, progress.claims)
+    progress.running = restarts.record(cluster, targets, progress.running)
 
 
 def _advance(

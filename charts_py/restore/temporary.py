@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from charts_py.contract import names
+from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
 from charts_py.restore import backups, holds, retention, velero
 from charts_py.restore.decisions import staging
 from charts_py.restore.decisions.inventory import (
-    MEMBER_CLAIMS,
     by_name,
     is_terminating,
     name_of,
@@ -17,7 +17,7 @@ from charts_py.restore.decisions.inventory import (
     qualified_name,
     uid,
 )
-from charts_py.restore.ownership import Owner
+from charts_py.restore.ownership import Owner, read_operations
 from charts_py.restore.recovery import Recovery
 
 
@@ -53,7 +53,7 @@ def prepare_namespace(recovery: Recovery, name: str) -> list[str]:
 def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
     """Delete the policies, downloads, staging namespaces and unused new volumes."""
     cluster, progress = owner.cluster, owner.progress
-    holds.release(owner, [*MEMBER_CLAIMS, *progress.claims, *(each.claim for each in progress.volumes)])
+    holds.release(owner, progress.reserved)
     velero.cancel_downloads(owner)
 
     def delete_objects() -> str | None:
@@ -61,17 +61,33 @@ def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
         requests = cluster.items(
             f"{velero.DOWNLOADS},{velero.REPOSITORIES}", names.VELERO_NAMESPACE, RUN_LABEL
         )
-        objects = [*holds.all_policies(cluster), *requests, *namespaces, *_left_by_format_1(owner)]
-        if progress.loss is None and not progress.parts and not keep_locations:
+        objects = _not_of_others(owner, holds.all_policies(cluster), [*requests, *namespaces])
+        objects += _left_by_format_1(owner)
+        if progress.kind == "restore" and progress.loss is None and not progress.parts and not keep_locations:
             objects += backups.foreign_objects(cluster, progress.source)
         for each in objects:
             owner.delete(each)
         # An unavailable API can delay the deletion of a namespace forever, but not that of its PVCs.
-        claims = cluster.items_in("persistentvolumeclaims", map(qualified_name, namespaces))
+        own = [qualified_name(each) for each in namespaces if _operation_of(each) == progress.id]
+        claims = cluster.items_in("persistentvolumeclaims", own)
         return f"Kubernetes is deleting PVC {qualified_name(claims[0])}" if claims else None
 
     owner.retry_until_done(delete_objects)
     owner.retry_until_done(lambda: retention.release_used_and_delete_staged(owner))
+
+
+def _not_of_others(owner: Owner, policies: list[Manifest], labeled: list[Manifest]) -> list[Manifest]:
+    """Leave out the objects of other unfinished operations, which have their entry before any object."""
+    for other in read_operations(owner.cluster):
+        if other.id != owner.progress.id and not other.has_ended:
+            held = holds.holding(policies, other.reserved)
+            policies = [each for each in policies if each not in held]
+            labeled = [each for each in labeled if _operation_of(each) != other.id]
+    return [*policies, *labeled]
+
+
+def _operation_of(manifest: Manifest) -> str:
+    return text(manifest, "metadata", "labels", RUN_LABEL)
 
 
 def _left_by_format_1(owner: Owner) -> list[Manifest]:

@@ -133,7 +133,7 @@ def cancel_restores(owner: Owner, *contents: str, selectors: Sequence[str] = ())
 
 
 def cancel_downloads(owner: Owner) -> None:
-    selectors = [RUN_LABEL, format_1_selector(owner.progress.id)]
+    selectors = [f"{RUN_LABEL}={owner.progress.id}", format_1_selector(owner.progress.id)]
     cancel_restores(owner, "state", "files", "secrets", selectors=selectors)
 
 

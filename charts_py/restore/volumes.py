@@ -2,24 +2,40 @@
 
 from __future__ import annotations
 
-from charts_py.restore import holds, marker, objects, retention, switch
+from charts_py.restore import admission, holds, marker, objects, retention, switch
+from charts_py.restore.decisions import lifecycle, survivors
 from charts_py.restore.decisions.errors import RestoreError
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, uid
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, Volume
 from charts_py.restore.decisions.switching import target_problem
+from charts_py.restore.decisions.targets import switch_command
 from charts_py.restore.recovery import Recovery
 
 
 def retain(recovery: Recovery) -> None:
     """Prepare the first change of live data."""
     owner, progress = recovery.owner, recovery.progress
-    storage = recovery.cluster.storage(namespaces_of(progress.claims))
-    _check_still_valid(progress, storage)
-    marker.add(owner, [each.claim for each in progress.volumes])
-    for new in progress.volumes:
-        for volume in filter(None, (storage.volume_of(new.claim), storage.volume_with_uid(new.checked))):
-            retention.retain(owner, new.claim, volume)
     objects.create_namespaces(recovery)
+    if not progress.switching:
+        admission.require(owner.cluster, progress.all_targets, progress.claims)
+    storage = recovery.cluster.storage(namespaces_of(progress.reserved))
+    _check_still_valid(progress, storage)
+    marker.add(owner, [claim for claim in progress.targets if claim not in MEMBER_CLAIMS[1:]])
+    for new in progress.volumes:
+        current, target = storage.volume_of(new.claim), storage.volume_with_uid(new.checked)
+        if current is not None:
+            retention.retain(owner, new.claim, current)
+        if target is None or target is current:
+            continue
+        if new.method == "existing":
+            # If `delete-volumes` has read the same version of the volume, only one of us succeeds.
+            progress.retained_volumes[qualified_name(target)] = new.claim
+            owner.touch(target)
+        else:
+            retention.retain(owner, new.claim, target)
+
+    for survivor in filter(None, map(storage.volume_with_uid, progress.survivors.values())):
+        owner.update(survivor, survivors.mark(survivor, progress.id))
 
 
 def replace(recovery: Recovery) -> None:
@@ -37,22 +53,36 @@ def _check_still_valid(progress: Progress, storage: Storage) -> None:
     for volume in progress.volumes:
         if volume.claim in progress.before.volumes and volume.claim not in progress.switching:
             continue
+        if volume.method == "existing" and not volume.checked:
+            continue
         problem = target_problem(volume.claim, volume.checked, storage, progress.id)
         is_expected = uid(storage.volume_of(volume.claim)) in ("", volume.replaces, volume.checked)
         if volume.replaces and not is_expected and volume.claim not in MEMBER_CLAIMS:
-            problem = "it has had another volume since you confirmed the restore"
+            problem = "it has had another volume since you confirmed the change"
         if problem:
-            raise RestoreError(f"PVC {volume.claim}: {problem}. Run the command with --start-over")
+            raise RestoreError(f"PVC {volume.claim}: {problem}. {lifecycle.way_out(progress)}")
 
 
 def verify(recovery: Recovery) -> None:
     progress = recovery.progress
     storage = recovery.cluster.storage(namespaces_of(progress.claims))
+    role = "previous" if progress.kind == "undo" else "new"
     for volume in _workload_volumes(progress):
         if storage.is_bound(volume.claim, volume.checked):
-            recovery.record_check(f"PVC {volume.claim} is bound to its new volume")
+            recovery.record_check(f"PVC {volume.claim} is bound to its {role} volume")
         else:
-            progress.failures.append(f"PVC {volume.claim}: it is no longer bound to its new volume")
+            progress.failures.append(f"PVC {volume.claim}: it is no longer bound to its {role} volume")
+
+
+def name_survivors(recovery: Recovery) -> None:
+    unused = recovery.progress.survivors
+    if not unused:
+        return
+    storage = recovery.cluster.storage(namespaces_of(unused))
+    for claim, survivor in unused.items():
+        if volume := storage.volume_with_uid(survivor):
+            recovery.surviving_volumes[qualified_name(volume)] = claim
+    recovery.survivors_command = switch_command(recovery.request.target.path, unused, storage)
 
 
 def _workload_volumes(progress: Progress) -> list[Volume]:

@@ -9,7 +9,7 @@ import pytest
 from charts_py.commands.restore_output import restore_json
 from charts_py.contract.processes.bootstrap_lease import MARK_ANNOTATION
 from charts_py.contract.program.user_error import UserError
-from charts_py.restore import region, rollback
+from charts_py.restore import operations, region
 from charts_py.restore.decisions.inventory import qualified_name, uid
 from tests.restore.terminal import Terminal, leftovers
 from tests.restore.world import CLAIM_SPEC, CLAIMS, ETCD, LEASE, PODS, PV, PVC, REGION, STORE, clone, make
@@ -66,7 +66,7 @@ def test_cluster_of_another_region_is_refused(world):
     with pytest.raises(UserError, match="runs lab/lab-1, not lab/lab-2"):
         Terminal(world).restore(source=other, target=other)
     with pytest.raises(UserError, match="runs lab/lab-1, not lab/lab-2"):
-        rollback.undo(Terminal(world), other, is_confirmed=True)
+        operations.undo(Terminal(world), other, is_confirmed=True)
 
 
 @pytest.mark.parametrize("loss", ["data", "namespace", "cluster"])

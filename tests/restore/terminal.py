@@ -3,7 +3,7 @@
 import json
 
 from charts_py.contract.processes.bootstrap_lease import EPOCH_ANNOTATION
-from charts_py.restore import rollback, steps
+from charts_py.restore import operations, steps
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import KubectlError
 from charts_py.restore.decisions.progress import Request
@@ -33,11 +33,14 @@ class Terminal(Cluster):
         defaults |= {"loss": None} if "parts" in options else {"loss": "data", "replace_keys": True}
         return steps.execute(Request(**defaults | options), self, until=until)
 
-    def cancel(self):
-        return rollback.cancel(self, REGION, is_confirmed=True)
+    def cancel(self, *parts):
+        return operations.cancel(self, REGION, parts, is_confirmed=True)
 
-    def undo(self):
-        return rollback.undo(self, REGION, is_confirmed=True)
+    def undo(self, *parts, replace_keys=False):
+        return operations.undo(self, REGION, parts, replace_keys=replace_keys, is_confirmed=True)
+
+    def switch(self, *volumes, replace_keys=False):
+        return operations.switch(self, REGION, volumes, replace_keys=replace_keys, is_confirmed=True)
 
     def before_write(self, verb, manifest):
         pass

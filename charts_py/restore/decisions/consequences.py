@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from datetime import datetime
 
-from charts_py.contract.accessors import mappings
+from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.wording import short_duration
 from charts_py.contract.schema.quantity import parse
-from charts_py.restore.decisions import lifecycle
+from charts_py.restore.decisions import history, lifecycle, survivors
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, qualified_name
-from charts_py.restore.decisions.progress import Progress, Request, timestamp
+from charts_py.restore.decisions.progress import Progress, Request, Volume, existing_volumes, timestamp
 from charts_py.restore.decisions.scope import requested_bytes
 
 
 def of_restore(request: Request, progress: Progress, storage: Storage) -> list[str]:
     claims = [each.claim for each in progress.volumes]
+    undo = lifecycle.command("undo", request.target.path, progress)
     lines = [
         f"The following data is replaced by that of {progress.recovery_point}, without any later change:",
-        *_data_lines(claims),
+        *_comparison_lines(progress.volumes, storage, progress.started_at),
         *_pod_lines(claims, storage),
         f"The new volumes need {additional_storage(request, progress)} of additional storage. No pod stops "
         "until all of them are downloaded and checked.",
-        f"The current volumes are retained. `novacron restore undo {request.target.path}` returns to them.",
+        f"The current volumes are retained. `{undo}` returns to them.",
     ]
     permanent = [
         *(f"Namespace {name} is created." for name in progress.new_namespaces),
@@ -44,43 +47,100 @@ def of_restore(request: Request, progress: Progress, storage: Storage) -> list[s
 
 def additional_storage(request: Request, progress: Progress) -> str:
     total = 0
-    for volume in progress.volumes:
+    for volume in progress.downloads:
         count = request.target.dwcp.acp.nodes if volume.claim in MEMBER_CLAIMS else 1
         total += count * requested_bytes(volume.spec)
     return str(parse(f"{-(-total >> 20)}Mi"))
 
 
-def for_previous_restore(previous: Progress | None, start: lifecycle.Start) -> list[str]:
-    if previous is None or previous.state == "undone":
+def for_previous(previous: Progress, start: lifecycle.Start) -> list[str]:
+    if previous.has_ended and start == "new":
         return []
-    title = f"The restore of backup {previous.backup}, which began at {timestamp(previous.started_at)},"
-    if start == "new":
-        return [f"{title} can no longer be undone."] if lifecycle.origin(previous).volumes else []
-    lines = [f"{title} is abandoned. An undo returns to the data from before both restores."]
+    lines = [f"The {previous.title}, which began at {timestamp(previous.started_at)}, is abandoned."]
+    if start == "replace":
+        lines.append("An undo returns to the data from before both restores.")
     if previous.switching:
         lines += ["First, this data returns to its previous volumes:", *_data_lines(previous.switching)]
     return lines
 
 
-def of_return(plan: lifecycle.Return, time: float, storage: Storage) -> list[str]:
-    returning = [claim for claim in plan.targets if claim not in plan.impossible]
+def of_cancel(progress: Progress, targets: Mapping[str, str], storage: Storage, now: float) -> list[str]:
+    lines = [f"This cancels the {progress.title}, which includes:", *_data_lines(progress.targets)]
+    if targets:
+        lines += ["It stopped during a switch, which is reversed.", *of_switch(targets, storage, now)]
+    return lines
+
+
+def of_switch(targets: Mapping[str, str], storage: Storage, now: float) -> list[str]:
     lines = [
-        f"The following data returns to its state of {timestamp(time)}, without any later change:",
-        *_data_lines(returning),
-        *_pod_lines(plan.targets, storage),
-        "The current volumes are retained.",
+        "The following data is replaced:",
+        *_comparison_lines(existing_volumes(targets), storage, now),
+        *_pod_lines(targets, storage),
+        "The current volumes are retained. `novacron restore switch` returns to them.",
     ]
-    if MEMBER_CLAIMS[0] in returning:
+    if MEMBER_CLAIMS[0] in targets:
         lines.append(
             "etcd's revisions and fencing tokens return to earlier values. Restart your etcd clients."
         )
     return lines
 
 
-def not_undone(plan: lifecycle.Return, progress: Progress) -> list[str]:
-    lines = [f"PVC {claim}: {reason}" for claim, reason in plan.impossible.items()]
-    if any(claim in plan.impossible for claim in MEMBER_CLAIMS):
-        lines.append("etcd: it needs the previous volumes of all members")
+def _comparison_lines(volumes: Iterable[Volume], storage: Storage, now: float) -> list[str]:
+    """Describe the current and the new volume of each claim. One member stands for all of etcd."""
+    by_title: dict[str, Volume] = {}
+    for volume in volumes:
+        (title,) = data_titles([volume.claim])
+        if title not in by_title or (volume.checked and not by_title[title].checked):
+            by_title[title] = volume
+
+    lines = []
+    for title, volume in by_title.items():
+        current = storage.volume_of(volume.claim)
+        lines += [
+            f"  {title}",
+            f"    current: {_describe(current, now) if current else 'no volume'}",
+            f"    new:     {_describe_new(volume, storage, now)}",
+        ]
+    return lines
+
+
+def _describe(volume: Manifest, now: float) -> str:
+    size = text(volume, "spec", "capacity", "storage")
+    created = text(volume, "metadata", "creationTimestamp")
+    age = short_duration(max(0, round(now - datetime.fromisoformat(created).timestamp())))
+    return f"PersistentVolume {qualified_name(volume)}, {size}, created at {created} ({age} ago)"
+
+
+def _describe_new(new: Volume, storage: Storage, now: float) -> str:
+    if new.method != "existing":
+        content = "the etcd snapshot" if new.claim in MEMBER_CLAIMS else _amount(new.size)
+        return f"a download, {text(new.spec, 'resources', 'requests', 'storage')}, with {content}"
+    volume = storage.volume_with_uid(new.checked)
+    if volume is None:
+        return "an empty volume"
+
+    description, recorded = _describe(volume, now), history.read(volume)
+    if recorded and recorded.retained_at:
+        description += f", in use until {timestamp(recorded.retained_at)}"
+    elif released := survivors.released_at(volume):
+        description += f", in use until {released}"
+    if recorded and recorded.is_replacement:
+        return f"{description}. WARNING: it was created empty, and has only the writes of that period"
+    if recorded and recorded.backup:
+        return (
+            f"{description}, restored from backup {recorded.backup} with {_amount(recorded.downloaded_bytes)}"
+        )
+    return f"{description}, with {_amount(None)}"
+
+
+def _amount(size: int | None) -> str:
+    if size is None:
+        return "an unknown amount of data"
+    return f"{size:,} bytes" if size else "no data (empty)"
+
+
+def not_undone(progress: Progress) -> list[str]:
+    lines = []
     if "retain" in progress.finished_steps:
         lines += [f"Secret {name}: if it was recreated, it stays" for name in progress.secrets]
     if progress.replaced_database and "postgresql" in progress.finished_steps:

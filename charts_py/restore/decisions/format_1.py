@@ -12,12 +12,10 @@ from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
     Storage,
     claim_reference,
-    name_of,
-    namespace_of,
     uid,
 )
 from charts_py.restore.decisions.progress import Progress, Volume
-from charts_py.restore.decisions.switching import claim_manifest
+from charts_py.restore.decisions.switching import claim_for, claim_manifest
 from charts_py.restore.decisions.workloads import claim_from_template
 
 _UNCHANGED_FIELDS: Final = (
@@ -45,7 +43,7 @@ def convert(fields: dict[str, Any], storage: Storage, workloads: Sequence[Manife
                 claim = claim_reference(volume)
                 progress.before.volumes[claim] = uid(volume)
                 progress.claims[claim] = claim_manifest(
-                    claim_from_template(claim, workloads) or _claim(volume)
+                    claim_from_template(claim, workloads) or claim_for(volume)
                 )
 
     for claim, live in storage.claims.items():
@@ -59,15 +57,3 @@ def convert(fields: dict[str, Any], storage: Storage, workloads: Sequence[Manife
 def has_created(progress: Progress, claim: Manifest | None) -> bool:
     """Return whether 3.4.0 created this live PVC. It may get its volume only after the conversion."""
     return text(claim, "metadata", "labels", VELERO_RESTORE_LABEL) == restore_name("files", progress.id)
-
-
-def _claim(volume: Manifest) -> Manifest:
-    """3.4.0 did not store the PVCs that it deleted. Argo CD adds their labels again."""
-    claim, source = claim_reference(volume), volume["spec"]
-    spec = {
-        "accessModes": source["accessModes"],
-        "resources": {"requests": source["capacity"]},
-        "storageClassName": source.get("storageClassName", ""),
-        "volumeMode": source.get("volumeMode", "Filesystem"),
-    }
-    return {"metadata": {"name": name_of(claim), "namespace": namespace_of(claim)}, "spec": spec}

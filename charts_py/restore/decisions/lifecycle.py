@@ -1,14 +1,14 @@
-"""Decide how a command relates to the cluster's previous restore: continue, replace, cancel or undo it."""
+"""Decide how a command relates to the previous operation on its claims: continue, replace or cancel it."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore.decisions import format_1
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, uid
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, uid
 from charts_py.restore.decisions.progress import Origin, Progress, Request, timestamp
 from charts_py.restore.decisions.scope import skipped_note
 from charts_py.restore.decisions.switching import target_problem
@@ -17,17 +17,19 @@ Start = Literal["new", "continue", "replace"]
 """With `replace`, the previous restore is canceled, and an undo returns to the state before both."""
 
 
-def how_to_start(request: Request, previous: Progress | None, incident: str) -> Start:
+def how_to_start(request: Request, previous: Progress, incident: str) -> Start:
     """Raise UserError if the user must choose."""
-    if previous is None or previous.state == "undone":
-        return "new"
-    region, title = request.target.path, f"restore of backup {previous.backup} of {previous.source}"
-    if previous.state == "undoing":
-        raise UserError(f"the {title} is being undone; finish that with `novacron restore undo {region}`")
+    region, title = request.target.path, f"{previous.title} of {previous.source}"
+    if previous.kind != "restore" or previous.state == "undone":
+        if previous.has_ended or request.start_over:
+            return "new"
+        raise in_the_way(region, previous)
 
-    is_same_incident = previous.incident == incident and previous.parts == list(request.parts)
+    has_same_parts = previous.parts == list(request.parts)
+    is_same_incident = previous.incident == incident and has_same_parts
     if request.start_over:
-        return "replace" if is_same_incident or previous.state != "finished" else "new"
+        is_retry = is_same_incident or (previous.state == "canceled" and has_same_parts)
+        return "replace" if is_retry or not previous.has_ended else "new"
     is_same_request = _is_same_request(request, previous)
     if previous.state == "finished" and is_same_request and is_same_incident and request.loss is not None:
         raise UserError(
@@ -48,8 +50,55 @@ def how_to_start(request: Request, previous: Progress | None, incident: str) -> 
         return "replace" if previous.is_format_1 else "continue"
     raise UserError(
         f"{region} has an unfinished {title}, but {reason}. To abandon it, pass --start-over, or run "
-        f"`novacron restore cancel {region}`"
+        f"`{command('cancel', region, previous)}`"
     )
+
+
+def command(verb: str, region: str, progress: Progress) -> str:
+    """Return the `undo` or `cancel` command for an operation, with a scope that keeps other teams out."""
+    options = [f"--volume {part}" if "/" in part else f"--namespace {part}" for part in _scope(progress)]
+    return " ".join(["novacron restore", verb, region, *options])
+
+
+def _scope(progress: Progress) -> list[str]:
+    parts = progress.parts or progress.reserved
+    return namespaces_of(parts) if MEMBER_CLAIMS[0] in parts else parts
+
+
+def way_out(progress: Progress) -> str:
+    if progress.kind == "restore":
+        return "Run the command with --start-over, or run `novacron restore cancel`"
+    return f"Run `{command('cancel', progress.source, progress)}`"
+
+
+def in_the_way(region: str, progress: Progress) -> UserError:
+    remedy = "Run" if progress.state == "canceling" else "Repeat its command to finish it, or run"
+    return UserError(
+        f"{region} has an unfinished {progress.title} that includes these volumes. {remedy} "
+        f"`{command('cancel', region, progress)}`"
+    )
+
+
+def operation_to_cancel(region: str, parts: Collection[str], operations: Sequence[Progress]) -> Progress:
+    matching = [each for each in operations if each.overlaps(parts)]
+    unfinished = [each for each in matching if not each.has_ended]
+    if not matching:
+        raise UserError(f"{', '.join(parts) or region} has had no restore that could be canceled")
+    if len(unfinished) > 1:
+        # The commands that are printed below must work, although a namespace can match several operations.
+        exact = [each for each in unfinished if set(parts) == set(_scope(each))]
+        if exact:
+            return exact[-1]
+        commands = [f"`{command('cancel', region, each)}` for the {each.title}" for each in unfinished]
+        raise UserError(f"{region} has {len(unfinished)} unfinished operations. Run {', or '.join(commands)}")
+
+    progress = (unfinished or matching)[-1]
+    if progress.state == "finished":
+        raise UserError(
+            f"the {progress.title} is no longer running. To return to the data from before it, run "
+            f"`{command('undo', region, progress)}`"
+        )
+    return progress
 
 
 def _is_same_request(request: Request, progress: Progress) -> bool:
@@ -58,6 +107,7 @@ def _is_same_request(request: Request, progress: Progress) -> bool:
         and request.loss == progress.loss
         and list(request.parts) == progress.parts
         and request.keep_volumes == progress.keep_volumes
+        and (not request.use_volumes or sorted(request.use_volumes) == progress.use_volumes)
         and request.backup in (None, progress.backup)
     )
 
@@ -85,17 +135,16 @@ def origin(progress: Progress) -> Origin:
     )
 
 
-def inherit(progress: Progress, replaced: Progress, interrupted: Collection[str]) -> None:
-    """Copy what an undo of the replaced restore needs into `progress`."""
-    progress.earlier = origin(replaced)
-    progress.claims = progress.claims | replaced.claims
-    progress.new_volumes = replaced.new_volumes
-    progress.retained_volumes = replaced.retained_volumes
-    progress.marked = replaced.marked
-    for volume in progress.volumes:
-        if volume.claim in interrupted:
-            # The cancel has changed the claim's volume since the confirmation.
-            volume.replaces = ""
+def inherit(progress: Progress, replaced: Progress) -> None:
+    """Add what an undo of the replaced restore needs to `progress`."""
+    earlier, inherited = progress.earlier, origin(replaced)
+    earlier.time = earlier.time or inherited.time
+    earlier.volumes |= inherited.volumes
+    earlier.lease = earlier.lease or inherited.lease
+    progress.claims = replaced.claims | progress.claims
+    progress.new_volumes += replaced.new_volumes
+    progress.retained_volumes |= replaced.retained_volumes
+    progress.marked += replaced.marked
 
 
 @dataclass(kw_only=True)
@@ -111,16 +160,22 @@ class Return:
 def plan_cancel(progress: Progress, storage: Storage) -> Return:
     """Reverse the interrupted switches, which have left their workloads stopped."""
     interrupted = {claim: progress.before.volumes[claim] for claim in progress.switching}
-    return _plan_return(interrupted, progress, storage)
+    return plan_return(interrupted, progress, storage)
 
 
 def forget_reversed(progress: Progress, storage: Storage) -> None:
     """End a cancel: an undo has nothing to do for the claims that have their previous volume again."""
     before = progress.before.volumes
     first = MEMBER_CLAIMS[0]
-    has_previous_keys = first in progress.switching and before[first] in ("", uid(storage.volume_of(first)))
+    current = uid(storage.volume_of(first))
+    has_previous_keys = first in progress.switching and (not current or before[first] in ("", current))
     for claim, volume in list(before.items()):
-        is_reversed = has_previous_keys if claim in MEMBER_CLAIMS else uid(storage.volume_of(claim)) == volume
+        if claim in MEMBER_CLAIMS:
+            is_reversed = has_previous_keys
+        elif claim in progress.switching and volume != progress.targets.get(claim):
+            is_reversed = not storage.is_bound(claim, progress.targets.get(claim, ""))
+        else:
+            is_reversed = uid(storage.volume_of(claim)) == volume
         if is_reversed:
             del before[claim]
     progress.switching = []
@@ -135,11 +190,7 @@ def half_restored_claims(progress: Progress) -> list[str]:
     return sorted(planned - set(replaced))
 
 
-def plan_undo(progress: Progress, storage: Storage) -> Return:
-    return _plan_return(origin(progress).volumes, progress, storage)
-
-
-def _plan_return(previous: dict[str, str], progress: Progress, storage: Storage) -> Return:
+def plan_return(previous: dict[str, str], progress: Progress, storage: Storage) -> Return:
     plan = Return()
     for claim, volume in previous.items():
         if problem := return_problem(claim, volume, storage, is_foreign=is_foreign(claim, progress, storage)):
@@ -156,6 +207,9 @@ def _plan_return(previous: dict[str, str], progress: Progress, storage: Storage)
         is_stranded = new.claim in plan.impossible and new.claim in progress.switching
         if is_stranded and new.claim not in MEMBER_CLAIMS and not is_foreign(new.claim, progress, storage):
             is_usable = target_problem(new.claim, new.checked, storage, progress.id) is None
+            # An existing volume stays retained, so nothing depends on a PVC that may never be admitted.
+            if new.method == "existing" and not previous[new.claim]:
+                is_usable = False
             plan.targets[new.claim] = new.checked if is_usable else ""
     return plan
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Literal
@@ -16,6 +16,7 @@ Kind = Literal["restore", "undo", "switch"]
 """The command that started an *operation*. An undo or a switch is a restore that downloads nothing."""
 
 State = Literal["restoring", "finished", "canceling", "canceled", "undoing", "undone"]
+"""An operation of any kind is `restoring` while it runs. Only 3.5.0 stored `undoing`."""
 
 Method = Literal["empty", "file-system", "data-mover", "disk-snapshot", "existing"]
 """How a new volume gets its data. `disk-snapshot` stands for every method that needs a plugin of Velero."""
@@ -64,6 +65,10 @@ class Volume:
     """The UID of a staged PVC whose download or check failed. The next run replaces it."""
 
 
+def existing_volumes(targets: Mapping[str, str]) -> list[Volume]:
+    return [Volume(claim=claim, method="existing", spec={}, checked=each) for claim, each in targets.items()]
+
+
 @dataclass(kw_only=True)
 class Origin:
     """The state that a cancel or an undo returns to."""
@@ -87,6 +92,7 @@ class Progress:
     loss: Loss | None
     parts: list[str] = field(default_factory=list)
     keep_volumes: bool = False
+    use_volumes: list[str] = field(default_factory=list)
     incident: str = ""
     """See `region.incident`."""
     is_format_1: bool = False
@@ -144,6 +150,12 @@ class Progress:
     """The claim of each PersistentVolume that is retained, by the volume's name."""
     marked: list[str] = field(default_factory=list)
     """The claims that these restores added to the marker of `marker.py`."""
+    unmarks: list[str] = field(default_factory=list)
+    """The other claims that leave the marker, because an undo returns etcd to the state of their data."""
+    survivors: dict[str, str] = field(default_factory=dict)
+    """The UID of each surviving disk that is newer than the backup and is not used, by its claim."""
+    running: list[dict[str, Any]] = field(default_factory=list)
+    """The workloads that must run again. See `restarts.py`."""
 
     restores_database: bool = False
     replaced_database: str = ""
@@ -168,6 +180,10 @@ class Progress:
         return self.state in ("finished", "canceled", "undone")
 
     @property
+    def final_state(self) -> State:
+        return "undone" if self.kind == "undo" else "finished"
+
+    @property
     def title(self) -> str:
         return f"restore of backup {self.backup}" if self.kind == "restore" else self.kind
 
@@ -178,6 +194,12 @@ class Progress:
     @property
     def targets(self) -> dict[str, str]:
         return {each.claim: each.checked for each in self.volumes}
+
+    @property
+    def all_targets(self) -> dict[str, str]:
+        """`targets`, and "" for each etcd member that starts empty."""
+        targets = self.targets
+        return dict.fromkeys(MEMBER_CLAIMS, "") | targets if MEMBER_CLAIMS[0] in targets else targets
 
     @property
     def loads_snapshot(self) -> bool:
@@ -205,7 +227,7 @@ class Progress:
 
 
 def covers(parts: Collection[str], name: str) -> bool:
-    """Return whether a claim or namespace is within these claims and namespaces. None stand for all."""
+    """Return whether a claim or namespace is within these claims and namespaces. No parts mean all."""
     return not parts or name in parts or namespace_of(name) in parts
 
 

@@ -109,13 +109,19 @@ def choose(survivors: Collection[Survivor], volume_names: Collection[str]) -> di
     return chosen
 
 
-def mark(volume: Manifest) -> Manifest:
+def mark(volume: Manifest, restore_id: str) -> Manifest:
     """Return the changes that record a survivor. They do not apply to a copy, or after another PVC."""
-    return {"metadata": {"annotations": {ANNOTATION: _binding(volume)}}}
+    return {"metadata": {"annotations": {ANNOTATION: f"{_binding(volume)}/{restore_id}"}}}
 
 
 def is_marked(volume: Manifest) -> bool:
-    return text(volume, "metadata", "annotations", ANNOTATION) == _binding(volume)
+    return bool(found_by(volume))
+
+
+def found_by(volume: Manifest) -> str:
+    """Return the ID of the restore that marked the volume. It ties one etcd cluster's disks together."""
+    binding, _, restore_id = text(volume, "metadata", "annotations", ANNOTATION).rpartition("/")
+    return restore_id if binding == _binding(volume) else ""
 
 
 def _binding(volume: Manifest) -> str:

@@ -18,6 +18,8 @@ from charts_py.restore.decisions.inventory import (
     Storage,
     claim_reference,
     is_terminating,
+    name_of,
+    namespace_of,
     qualified_name,
     uid,
 )
@@ -79,6 +81,9 @@ def target_problem(claim: str, target: str, storage: Storage, restore_id: str = 
     holder = claim_reference(volume)
     if holder != claim and not (restore_id and is_staged(holder, restore_id)):
         return f"its PersistentVolume {qualified_name(volume)} was given to another PVC"
+    is_released = uid(storage.volume_of(claim)) != target and holder == claim
+    if is_released and volume["spec"]["persistentVolumeReclaimPolicy"] != "Retain":
+        return f"its PersistentVolume {qualified_name(volume)} is being deleted"
     return None
 
 
@@ -105,6 +110,18 @@ def claim_manifest(source: Manifest, *, keep_owners: bool = True) -> Manifest:
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
 
+def claim_for(volume: Manifest) -> Manifest:
+    """Return a PVC for a volume whose own was not stored. Argo CD adds its labels again."""
+    claim, source = claim_reference(volume), volume["spec"]
+    spec = {
+        "accessModes": source["accessModes"],
+        "resources": {"requests": source["capacity"]},
+        "storageClassName": source.get("storageClassName", ""),
+        "volumeMode": source.get("volumeMode", "Filesystem"),
+    }
+    return {"metadata": {"name": name_of(claim), "namespace": namespace_of(claim)}, "spec": spec}
+
+
 def retention(volume: Manifest, restore_id: str, *, is_temporary: bool = True) -> Manifest:
     """Return the changes with which a PersistentVolume outlives its PVC."""
     metadata: Manifest = {"labels": {RETAINED_LABEL: restore_id}}
@@ -127,5 +144,8 @@ def end_of_retention(volume: Manifest, storage: Storage, restore_id: str) -> Man
         policy = text(volume, "metadata", "annotations", POLICY_ANNOTATION) or current
     else:
         return None
-    metadata = {"labels": {RETAINED_LABEL: None}, "annotations": {POLICY_ANNOTATION: None}}
+    metadata = {
+        "labels": {RETAINED_LABEL: None},
+        "annotations": {POLICY_ANNOTATION: None},
+    }
     return {"metadata": metadata, "spec": {"persistentVolumeReclaimPolicy": policy}}
