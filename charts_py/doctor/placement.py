@@ -80,7 +80,7 @@ def _check_velero_agents(region: Region, pods: Sequence[Object]) -> Iterator[Pre
         namespace, node = text(pod, "metadata", "namespace"), text(pod, "spec", "nodeName")
         owners = [each.get("name") for each in mappings(pod, "metadata", "ownerReferences")]
         has_claim = any("persistentVolumeClaim" in each for each in mappings(pod, "spec", "volumes"))
-        is_excluded = text(pod, "metadata", "labels", "velero.io/exclude-from-backup") == "true"
+        is_excluded = text(pod, "metadata", "labels", labels.NO_BACKUP) == "true"
         if namespace == names.VELERO_NAMESPACE and names.VELERO_NODE_AGENT in owners:
             with_agent.add(node)
         elif node and has_claim and namespace in backed_up and not is_excluded:

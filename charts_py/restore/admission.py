@@ -13,6 +13,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
+from charts_py.restore import holds
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions import controllers, quotas, rescheduling
 from charts_py.restore.decisions.errors import ConflictError, KubectlError, RestoreError
@@ -29,7 +30,7 @@ _ATTEMPTS: Final = 3
 _RETRY_SECONDS: Final = 2.0
 """A webhook can be unavailable for a moment, and a new quota has no status yet."""
 
-_INCONCLUSIVE: Final = ("this volume is being restored", "does not support dry run")
+_INCONCLUSIVE: Final = (holds.DENIAL, "does not support dry run")
 """The denials of a hold, which the switch replaces, and of a webhook that has side effects."""
 
 _DENIALS: Final = ("forbidden", "denied", "is invalid", "failed calling webhook")

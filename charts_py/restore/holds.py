@@ -20,7 +20,7 @@ from charts_py.restore.decisions.inventory import namespaces_of
 from charts_py.restore.decisions.staging import short_digest
 from charts_py.restore.ownership import Owner
 
-_DENIAL: Final = "this volume is being restored; continue the restore, or run `novacron restore cancel`"
+DENIAL: Final = "this volume is being restored; continue the restore, or run `novacron restore cancel`"
 _KINDS: Final = (
     "validatingadmissionpolicybindings.admissionregistration.k8s.io,"
     "validatingadmissionpolicies.admissionregistration.k8s.io"
@@ -47,7 +47,7 @@ def place(owner: Owner, volumes: Mapping[str, str]) -> None:
         namespaces=namespaces_of([names.VELERO_NAMESPACE, *volumes]),
         requests=match_writes("v1", "persistentvolumeclaims", "configmaps", operations=["CREATE"]),
         variables={"volumes": allowed, "claim": "request.namespace + '/' + object.metadata.name"},
-        validations=[forbid_unless(is_allowed, _DENIAL)],
+        validations=[forbid_unless(is_allowed, DENIAL)],
     )
 
     def create_and_delete_conflicting() -> str | None:
@@ -114,7 +114,7 @@ def _is_in_effect(cluster: Cluster, policy: str) -> bool:
     try:
         cluster.create_object({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}, dry_run=True)
     except KubectlError as error:
-        if _DENIAL in str(error):
+        if DENIAL in str(error):
             return True
         # A quota or a webhook can reject the probe once the policy has admitted it.
         if "forbidden" not in str(error) and "denied the request" not in str(error):
