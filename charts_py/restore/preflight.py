@@ -103,10 +103,13 @@ def _use_survivors(
         progress.not_restored.append("older recovery points: a backup has only the latest of each VM")
 
     lines = [f"{each.description}. It is used instead of the backup." for each in chosen.values()]
+    progress.survivors = {each.claim: each.uid for each in found if each.claim not in used}
+    usable = targets.without_minority(progress.survivors, request.target.dwcp.acp.nodes)
     for survivor in found:
-        if survivor.claim not in used:
-            progress.survivors[survivor.claim] = survivor.uid
+        if survivor.claim in usable:
             lines.append(f"{survivor.description}. To use it instead, add --use-volume {survivor.name}")
+        elif survivor.claim not in used:
+            lines.append(f"{survivor.description}, but too few of etcd's volumes survived for a quorum.")
     return lines
 
 

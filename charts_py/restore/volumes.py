@@ -8,7 +8,7 @@ from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, Volume
 from charts_py.restore.decisions.switching import target_problem
-from charts_py.restore.decisions.targets import switch_command
+from charts_py.restore.decisions.targets import switch_command, without_minority
 from charts_py.restore.recovery import Recovery
 
 
@@ -82,7 +82,8 @@ def name_survivors(recovery: Recovery) -> None:
     for claim, survivor in unused.items():
         if volume := storage.volume_with_uid(survivor):
             recovery.surviving_volumes[qualified_name(volume)] = claim
-    recovery.survivors_command = switch_command(recovery.request.target.path, unused, storage)
+    usable = without_minority(unused, recovery.request.target.dwcp.acp.nodes)
+    recovery.survivors_command = switch_command(recovery.request.target.path, usable, storage)
 
 
 def _workload_volumes(progress: Progress) -> list[Volume]:

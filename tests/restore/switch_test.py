@@ -9,8 +9,8 @@ from charts_py.commands.restore_output import restore_json, rollback_lines
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore.decisions import history
-from charts_py.restore.decisions.inventory import qualified_name
-from tests.restore.model.objects import PV, PVC, clone, make
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, qualified_name
+from tests.restore.model.objects import CLAIM_SPEC, PV, PVC, clone, make
 from tests.restore.terminal import Terminal, leftovers
 from tests.restore.world import CLAIMS, ETCD, STORE, with_backups
 
@@ -169,18 +169,21 @@ def test_rule_that_rejects_the_claim_stops_run_and_undo_before_any_deletion(worl
 
 @pytest.mark.parametrize("is_chosen", [False, True])
 def test_surviving_disks_are_attached_during_or_after_the_restore(world, is_chosen, capsys):
-    second = ETCD.replace("-0", "-1")
-    world.create(make("PersistentVolumeClaim", second, spec=clone(world.git[0]["spec"])))
+    majority = MEMBER_CLAIMS[:3]
+    for claim in majority:
+        world.ensure(make("PersistentVolumeClaim", claim, spec=clone(CLAIM_SPEC)))
     world.settle()
     world.back_up("last")
     world.write("newer")
-    disks = {world.disk_of(claim): claim for claim in (ETCD, second, STORE)}
+    disks = {world.disk_of(claim): claim for claim in (*majority, STORE)}
     record = f"{names.SYSTEM_NAMESPACE}/{names.ETCD_CLUSTER_RECORD}"
     world.ensure(make("Namespace", names.SYSTEM_NAMESPACE))
-    world.create(make("ConfigMap", record, data={"formerVolumes": " ".join(list(disks)[:2])}))
+    world.create(make("ConfigMap", record, data={"formerVolumes": " ".join(list(disks)[:3])}))
     world.lose_namespace("novacron")
 
-    named = tuple(disks)[1:]
+    named = tuple(disks)[2:]
+    with pytest.raises(UserError, match="at least 3 of its 5 members"):
+        Terminal(world).switch(*named, replace_keys=True)
     recovery = Terminal(world).restore(
         loss="namespace", backup="last", use_volumes=named if is_chosen else ()
     )

@@ -166,12 +166,18 @@ def _volume_set(volume: Manifest, storage: Storage) -> dict[str, str]:
     return volumes
 
 
+def without_minority(targets: Mapping[str, str], voters: int) -> dict[str, str]:
+    """Leave out the volumes of etcd if they are too few for a quorum."""
+    others = {claim: volume for claim, volume in targets.items() if claim not in MEMBER_CLAIMS}
+    return dict(targets) if len(targets) - len(others) > voters // 2 else others
+
+
 def with_all_members(targets: dict[str, str], voters: int) -> dict[str, str]:
     """If etcd is among the targets, let its other members start empty, so that two clusters never mix."""
     count = sum(claim in MEMBER_CLAIMS for claim in targets)
     if count == 0:
         return targets
-    if count <= voters // 2:
+    if without_minority(targets, voters) != targets:
         raise UserError(
             f"etcd needs the volumes of at least {voters // 2 + 1} of its {voters} members, but would get "
             f"{count}. Name the other members' volumes too, or restore etcd from a backup"
