@@ -136,7 +136,7 @@ def _consequences(volume: UnusedVolume) -> list[str]:
     if volume.origin == "survivor":
         lines.append("    It survived the loss of its PVC, and may contain data that no backup has.")
     if volume.claim in MEMBER_CLAIMS:
-        lines.append("    To return to these keys, etcd needs the volumes of all its members.")
+        lines.append("    To return to these keys, etcd needs the volumes of most of its members.")
     return lines
 
 
