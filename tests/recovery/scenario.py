@@ -262,6 +262,14 @@ def _restore_with_kills(lab: Lab) -> None:
     check_equal("the revoked Secret", None, site.kubectl.find("secret", "token", "-n", "shop"))
 
 
+def _check_undo_confirmation(lab: Lab) -> None:
+    current = lab.site.kubectl.get("pv", claims.volume(lab.site, claims.STORE))
+    size, created_at = current["spec"]["capacity"]["storage"], current["metadata"]["creationTimestamp"]
+    output = lab.shell(f"{UNDO} --volume {claims.STORE}", answer="no", code=2)
+    check_contains(f"{size}, created at {created_at}", output)
+    check_contains("it was created empty", output)
+
+
 def _switch_to_survivors(lab: Lab) -> None:
     survivors = _survivors(lab)
     targets = f"--to {survivors[claims.STORE]} --to {survivors[claims.ETCD[1]]}"
@@ -371,6 +379,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "self-heal recreates it, and Velero backs it up empty": _lose_namespace,
         "the confirmation has the newest backup and the surviving disks": _check_consent,
         "a restore that is killed in every step returns only the lost data": _restore_with_kills,
+        "an undo warns that it would return to an empty volume": _check_undo_confirmation,
         "a switch returns etcd and the replica store to their newer disks": _switch_to_survivors,
         "the second commit ends the recovery": end_recovery,
     },

@@ -49,7 +49,7 @@ def _restore_during_self_heal(lab: Lab) -> None:
             claims.allow_deletion(site, SHOP_UPLOADS)
             has_self_healed = wait_until(
                 "Argo CD has tried to recreate the PVC",
-                lambda: "novacron restore cancel" in last_sync(),
+                lambda: "this volume is being restored" in last_sync(),
                 details=last_sync,
                 interval=1,
             )
