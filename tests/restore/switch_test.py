@@ -124,6 +124,13 @@ def test_canceled_restore_and_deleted_ledger_keep_the_way_back(world):
     assert world.contents() == LIVE
 
 
+def test_volume_that_a_later_restore_skipped_can_still_be_undone(world):
+    Terminal(world).restore(parts=("shop/unused",))
+    Terminal(world).restore(parts=("shop",), skipped=("shop/unused",))
+    Terminal(world).undo("shop/unused")
+    assert world.contents() == LIVE | SHOP | {"shop/unused": "live"}
+
+
 def test_repeated_undo_goes_no_further_back_but_a_switch_does(world):
     original = world.disk_of(BLOG)
     Terminal(world).restore(parts=(BLOG,))

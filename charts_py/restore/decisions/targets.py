@@ -34,7 +34,8 @@ def latest_operation(
     number = max((each.number for each in _switches_in(parts, storage)), default=0)
     for progress in reversed(operations):
         has_no_effect = progress.state == "canceled" and progress.number > number
-        if progress.number >= number and progress.overlaps(parts) and not has_no_effect:
+        is_in_scope = not parts or any(covers(parts, claim) for claim in progress.targets)
+        if progress.number >= number and is_in_scope and not has_no_effect:
             return progress
     return None
 
