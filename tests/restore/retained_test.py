@@ -246,6 +246,7 @@ def undo_with_late_deletion(world, position):
     return bool(accepted)
 
 
+@pytest.mark.slow
 def test_deletion_and_undo_never_both_get_the_volume(tmp_path):
     for position in count():
         world = with_backups(tmp_path)

@@ -61,6 +61,14 @@ def test_recreated_volume_is_recognized_by_its_disk_handle(world, handle, expect
     assert offered_data(world) == expected
 
 
+def test_retained_volume_that_was_reattached_by_hand_is_offered(world):
+    labels = {"novacron.io/retained-by-restore": "0a1b2c3d"}
+    world.patch(world.objects[PV][world.disk_of(UPLOADS)], metadata={"labels": labels})
+    world.back_up("later")
+    world.lose_namespace("shop")
+    assert offered_data(world, backup="later") == ["live"]
+
+
 def test_volume_that_restores_put_in_place_after_the_backup_is_offered(world):
     for _ in range(2):
         Terminal(world).restore(parts=(UPLOADS,), backup="wrong")

@@ -72,7 +72,8 @@ def find(
         claim = claim_reference(volume)
         if claim not in in_scope or not _has_outlived_its_claim(volume, storage):
             continue
-        if released_at(volume) and released_at(volume) < recovery_point:
+        is_older = released_at(volume) and released_at(volume) < recovery_point
+        if is_older or _was_replaced(volume, backup):
             continue
         if (
             name in voters
@@ -149,16 +150,24 @@ def disk_handle(volume: Manifest) -> str:
 def _has_outlived_its_claim(volume: Manifest, storage: Storage) -> bool:
     if is_terminating(volume) or text(volume, "spec", "persistentVolumeReclaimPolicy") != "Retain":
         return False
-    record = history.read(volume)
-    was_replaced = record.retained_at if record else text(volume, "metadata", "labels", RETAINED_LABEL)
-    if was_replaced and not is_marked(volume):
-        return False
     # A second PersistentVolume may have given the disk to a PVC again.
     for claim in storage.claims:
         used = storage.volume_of(claim)
         if used is not None and is_same_disk(used, volume) and storage.is_bound(claim, uid(used)):
             return False
     return True
+
+
+def _was_replaced(volume: Manifest, backup: BackupContents) -> bool:
+    """Return whether a switch, rather than a loss, took the volume out of use."""
+    label = text(volume, "metadata", "labels", RETAINED_LABEL)
+    stored = backup.of("persistentvolumes").get(qualified_name(volume))
+    # A retained volume that an administrator binds again keeps its label, which later backups show.
+    was_reattached = label and label == text(stored, "metadata", "labels", RETAINED_LABEL)
+    if was_reattached or is_marked(volume):
+        return False
+    record = history.read(volume)
+    return bool(record.retained_at if record else label)
 
 
 def _was_backed_up(volume: Manifest, backup: BackupContents) -> bool:
