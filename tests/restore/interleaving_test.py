@@ -1,168 +1,176 @@
-"""Interleave two commands with kills, pauses, failed downloads and an early second commit."""
+"""Interleave restore commands with kills, pauses, failed downloads and an early second commit.
 
+`invariants.py` checks users' data after every request. Each test then checks that there is a way out.
+Set RESTORE_SEEDS to try more seeds.
+"""
+
+import io
 import os
 import random
-import threading
 
 import pytest
 
-from charts_py.contract.program.user_error import UserError
-from charts_py.restore.decisions.inventory import qualified_name
-from charts_py.restore.ownership import read_progress
+from charts_py.restore import retained
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS
+from tests.restore.invariants import MARKER
+from tests.restore.model.objects import make
+from tests.restore.model.postgresql import CLUSTER, is_fenced
+from tests.restore.simulation import BLOG, SHOP, WHOLE_REGION, Simulation
 from tests.restore.terminal import Terminal, leftovers
-from tests.restore.world import CLAIMS, ETCD, PODS, PV, PVC
-
-SEEDS = range(int(os.environ.get("RESTORE_SEEDS", "10")))
-RECORD = "velero/novacron-restore"
+from tests.restore.world import DATABASE, PODS, PV, PVC, REGION, with_backups
 
 
-class Killed(BaseException):
-    pass
+def seeds(quick):
+    others = range(quick, int(os.environ.get("RESTORE_SEEDS", "8")))
+    slow = [pytest.param(seed, marks=pytest.mark.slow) for seed in others]
+    return pytest.mark.parametrize("seed", [*range(quick), *slow])
 
 
-class Command(Terminal):
-    """A command in a thread. It stops just before each of its changes and waits, until `step` is called."""
-
-    def __init__(self, history, action):
-        super().__init__(history.world)
-        self.history = history
-        self.is_done = self.is_killed = self.has_owned = False
-        self.crash = None
-        self._resume, self._stopped = threading.Semaphore(0), threading.Semaphore(0)
-        threading.Thread(target=self._main, args=(action,), daemon=True).start()
-        self._stopped.acquire()
-
-    def _main(self, action):
-        try:
-            action(self)
-        except (Killed, UserError):
-            pass
-        except Exception as error:
-            self.crash = error
-        self.is_done = True
-        self._stopped.release()
-
-    def _pause(self):
-        self._stopped.release()
-        self._resume.acquire()
-        if self.is_killed:
-            raise Killed
-
-    def step(self):
-        if not self.is_done:
-            self._resume.release()
-            self._stopped.acquire()
-        if self.crash:
-            raise self.crash
-
-    def kill(self):
-        self.is_killed = True
-        self.step()
-
-    def sleep(self, seconds):
-        super().sleep(seconds)
-        self._pause()
-
-    def before_write(self, verb, manifest):
-        self._pause()
-
-    def after_write(self, verb, manifest):
-        history = self.history
-        if qualified_name(manifest) == RECORD:
-            # The takeover is complete when the new owner saves for the second time.
-            if self.has_owned:
-                history.owner = self
-            self.has_owned = True
-        elif verb != "create" and "novacron.io/restore-request" not in str(manifest["metadata"]):
-            assert history.owner is self, f"a former owner could {verb} {qualified_name(manifest)}"
+@pytest.fixture(autouse=True)
+def _seeded_ids_and_no_input(monkeypatch, seed):
+    generator = random.Random(seed)
+    monkeypatch.setattr("secrets.token_hex", lambda size: generator.randbytes(size).hex())
+    monkeypatch.setattr("sys.stdin", io.StringIO())
 
 
-class History:
-    def __init__(self, world, seed):
-        self.world = world
-        self.random = random.Random(seed)
-        self.owner = None
-        self.options = self.random.choice([{}, {}, {"parts": ("shop",)}])
-        inside = ("shop",) if self.options else ("shop", "novacron")
-        self.outside = [claim for claim in CLAIMS if not claim.startswith(inside)]
-        self.original = {claim: world.disk_of(claim) for claim in CLAIMS}
-        self.untouched = self._outside_objects()
-
-    def _outside_objects(self):
-        objects = self.world.objects
-        pods = [self.world.pod(name) for name, claims in PODS.items() if claims[0] in self.outside]
-        volumes = [(objects[PVC].get(claim), objects[PV].get(self.original[claim])) for claim in self.outside]
-        return pods, volumes, dict(objects["secrets"])
-
-    def start(self):
-        action = self.random.choices(["continue", "start over", "cancel", "undo"], [6, 2, 1, 1])[0]
-        if action in ("cancel", "undo"):
-            return Command(self, getattr(Terminal, action))
-        previous = read_progress(Terminal(self.world))
-        backup = (
-            previous.backup if previous and action == "continue" else self.random.choice(["good", "wrong"])
-        )
-        start_over = action == "start over" or (previous is not None and previous.has_ended)
-        return Command(self, lambda each: each.restore(backup=backup, start_over=start_over, **self.options))
-
-    def disturb(self):
-        world, choice = self.world, self.random.random()
-        world.faults = {}
-        if choice < 0.25:
-            target = self.random.choice(["uploads", "invoices", "unused", "snapshot"])
-            world.faults[target] = self.random.choice(["fail", "truncate", "hang"])
-        # After a finished restore, the second commit would make the restored data the one to return to.
-        progress = read_progress(Terminal(world))
-        if progress is not None and "clean-up" not in progress.finished_steps:
-            world.set_recovering(choice < 0.9)
-
-    def run(self, command, steps):
-        for _ in range(steps):
-            command.step()
-            self.random.choice(self.world.controllers)()
-            self.check()
-            if command.is_done:
-                return
-
-    def check(self):
-        world = self.world
-        for pod in world.running():
-            for claim in PODS[pod]:
-                disk = world.disk_of(claim)
-                assert disk == self.original[claim] or disk in world.measured, f"{claim} was not checked"
-                assert claim == ETCD or world.disks[disk] in ("live", "good", "wrong"), (
-                    f"{claim} is incomplete"
-                )
-            assert len({world.disks[world.disk_of(claim)] for claim in PODS[pod]}) == 1, (
-                f"{pod} has mixed data"
-            )
-        assert self._outside_objects() == self.untouched
-        assert [world.disks.get(disk) for disk in self.original.values()] == ["live"] * len(CLAIMS)
+def bindings(world, namespace=""):
+    claims = sorted(world.objects[PVC].keys() - {DATABASE})
+    return {claim: world.disk_of(claim) for claim in claims if claim.startswith(namespace)}
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-def test_interleaved_commands_keep_the_previous_data_and_use_only_checked_volumes(world, seed):
-    history = History(world, seed)
-    commands = [history.start(), history.start()]
-    for _ in range(14):
-        position = history.random.randrange(2)
-        if commands[position].is_done or history.random.random() < 0.3:
-            commands[position].kill()
-            commands[position] = history.start()
-        history.run(commands[position], history.random.randrange(1, 130))
-        history.disturb()
+def every_command(users):
+    return {
+        users.resume: 5,
+        users.start_over: 1,
+        users.cancel: 1,
+        users.undo: 3,
+        users.redo: 3,
+        users.clean_up: 2,
+    }
 
-    # A third terminal returns to the previous data. Only then do the two suspended commands continue.
-    for action in (Terminal.undo, Terminal.cancel):
-        history.run(Command(history, action), 1000)
+
+def check_at_rest(world):
     assert leftovers(world) == []
-    for command in commands:
-        command.is_killed = not command.has_owned
-        history.run(command, 1000)
-    world.settle()
-
-    assert {claim: world.disk_of(claim) for claim in CLAIMS} == history.original
     assert world.running().keys() == PODS.keys()
-    assert "data" not in world.objects["configmaps"].get("novacron/novacron-restore-unfinished", {})
-    for disk in history.original.values():
-        assert world.objects[PV][disk]["spec"]["persistentVolumeReclaimPolicy"] == "Delete"
+    assert not is_fenced(world)
+    policy = world.objects["storageclasses"]["ssd"]["reclaimPolicy"]
+    for claim, disk in bindings(world).items():
+        assert world.objects[PV][disk]["spec"]["persistentVolumeReclaimPolicy"] == policy, claim
+
+
+def check_way_out(users, original):
+    """Cancel everything, return to the original volumes that still exist, and delete all other disks."""
+    world = users.world
+    users.cancel_all()
+    users.wake_former_owners()
+    users.cancel_all()
+    check_at_rest(world)
+
+    world.set_recovering(True)
+    existing = {claim: disk for claim, disk in original.items() if disk in world.disks}
+    if sum(claim in MEMBER_CLAIMS for claim in existing) < len(world.member_disks()):
+        existing = {claim: disk for claim, disk in existing.items() if claim not in MEMBER_CLAIMS}
+    for parts in dict.fromkeys(users.scopes):
+        if volumes := [disk for claim, disk in existing.items() if claim.startswith(parts or "")]:
+            users.succeed(users.switch(parts, volumes))
+        listed = retained.list_volumes(Terminal(world), world.region)
+        if volumes := [each.name for each in listed if each.claim.startswith(parts or "")]:
+            users.succeed(users.delete_volumes(parts, volumes))
+    assert existing.items() <= bindings(world).items()
+    assert world.disks.keys() - {world.disk_of(DATABASE)} == set(bindings(world).values())
+    check_at_rest(world)
+
+
+def check_round_trip(users, parts):
+    """Restore, undo and redo. Each command first runs without a confirmation."""
+    world, namespace = users.world, "".join(parts)
+    before = bindings(world, namespace)
+    users.decline(users.start_over, parts)
+    assert users.succeed(users.restore(parts)).progress.failures == []
+    restored = bindings(world, namespace)
+    assert restored != before
+
+    for action in (users.undo, users.redo, users.clean_up):
+        users.decline(action, parts)
+    redo = users.succeed(users.undo(parts)).reverse_command
+    assert bindings(world, namespace) == before
+    assert users.finish(users.undo(parts)).error is not None
+    users.succeed(users.switch(parts, redo.split(" --replace-keys")[0].split(" --to ")[1:]))
+    assert bindings(world, namespace) == restored
+
+
+@seeds(quick=2)
+def test_one_undo_reverses_all_attempts_at_a_restore(world, seed):
+    parts = SHOP if seed % 2 else WHOLE_REGION
+    original = bindings(world)
+    users = Simulation(world, seed, [parts, parts])
+    users.interleave({users.resume: 6, users.start_over: 2, users.cancel: 1}, turns=12)
+
+    world.set_recovering(True)
+    users.finish(users.undo(parts))
+    users.cancel_all(parts)
+    check_at_rest(world)
+    users.wake_former_owners()
+
+    assert bindings(world) == original
+    assert "data" not in world.objects["configmaps"].get(MARKER, {})
+
+
+@seeds(quick=2)
+def test_team_can_restore_undo_and_redo_whatever_the_other_team_has_left(tmp_path, seed):
+    world = with_backups(tmp_path, teams=("shop", "blog"))
+    world.set_recovering(False)
+    original = bindings(world)
+    users = Simulation(world, seed, [SHOP, SHOP, BLOG])
+    users.succeed(users.restore(SHOP))
+    users.interleave(every_command(users), turns=20)
+
+    users.cancel_all(BLOG)
+    check_round_trip(users, BLOG)
+    check_way_out(users, original)
+
+
+@seeds(quick=1)
+def test_region_with_postgresql_and_a_busy_team_loses_no_data(tmp_path, seed):
+    world = with_backups(tmp_path, teams=("shop", "blog"), has_database=True)
+    world.rebuild_database()
+    original, password = bindings(world), world.objects["secrets"][f"{CLUSTER}-app"]["data"]
+    users = Simulation(world, seed, [WHOLE_REGION, WHOLE_REGION, BLOG])
+    users.succeed(users.restore(WHOLE_REGION, until=("postgresql", "retain", None)[seed % 3]))
+    users.interleave(every_command(users), turns=16)
+
+    check_way_out(users, original)
+    assert world.objects["secrets"][f"{CLUSTER}-app"]["data"] == password
+
+
+@seeds(quick=0)
+def test_disks_that_survived_their_namespace_stay_usable_through_its_recovery(tmp_path, seed):
+    world = with_backups(tmp_path, reclaim_policy="Retain", members=REGION.dwcp.acp.nodes)
+    original = bindings(world)
+    for namespace in ("novacron", "shop"):
+        world.lose_namespace(namespace)
+    users = Simulation(world, seed, [WHOLE_REGION, WHOLE_REGION], loss="namespace")
+    users.interleave(every_command(users), turns=16)
+
+    check_way_out(users, original)
+
+
+@seeds(quick=1)
+def test_operation_whose_namespace_is_deleted_blocks_nothing_and_can_be_canceled(tmp_path, seed):
+    world = with_backups(tmp_path, teams=("shop", "blog"), reclaim_policy="Retain")
+    original = bindings(world)
+    users = Simulation(world, seed, [SHOP, BLOG])
+    users.succeed(users.restore(SHOP))
+    command = users.restore(SHOP) if seed % 3 == 2 else users.undo(SHOP)
+    users.run(command, users.random.randrange(80))
+    world.lose_namespace("shop", is_recreated=False)
+    users.finish(command)
+
+    check_round_trip(users, BLOG)
+    users.cancel_all(SHOP)
+
+    world.create(make("Namespace", "shop"))
+    world.settle()
+    users.invariants.written |= dict.fromkeys(bindings(world, "shop").values(), "")
+    users.succeed(users.restore(SHOP))
+    check_way_out(users, original)

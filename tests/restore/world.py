@@ -46,8 +46,8 @@ class World(ApiServer):
         rules: Admission rules. Each takes a new object, and returns the reason for a denial or None.
     """
 
-    def __init__(self, directory, *, teams=("shop",), reclaim_policy="Delete", has_database=False):
-        """Only the `teams` are backed up."""
+    def __init__(self, directory, *, teams=("shop",), reclaim_policy="Delete", has_database=False, members=1):
+        """Only the `teams` are backed up. One etcd member stands for all, unless you pass `members`."""
         super().__init__()
         self.directory = directory
         self.teams = teams
@@ -58,7 +58,7 @@ class World(ApiServer):
         self.measured = set()
         self.faults = {}
         self.snapshots = {}
-        self.git = _workloads()
+        self.git = _workloads(members)
         self._database = postgresql.manifests(self.region) if has_database else []
 
         for namespace in ("velero", "novacron", "shop", "blog"):
@@ -90,6 +90,14 @@ class World(ApiServer):
     def running(self):
         return {name: uid(self.pod(name)) for name in PODS if phase(self.pod(name)) == "Running"}
 
+    def member_disks(self):
+        """Return the disks of the running etcd members."""
+        disks = []
+        for claim in MEMBER_CLAIMS:
+            if phase(self.objects["pods"].get(claim.replace("/data-", "/"))) == "Running":
+                disks.append(self.disk_of(claim))
+        return list(filter(None, disks))
+
     @property
     def epoch(self):
         lease = self.objects["leases"].get(LEASE)
@@ -100,10 +108,10 @@ class World(ApiServer):
         lease = self.objects["leases"].get(LEASE)
         return lease["metadata"]["annotations"].get(MARK_ANNOTATION) if lease else None
 
-    def write(self, value, claims=(*CLAIMS, DATABASE)):
+    def write(self, value, claims=(*CLAIMS, *MEMBER_CLAIMS, DATABASE)):
         for disk in filter(None, map(self.disk_of, claims)):
             self.disks[disk] = value
-            if disk == self.disk_of(ETCD):
+            if disk in map(self.disk_of, MEMBER_CLAIMS):
                 self.epochs[disk], self.marks[disk] = self.epoch, self.mark
 
     def back_up(self, name):
@@ -185,24 +193,29 @@ class World(ApiServer):
 
     def _run_etcd(self):
         """Without a Lease, a member writes its own again, or bootstraps an empty etcd cluster."""
-        disk = self.disk_of(ETCD)
-        if disk is None or phase(self.objects["pods"].get(MEMBER)) != "Running":
-            return
-        if LEASE not in self.objects["leases"]:
+        disks = self.member_disks()
+        leader = next((each for each in disks if each in self.epochs), None)
+        if disks and LEASE not in self.objects["leases"]:
+            disk = leader or disks[0]
             epoch, mark = self.epochs.setdefault(disk, 1), self.marks.setdefault(disk, f"id-of-{disk}")
             self.ensure(
                 bootstrap_lease("novacron", holder="first", epoch=epoch, mark=mark, bootstrapped=True)
             )
-        elif self.epochs.get(disk, self.epoch) < self.epoch:
-            self.disks[disk] = ""
-            del self.epochs[disk]
+
+        for disk in disks:
+            if self.epochs.get(disk, self.epoch) < self.epoch:
+                self.disks[disk] = ""
+                del self.epochs[disk]
+            elif disk not in self.epochs and leader in self.epochs:
+                for state in (self.disks, self.epochs, self.marks):
+                    state[disk] = state[leader]
 
 
-def _workloads():
+def _workloads(members):
     claims = [claim for claim in CLAIMS if claim not in (ETCD, STORE)]
     return [
         *(make("PersistentVolumeClaim", claim, spec=clone(CLAIM_SPEC)) for claim in claims),
-        workloads.stateful_set(f"novacron/{names.CONSENSUS}"),
+        workloads.stateful_set(f"novacron/{names.CONSENSUS}", members),
         workloads.stateful_set(f"novacron/{names.DWCP_STORE}"),
         workloads.deployment("shop/web", "uploads", "invoices"),
         workloads.deployment("blog/web", "uploads"),

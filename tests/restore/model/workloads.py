@@ -13,8 +13,9 @@ def deployment(name, *claim_names):
     return make("Deployment", name, "apps/v1", spec=spec)
 
 
-def stateful_set(name):
+def stateful_set(name, replicas=1):
     manifest = deployment(name) | {"kind": "StatefulSet"}
+    manifest["spec"]["replicas"] = replicas
     manifest["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": CLAIM_SPEC}]
     return manifest
 
