@@ -6,7 +6,7 @@ The entries share one object, so that the API server decides which of two new op
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Final
 
 from charts_py.contract import names
@@ -34,7 +34,7 @@ class Entry:
 
     @property
     def data(self) -> dict[str, str]:
-        return {f"{_KEY_PREFIX}{self.progress.id}": json.dumps(asdict(self))}
+        return {f"{_KEY_PREFIX}{self.progress.id}": json.dumps(self, default=vars)}
 
 
 @dataclass(kw_only=True)
