@@ -57,8 +57,9 @@ def plan_and_confirm(
     progress.incident = incident
     storage = history.including(operations, situation.storage)
     claims = [] if request.is_into_other_region else list(progress.targets)
+    known = [each.id for each in operations]
     found = survivors.find(
-        situation.backup, backup.started_at, storage, claims, record, backup_name=backup.name
+        situation.backup, backup.started_at, storage, claims, record, backup.name, operations=known
     )
     notes = _use_survivors(progress, situation, found)
     for previous in operations:

@@ -202,6 +202,14 @@ def test_surviving_disks_are_attached_during_or_after_the_restore(world, is_chos
     assert {world.disk_of(claim): claim for claim in disks.values()} == disks
 
 
+def test_disk_that_lost_its_namespace_during_a_restore_is_offered(world):
+    disk = world.disk_of(BLOG)
+    Terminal(world).restore(parts=("blog",), until="retain")
+    world.lose_namespace("blog")
+    Terminal(world).restore(parts=("blog",), start_over=True, use_volumes=(disk,))
+    assert (leftovers(world), world.contents()) == ([], LIVE)
+
+
 def test_volume_that_is_being_deleted_is_no_target(world):
     original = world.disk_of(BLOG)
     Terminal(world).restore(parts=(BLOG,))

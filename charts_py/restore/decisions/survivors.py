@@ -56,11 +56,13 @@ def find(
     claims: Collection[str],
     etcd_record: Manifest | None = None,
     backup_name: str = "",
+    *,
+    operations: Collection[str] = (),
 ) -> list[Survivor]:
     """Return the surviving disks of these claims, by claim. One etcd member's claim stands for all members.
 
     `recovery_point` is the time at which the backup started. `etcd_record` is the live ConfigMap in which
-    the operator records the members' volumes.
+    the operator records the members' volumes. `operations` has the IDs of the ledger's operations.
     """
     in_scope = set(claims)
     if in_scope.intersection(MEMBER_CLAIMS):
@@ -73,7 +75,7 @@ def find(
         if claim not in in_scope or not _has_outlived_its_claim(volume, storage):
             continue
         is_older = released_at(volume) and released_at(volume) < recovery_point
-        if is_older or _was_replaced(volume, backup):
+        if is_older or _was_replaced(volume, backup, operations):
             continue
         if (
             name in voters
@@ -158,7 +160,7 @@ def _has_outlived_its_claim(volume: Manifest, storage: Storage) -> bool:
     return True
 
 
-def _was_replaced(volume: Manifest, backup: BackupContents) -> bool:
+def _was_replaced(volume: Manifest, backup: BackupContents, operations: Collection[str]) -> bool:
     """Return whether a switch, rather than a loss, took the volume out of use."""
     label = text(volume, "metadata", "labels", RETAINED_LABEL)
     stored = backup.of("persistentvolumes").get(qualified_name(volume))
@@ -167,7 +169,10 @@ def _was_replaced(volume: Manifest, backup: BackupContents) -> bool:
     if was_reattached or is_marked(volume):
         return False
     record = history.read(volume)
-    return bool(record.retained_at if record else label)
+    if record is not None:
+        return bool(record.retained_at)
+    # A restore labels a volume before it replaces it. A known one would also have given it a history.
+    return bool(label) and label not in operations
 
 
 def _was_backed_up(volume: Manifest, backup: BackupContents) -> bool:
