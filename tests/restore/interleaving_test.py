@@ -49,8 +49,9 @@ def every_command(users):
     }
 
 
-def check_at_rest(world):
-    assert leftovers(world) == []
+def check_at_rest(users):
+    world = users.world
+    assert set(leftovers(world)) <= users.invariants.late
     assert world.running().keys() == PODS.keys()
     assert not is_fenced(world)
     policy = world.objects["storageclasses"]["ssd"]["reclaimPolicy"]
@@ -62,9 +63,9 @@ def check_way_out(users, original):
     """Cancel everything, return to the original volumes that still exist, and delete all other disks."""
     world = users.world
     users.cancel_all()
+    check_at_rest(users)
     users.wake_former_owners()
     users.cancel_all()
-    check_at_rest(world)
 
     world.set_recovering(True)
     existing = {claim: disk for claim, disk in original.items() if disk in world.disks}
@@ -76,9 +77,11 @@ def check_way_out(users, original):
         listed = retained.list_volumes(Terminal(world), world.region)
         if volumes := [each.name for each in listed if each.claim.startswith(parts or "")]:
             users.succeed(users.delete_volumes(parts, volumes))
+    if existing == original:
+        assert "data" not in world.objects["configmaps"].get(MARKER, {}), "new backups count as half-restored"
     assert existing.items() <= bindings(world).items()
     assert world.disks.keys() - {world.disk_of(DATABASE)} == set(bindings(world).values())
-    check_at_rest(world)
+    check_at_rest(users)
 
 
 def check_round_trip(users, parts):
@@ -109,7 +112,7 @@ def test_one_undo_reverses_all_attempts_at_a_restore(world, seed):
     world.set_recovering(True)
     users.finish(users.undo(parts))
     users.cancel_all(parts)
-    check_at_rest(world)
+    check_at_rest(users)
     users.wake_former_owners()
 
     assert bindings(world) == original

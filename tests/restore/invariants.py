@@ -17,6 +17,7 @@ class Invariants:
         written: The content of each disk that a workload has used.
         used: For each pod, the sets of disks with which it has run.
         deletable: The claim of each disk whose deletion a user has confirmed.
+        late: The objects that former owners created. No precondition can prevent that (see `ownership.py`).
         owned: For each command, the ledger key of the last operation that it started or took over.
     """
 
@@ -25,6 +26,7 @@ class Invariants:
         self.written = dict(world.disks)
         self.used = defaultdict(list)
         self.deletable = {}
+        self.late = set()
         self.owned = {}
         self._are_teams_separate = are_teams_separate
         self._owners = {}
@@ -81,14 +83,17 @@ class Invariants:
         if name == LEDGER:
             self._note_owner(command, manifest)
             return
-        if name != MARKER and self._are_teams_separate:
+        is_owner = self._owners.get(self.owned.get(command)) is command
+        if verb == "create" and not is_owner:
+            self.late.add(name)
+        elif name != MARKER and self._are_teams_separate:
             self._check_team(command, verb, manifest)
 
         is_fence = "novacron.io/restore-request" in manifest["metadata"].get("annotations", {})
         if command.title.startswith("delete-volumes"):
             assert name in self.deletable and phase(manifest) != "Bound", f"{command.title} changed {name}"
         elif verb == "delete" or (verb == "replace" and not is_fence):
-            assert self._owners.get(self.owned.get(command)) is command, f"a former owner could {verb} {name}"
+            assert is_owner, f"a former owner could {verb} {name}"
 
     def _note_owner(self, command, ledger):
         """A takeover is complete when the new owner saves for the second time."""

@@ -7,11 +7,16 @@ from charts_py.restore import operations, retained
 from charts_py.restore.decisions.inventory import claim_reference
 from charts_py.restore.ownership import read_operations
 from tests.restore.invariants import Invariants
+from tests.restore.model.objects import key_of
 from tests.restore.suspended import Command
 from tests.restore.terminal import Terminal
 from tests.restore.world import ETCD, PODS, PV
 
 WHOLE_REGION, SHOP, BLOG = (), ("shop",), ("blog",)
+
+
+def _reject_uploads_of_shop(manifest):
+    return "a new policy denied the request" if key_of(manifest) == "shop/uploads" else None
 
 
 class Simulation:
@@ -139,12 +144,15 @@ class Simulation:
             if command is None or command.is_done:
                 (action,) = self.random.choices(list(actions), list(actions.values()))
                 command = self.terminals[position] = action(parts)
-            self.run(command, self.random.randrange(self.random.choice([8, 60, 130 if parts else 260])))
+            command.loses_response = self.random.random() < 0.2
+            self.run(command, self.random.randrange(self.random.choice([8, 60, 160 if parts else 320])))
+            self.decline(self.random.choice([self.undo, self.redo, self.clean_up]), parts)
             self._disturb()
-        self.world.faults = {}
+        self.world.faults, self.world.rules = {}, []
 
     def _disturb(self):
         self.world.faults = {}
+        self.world.rules = [_reject_uploads_of_shop] if self.random.random() < 0.1 else []
         if self.random.random() < 0.2:
             target = self.random.choice(["uploads", "invoices", "unused", "snapshot"])
             self.world.faults[target] = self.random.choice(["fail", "truncate", "hang"])

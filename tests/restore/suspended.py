@@ -3,6 +3,7 @@
 import threading
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.restore.decisions.errors import KubectlError
 from tests.restore.terminal import Terminal
 
 
@@ -11,16 +12,20 @@ class Killed(BaseException):
 
 
 class Command(Terminal):
-    """A command in a thread. It stops just before each of its changes and waits, until `step` is called."""
+    """A command in a thread. It stops just before each of its changes and waits, until `step` is called.
+
+    After its first change, it also stops before each listing of the volumes, so that its reads can disagree.
+    With `loses_response`, its next change takes effect but is reported as failed.
+    """
 
     def __init__(self, invariants, title, action, parts):
         super().__init__(invariants.world)
         self.title = title
         self.parts = parts
-        self.is_done = False
+        self.is_done = self.loses_response = False
         self.result = self.error = None
         self._invariants = invariants
-        self._is_killed = False
+        self._is_killed = self._has_written = False
         self._crash = None
         self._resume, self._stopped = threading.Semaphore(0), threading.Semaphore(0)
         threading.Thread(target=self._main, args=(action,), daemon=True).start()
@@ -60,8 +65,17 @@ class Command(Terminal):
         super().sleep(seconds)
         self._pause()
 
+    def items(self, resources, *arguments, **options):
+        if resources == "persistentvolumes" and self._has_written:
+            self._pause()
+        return super().items(resources, *arguments, **options)
+
     def before_write(self, verb, manifest):
         self._pause()
 
     def after_write(self, verb, manifest):
         self._invariants.check_request(self, verb, manifest)
+        self._has_written = True
+        if self.loses_response:
+            self.loses_response = False
+            raise KubectlError("the connection was reset")
