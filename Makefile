@@ -208,8 +208,7 @@ e2e-upgrade: $(ENV) ## Upgrade a running region from an earlier release, as root
 .PHONY: lab
 lab: $(ENV) ## Run a local region until Ctrl-C, as root
 	$(BIN)/python -m tests.pods.prerequisites
-	$(BIN)/python tools/download_binaries.py pods
-	$(BIN)/python tools/build.py pods
+	NOVACRON_DOWNLOAD_TOOLS=$(or $(NOVACRON_DOWNLOAD_TOOLS),1) $(BIN)/python tools/build.py pods
 	$(BIN)/python -m images build
 	@$(BIN)/python -m tests.pods.lab
 

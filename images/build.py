@@ -172,6 +172,7 @@ class ImageBuilder:
         check_output(
             sys.executable,
             build,
+            "--from-source",  # A downloaded etcd would change the image's digest.
             "--into",
             directory,
             *ETCD_PROGRAMS,

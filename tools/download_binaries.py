@@ -1,4 +1,4 @@
-"""Download official release binaries, so that you can try NovaCron without waiting for them to compile.
+"""Download official release binaries, which `build.py` does first if NOVACRON_DOWNLOAD_TOOLS is 1.
 
 The versions are the ones that `build.py` pins. Each download is verified against the checksums that its
 project publishes. Tools that cannot be downloaded are reported and left for `build.py` to build.
@@ -43,6 +43,7 @@ class Release:
     """One release file of a project.
 
     In the URLs, `{version}` expands to a version such as `v1.2.3`, and `{bare}` to `1.2.3`.
+    `{arch}` expands to `amd64` or `arm64`, and `{machine}` to `x86_64` or `arm64`.
     """
 
     tools: tuple[str, ...]
@@ -59,19 +60,46 @@ def _kubernetes(tool: str) -> Release:
 
 
 def _github(
-    repository: str, file: str, checksums: str, *tools: str, archive_dir: str | None = None
+    repository: str,
+    file: str,
+    checksums: str,
+    *tools: str,
+    archive_dir: str | None = None,
+    tag: str = "{version}",
 ) -> Release:
-    base = f"https://github.com/{repository}/releases/download/{{version}}/"
+    base = f"https://github.com/{repository}/releases/download/{tag}/"
     return Release(tools=tools, url=base + file, checksums_url=base + checksums, archive_dir=archive_dir)
 
 
 _CONTAINERD = "containerd-{bare}-linux-{arch}.tar.gz"
 _COREDNS = "coredns_{bare}_linux_{arch}.tgz"
 _ETCD = "etcd-{version}-linux-{arch}"
+_HELM = "https://get.helm.sh/helm-{version}-linux-{arch}.tar.gz"
+_PROMETHEUS = "prometheus-{bare}.linux-{arch}"
+_VELERO = "velero-{version}-linux-{arch}"
+_VERSITYGW = "versitygw_{version}_Linux_{machine}"
 
+NAMES_IN_ARCHIVES = {"prometheus-kubernetes": "prometheus"}
+"""The official name of each archived binary that `build.py` installs under another name."""
+
+
+def _argocd(tool: str) -> Release:
+    return _github("argoproj/argo-cd", "argocd-linux-{arch}", "cli_checksums.txt", tool)
+
+
+def _prometheus(*tools: str) -> Release:
+    file = f"{_PROMETHEUS}.tar.gz"
+    return _github("prometheus/prometheus", file, "sha256sums.txt", *tools, archive_dir=f"{_PROMETHEUS}/")
+
+
+# KWOK publishes no checksums. The Go modules of Istio and Jaeger do not have the versions of their binaries.
 RELEASES = (
     # Start with the largest files, so that the run does not end with one long download.
-    _github("argoproj/argo-cd", "argocd-linux-{arch}", "cli_checksums.txt", "argocd"),
+    _argocd("argocd"),
+    _argocd("argocd-oldest"),
+    _prometheus("prometheus", "promtool"),
+    _prometheus("prometheus-kubernetes"),
+    _github("sigstore/cosign", "cosign-linux-{arch}", "cosign_checksums.txt", "cosign"),
     *map(
         _kubernetes,
         (
@@ -90,6 +118,34 @@ RELEASES = (
         "etcd-io/etcd", f"{_ETCD}.tar.gz", "SHA256SUMS", "etcd", "etcdutl", "etcdctl", archive_dir=f"{_ETCD}/"
     ),
     _github("opencontainers/runc", "runc.{arch}", "runc.sha256sum", "runc"),
+    _github("velero-io/velero", f"{_VELERO}.tar.gz", "CHECKSUM", "velero", archive_dir=f"{_VELERO}/"),
+    _github(
+        "versity/versitygw",
+        f"{_VERSITYGW}.tar.gz",
+        "checksums.txt",
+        "versitygw",
+        archive_dir=f"{_VERSITYGW}/",
+    ),
+    _github(
+        "cloudnativelabs/kube-router",
+        "kube-router_{bare}_linux_{arch}.tar.gz",
+        "kube-router_{bare}_checksums.txt",
+        "kube-router",
+        archive_dir="",
+    ),
+    Release(tools=("helm",), url=_HELM, checksums_url=f"{_HELM}.sha256", archive_dir="linux-{arch}/"),
+    _github(
+        "kubernetes-sigs/kustomize",
+        "kustomize_{version}_linux_{arch}.tar.gz",
+        "checksums.txt",
+        "kustomize",
+        archive_dir="",
+        tag="kustomize/{version}",
+    ),
+    _github(
+        "yannh/kubeconform", "kubeconform-linux-{arch}.tar.gz", "CHECKSUMS", "kubeconform", archive_dir=""
+    ),
+    _github("homeport/dyff", "dyff_{bare}_linux_{arch}.tar.gz", "checksums.txt", "dyff", archive_dir=""),
 )
 
 
@@ -106,7 +162,9 @@ class ReleaseSource:
 
     def expand(self, text: str, version: str) -> str:
         """Fill in the placeholders of a URL or path, and point URLs at the mirror if there is one."""
-        expanded = text.format(version=version, bare=version.removeprefix("v"), arch=self.architecture)
+        machine = self.architecture.replace("amd64", "x86_64")
+        bare = version.removeprefix("v")
+        expanded = text.format(version=version, bare=bare, arch=self.architecture, machine=machine)
         return expanded.replace("https:/", self.mirror.rstrip("/"), 1) if self.mirror else expanded
 
 
@@ -159,7 +217,15 @@ def fetch(release: Release, source: ReleaseSource, into: Path, tools: Sequence[s
 
 def release_version(release: Release) -> str:
     tool = build.TOOLS_BY_NAME[release.tools[0]]
-    return build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
+    version = build.pinned_version((build.MODULES / tool.module / "go.mod").read_text(), tool.pinned)
+    return prometheus_version(version) if tool.pinned == "github.com/prometheus/prometheus" else version
+
+
+def prometheus_version(module_version: str) -> str:
+    """Return the release of a Prometheus module. For example, the module v0.304.2 is the release v3.4.2."""
+    _, combined, patch = module_version.split(".", 2)
+    major, minor = divmod(int(combined), 100)
+    return f"v{major}.{minor}.{patch}"
 
 
 def _download_text(url: str) -> str:
@@ -188,7 +254,7 @@ def _unpack(archive: Path, archive_dir: str, names: Iterable[str], into: Path) -
         with tarfile.open(archive) as packed:
             members = {each.name.removeprefix("./"): each for each in packed if each.isfile()}
             for name in names:
-                member = packed.extractfile(members[archive_dir + name])
+                member = packed.extractfile(members[archive_dir + NAMES_IN_ARCHIVES.get(name, name)])
                 assert member is not None
                 (into / name).write_bytes(member.read())
     except (KeyError, tarfile.TarError) as error:
@@ -266,9 +332,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         print("interrupted; finished downloads are kept, so run it again to continue", file=sys.stderr)
         return 130
     if failed:
-        build.log(
-            f"{', '.join(failed)}: not downloaded. build.py will build from source, which can take 30 minutes"
-        )
+        build.log(f"{', '.join(failed)}: not downloaded. build.py will build from source")
     return 0
 
 

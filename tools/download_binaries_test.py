@@ -4,6 +4,7 @@ import functools
 import hashlib
 import http.server
 import io
+import platform
 import tarfile
 import threading
 
@@ -16,9 +17,10 @@ CONTENT = b"#!/bin/sh\necho %s\n"
 
 @pytest.fixture
 def mirror_dir(tmp_path):
-    """Create a mirror of all amd64 releases, with checksum files in each project's format."""
+    """Create a mirror of this architecture's releases, with checksum files in each project's format."""
     root = tmp_path / "mirror"
-    source = download_binaries.ReleaseSource(mirror=str(root), architecture="amd64")
+    architecture = download_binaries.ARCHITECTURES[platform.machine()]
+    source = download_binaries.ReleaseSource(mirror=str(root), architecture=architecture)
     for release in download_binaries.RELEASES:
         version = download_binaries.release_version(release)
         path, checksums = (
@@ -30,7 +32,8 @@ def mirror_dir(tmp_path):
             packed = io.BytesIO()
             with tarfile.open(fileobj=packed, mode="w:gz") as archive:
                 for tool in release.tools:
-                    member = tarfile.TarInfo(source.expand(release.archive_dir, version) + tool)
+                    name = tool.removesuffix("-kubernetes")
+                    member = tarfile.TarInfo(source.expand(release.archive_dir, version) + name)
                     member.size = len(CONTENT % tool.encode())
                     archive.addfile(member, io.BytesIO(CONTENT % tool.encode()))
             content = packed.getvalue()
@@ -52,9 +55,7 @@ def mirror(mirror_dir):
 
 
 @pytest.fixture
-def fetch(mirror, tmp_path, monkeypatch):
-    monkeypatch.setattr(download_binaries.platform, "machine", lambda: "x86_64")
-
+def fetch(mirror, tmp_path):
     def run(*, source=mirror):
         into = tmp_path / "bin"
         assert download_binaries.main(["pods", "--mirror", source, "--into", str(into)]) == 0
@@ -99,3 +100,64 @@ def test_unreachable_server_is_not_retried_for_every_release(fetch, capsys):
     assert not any(path.is_file() for path in into.iterdir() if path.name != ".lock")
     assert len(output) <= download_binaries.MAX_PARALLEL_DOWNLOADS + 1
     assert "not downloaded" in output[-1]
+
+
+@pytest.mark.parametrize(("module", "release"), [("v0.304.2", "v3.4.2"), ("v0.316.0", "v3.16.0")])
+def test_prometheus_module_version_maps_to_its_release(module, release):
+    assert download_binaries.prometheus_version(module) == release
+
+
+@pytest.fixture
+def provide(mirror, tmp_path, monkeypatch):
+    """Run `build.py` with downloads enabled and a stand-in for the compiler. Return what it compiled."""
+    monkeypatch.delenv(build.NO_BUILD)
+    monkeypatch.setenv(build.DOWNLOAD, "1")
+    monkeypatch.setenv("RELEASES_MIRROR", mirror)
+    monkeypatch.setattr(build, "find_go", lambda version: build.GoToolchain(path="true", version=(1, 30, 0)))
+    compiled = []
+
+    def compile_batch(batch, directory, go):
+        (directory / ".stamps").mkdir(exist_ok=True)
+        for tool in batch:
+            compiled.append(tool.name)
+            (tmp_path / "new").write_text("compiled")
+            stamp = build.build_stamp(tool, build.MODULES / tool.module, go)
+            build.install_binary(tool, tmp_path / "new", directory, stamp)
+
+    def run(*arguments):
+        compiled.clear()
+        assert build.main([*arguments, "--into", str(tmp_path / "bin")]) == 0
+        return compiled
+
+    monkeypatch.setattr(build, "build", compile_batch)
+    return run
+
+
+@pytest.mark.slow
+def test_build_compiles_only_tools_without_a_verified_download(provide, mirror_dir, tmp_path):
+    published = {tool for release in download_binaries.RELEASES for tool in release.tools}
+    (archive,) = mirror_dir.rglob("helm-*.tar.gz")
+    archive.write_bytes(b"damaged")
+    assert sorted(provide(*published, "kwok")) == ["helm", "kwok"]
+    for tool in published - {"helm"}:
+        assert (tmp_path / "bin" / tool).read_bytes() == CONTENT % tool.encode()
+
+
+@pytest.mark.slow
+def test_from_source_replaces_a_download_and_is_not_replaced_by_one(provide, tmp_path):
+    assert provide("etcd") == []
+    assert provide("etcd", "--from-source") == ["etcd"]
+    assert provide("etcd", "etcdutl") == []
+    assert (tmp_path / "bin/etcd").read_text() == "compiled"
+
+
+def test_build_without_the_setting_compiles_and_mentions_it(provide, monkeypatch, capsys):
+    monkeypatch.delenv(build.DOWNLOAD)
+    assert provide("helm") == ["helm"]
+    assert "NOVACRON_DOWNLOAD_TOOLS=1" in capsys.readouterr().out
+
+
+def test_invalid_download_setting_is_rejected(monkeypatch):
+    monkeypatch.setenv(build.DOWNLOAD, "yes")
+    with pytest.raises(build.BuildError, match="expected 1 to download, or 0 to compile"):
+        build.downloads_enabled()

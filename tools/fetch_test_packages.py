@@ -14,6 +14,7 @@ from typing import Final
 
 from charts_py.charts.nodejs import npm_command
 from images import lock_file
+from tools import build
 
 CHECKOUT: Final = Path(__file__).resolve().parents[1]
 NPM_PROJECTS: Final = ("bench/synth/cdk8s-ts", "charts_py/charts/_jsii", "tools/cdk8s-cli")
@@ -45,6 +46,9 @@ def fetch_dockerfile_inputs(scratch: Path) -> None:
         (scratch / "requirements.txt").write_text(lock_file.requirements(CHECKOUT, names))
         options = ("--dest", DOCKERFILE_INPUTS / "wheels", "--requirement", scratch / "requirements.txt")
         subprocess.run([*pip, *options], check=True)
+    # The Dockerfile compiles etcd, whose modules are missing if the tests' etcd came from CI's cache.
+    download = [next(build.go_candidates()), "mod", "download"]
+    subprocess.run(download, cwd=build.MODULES / "etcd", env=build.go_environment(), check=True)
     if not (base := DOCKERFILE_INPUTS / "base.tar").exists():
         partial, suite = base.with_name("partial.tar"), platform.freedesktop_os_release()["VERSION_CODENAME"]
         packages = ("--variant=essential", "--include=curl,python3-venv")
