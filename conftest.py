@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, settings
 
 from dwcp_runtime.process import logs
 from dwcp_runtime.process.event_loop import EventLoop
-from tests import markers, sample
+from tests import markers, sample, skips
 from tools.build import NO_BUILD
 
 # Tests never build tools or download packages: the Makefile does both before pytest starts. A test that tries
@@ -116,6 +116,19 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         packages = " ".join(DEBIAN_PACKAGES.get(program, program) for program in missing)
         installer = "npm install --global" if missing == ["renovate"] else "apt-get install"
         pytest.skip(f"needs {' and '.join(missing)}: {installer} {packages}")
+
+
+SKIP_LOG = skips.claim_log()
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Report the skipped tests to `python -m tests.suites`, if it started this run."""
+    skipped = {}
+    for report in terminalreporter.stats.get("skipped", []):
+        _file, _line, reason = report.longrepr
+        skipped[report.nodeid] = reason.removeprefix("Skipped: ")
+    passed = [report.nodeid for report in terminalreporter.stats.get("passed", [])]
+    skips.append(SKIP_LOG, skipped, passed)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -17,6 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from tests import skips
 from tests.docs.doc_examples import Example, every_example
 from tests.repository import GIT_ENVIRONMENT, ROOT, clone, git
 
@@ -92,6 +93,7 @@ def main() -> int:
     )
     parser.add_argument("--skip", metavar="COMMAND", help="omit the example that is exactly this command")
     options = parser.parse_args()
+    skips.claim_log()  # An ordinary user must skip some tests. The suite `quick-tests` runs them as root.
     examples = [example for example in readme_examples() if example.text.strip() != options.skip]
     # Root becomes an ordinary user, as most readers are.
     user = pwd.getpwnam("nobody") if os.geteuid() == 0 else None

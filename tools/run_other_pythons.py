@@ -19,6 +19,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from images.architecture import PYTHON
+from tests import skips
 
 CHECKOUT = Path(__file__).resolve().parent.parent
 ENVIRONMENTS = CHECKOUT / ".novacron" / "pythons"
@@ -110,6 +111,8 @@ def main() -> int:
             f"SKIPPED: runtime tests on Python {PYTHON}, which the images use, because it is not installed",
             flush=True,
         )
+        if only != "others":
+            skips.append(skips.current_log(), {f"runtime tests on Python {PYTHON}": "it is not installed"})
     plan = plan_runs(installed, current, image_version)
     if only:
         plan = {

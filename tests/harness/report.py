@@ -109,9 +109,13 @@ class Report:
     def count(self, outcome: Outcome) -> int:
         return sum(step.outcome == outcome for step in self.steps)
 
+    def skipped(self) -> dict[str, str]:
+        """Return the reason for each skipped step, by name."""
+        return {step.name: step.reason for step in self.steps if step.outcome == "skipped"}
+
     def summary(self) -> str:
         steps = [f"  {step.seconds:6.1f} s  {step.outcome:7}  {step.name}" for step in self.steps]
-        skipped = {step.name: step.reason for step in self.steps if step.outcome == "skipped"}
+        skipped = self.skipped()
         failed = {step.name: step.reason.splitlines()[0] for step in self.steps if step.outcome == "failed"}
         parts = [
             "\n".join(("Steps:", *steps, f"  {time.monotonic() - self._started_at:6.1f} s  total", "")),

@@ -6,6 +6,7 @@ import argparse
 import sys
 from collections.abc import Callable, Mapping
 
+from tests import skips
 from tests.harness.processes import Interrupted, Supervisor
 from tests.harness.report import Report
 from tests.harness.toolchain import MissingToolError, find_toolchain
@@ -17,6 +18,7 @@ def run_suite(
     """Run `scenarios` and return the exit code: 0 on success, 1 if a step failed, 130 if interrupted."""
     report = Report(log=lambda line: print(line, flush=True))
     report.real.update(versions)
+    skip_log = skips.claim_log()
     try:
         with Supervisor(keep=keep) as supervisor:
             print(f"logs: {supervisor.directory / 'logs'}", flush=True)
@@ -25,6 +27,7 @@ def run_suite(
         print("interrupted; every process was stopped", file=sys.stderr)
         return 130
     print(report.summary(), flush=True)
+    skips.append(skip_log, report.skipped())
     return 1 if report.count("failed") else 0
 
 

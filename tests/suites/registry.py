@@ -43,6 +43,12 @@ SCENARIOS = [
             "fleet",
             "generated",
         ],
+        # tests/harness/crds.json has no Go module with these CRDs, so they need `--crds`.
+        known_skips=(
+            "everything: objects of external-secrets.io",
+            "everything: objects of opentelemetry.io",
+            "everything: objects of redis.redis.opstreelabs.in",
+        ),
         uses_example_fleet=True,
     ),
     scenario(
@@ -103,7 +109,7 @@ SCENARIOS = [
         "status",
         "status_scenario:run_status",
         seconds=420,
-        covers=[*ARGOCD, "charts_py/hub", "docs/guides/rollout-status.md"],
+        covers=[*ARGOCD, "charts_py/hub"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
     scenario(
@@ -312,6 +318,7 @@ LONG_TESTS = [
             "charts_py/starter",
             "tools/build_subset_wheel.py",
         ],
+        uses_images=True,
     ),
     long_tests("long-consensus", "dwcp_runtime/consensus", seconds=300, covers=[*CONSENSUS]),
     long_tests(
@@ -360,6 +367,7 @@ STANDALONE = [
         ],
         tests=["tests/publishing"],
         tools=["publishing"],
+        uses_images=True,
     ),
     Suite(
         name="recovery",
@@ -404,6 +412,7 @@ STANDALONE = [
         ],
         tests=["tests/pods"],
         tools=["pods", "kube-router", "cert-manager", "helm"],
+        uses_images=True,
         needs_root=True,
     ),
     Suite(
@@ -419,6 +428,7 @@ STANDALONE = [
         ],
         tests=["tests/pods"],
         tools=["pods", "kube-router"],
+        uses_images=True,
         needs_root=True,
     ),
     Suite(
@@ -439,6 +449,7 @@ STANDALONE = [
         ],
         tests=["tests/production"],
         tools=["pods", "production"],
+        uses_images=True,
         needs_root=True,
     ),
     Suite(
@@ -457,6 +468,7 @@ STANDALONE = [
         ],
         tests=["tests/platform"],
         tools=["pods", "platform", "monitoring", "e2e", "platform-bare"],
+        uses_images=True,
         needs_root=True,
     ),
 ]
@@ -464,13 +476,22 @@ STANDALONE = [
 SUITES = [*LONG_TESTS, *SCENARIOS, *STANDALONE]
 
 ON_EVERY_CHANGE = [
-    Suite(name="main-job", command=".ci/run", seconds=3000, covers=[], tests=["."], tools=[]),
+    Suite(name="main-job", command=".ci/run", seconds=3000, covers=[], tests=["."], tools=["kubectl"]),
+    # The main job runs these as an ordinary user without tools, who has to skip some.
+    Suite(
+        name="quick-tests",
+        command="make test",
+        seconds=300,
+        covers=[],
+        tests=["."],
+        tools=["kubectl", "consensus", "renderers"],
+    ),
     Suite(
         name="pythons",
         command="make test-pythons PYTHONS=others",
         seconds=300,
         covers=[],
-        tests=["charts_py", "dwcp_runtime"],
+        tests=["."],
         tools=[],
     ),
 ]

@@ -4,8 +4,9 @@ import subprocess
 
 import pytest
 
+from tests.suites.graph import is_below
 from tests.suites.registry import LONG_TESTS, ON_EVERY_CHANGE, SCENARIOS, SUITES
-from tests.suites.selection import DEPENDENCIES, is_below
+from tests.suites.selection import DEPENDENCIES, Checkout
 from tools.build import CHECKOUT, GROUPS, TOOLS_BY_NAME
 
 SOURCES = ("charts_py", "dwcp_runtime", "images")
@@ -61,6 +62,32 @@ def test_every_scenario_function_exists():
 )
 def test_safeguards_are_covered_by_their_suites(path, expected):
     assert {suite.name for suite in SUITES if is_below(path, suite.covers)} >= expected
+
+
+@pytest.mark.slow
+def test_inputs_follow_imports_commands_guides_images_and_tools():
+    checkout = Checkout(CHECKOUT)
+    suites = {suite.name: suite for suite in SUITES}
+    used = {
+        "recovery": [
+            "charts_py/kubectl.py",
+            "charts_py/contract/merge_patch.py",
+            "docs/guides/backup-and-restore.md",
+            "tools/go/velero/go.sum",
+        ],
+        "status": [
+            "charts_py/commands/status.py",
+            "docs/guides/rollout-status.md",
+            "tests/harness/crds.json",
+        ],
+        "platform": ["docs/guides/postgresql.md", "dwcp_runtime/api/serving/browser/page.js"],
+        "publishing": ["dwcp_runtime/encoding/decoder.py", "tools/go/etcd/go.mod"],
+        "vm": ["docs/guides/vm-failback.md", "dwcp_runtime/process/logs.py"],
+    }
+    unused = {"tools/go/dyff/go.mod", "CONTRIBUTING.md", "tests/recovery/README.md"}
+    for name, paths in used.items():
+        assert checkout.inputs(suites[name], [*paths, *unused]) == sorted(paths), name
+        assert not unused.intersection(checkout.fingerprinted(suites[name])), name
 
 
 def test_make_help_shows_at_most_twelve_targets_and_help_all_the_rest():
