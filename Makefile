@@ -114,8 +114,8 @@ test-affected: $(ENV) ## Run the slow suites that your changes affect (BASE=main
 	$(SUITES) --since '$(or $(BASE),main)' $(SUITE_OPTIONS)
 
 .PHONY: test-release
-test-release: $(ENV) ## Run every suite, as root; run it again to resume (SUITE_OPTIONS=--help)
-	$(SUITES) --all $(SUITE_OPTIONS)
+test-release: $(ENV) ## Run every suite, as root; run it again to resume (ONLY=suites, SUITE_OPTIONS=--help)
+	$(SUITES) $(if $(ONLY),--only $(ONLY),--all) $(SUITE_OPTIONS)
 
 .PHONY: test-long
 test-long: test-all-tools ## Run the long tests (TESTS=paths)
@@ -146,6 +146,7 @@ test-tools: bytecode
 test-all-tools: test-tools images
 	$(BIN)/python tools/build.py checks long-tests
 	$(BIN)/python -m tools.fetch_test_packages
+	if [ "$$(id -u) $$(uname -m)" = '0 x86_64' ]; then $(BIN)/python -m tests.istio.envoy; fi
 
 .PHONY: simulate-acp
 simulate-acp: $(ENV) ## Simulate consensus decisions on 50,000 random schedules (SCHEDULES=number)

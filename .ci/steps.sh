@@ -1,4 +1,4 @@
-# Shared by the CI jobs: `step NAME COMMAND...` runs a command, and a table of durations is printed on exit.
+# `step NAME COMMAND...` runs a command, and a table of durations is printed on exit.
 declare -a names=() seconds=() results=()
 
 step() {

@@ -15,12 +15,17 @@ concurrency:
 
 jobs:
   ci:
+    name: ci (${{ matrix.job }})
     strategy:
       fail-fast: false
       matrix:
-        job: [run, slow-suites]
+        include:
+          - {job: run, command: bash .ci/run}
+          - {job: pythons, command: make test-pythons PYTHONS=others}
     runs-on: ubuntu-24.04
-    timeout-minutes: 360 # a new dependency affects every suite
+    timeout-minutes: 90
+    env:
+      NOVACRON_DOWNLOAD_TOOLS: 1
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -33,14 +38,19 @@ jobs:
             3.14
             3.13
             3.11
+      # tools/build.py replaces only the outdated binaries of an older cache.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: .novacron/bin
-          key: tools-${{ matrix.job }}-${{ runner.os }}-${{ hashFiles('tools/**') }}
-      - run: bash .ci/${{ matrix.job }}
-        env:
-          # A pull request is tested as a merge commit, whose first parent is the default.
-          BASE: ${{ github.event_name == 'push' && !github.event.created && github.event.before || github.event.merge_group.base_sha }}
+          key: tools-${{ matrix.job }}-${{ hashFiles('tools/go/**', 'tools/build.py', 'requirements.lock') }}
+          restore-keys: tools-${{ matrix.job }}-
+      - run: ${{ matrix.command }}
+
+  affected:
+    uses: ./.github/workflows/suites.yaml
+    with:
+      # A pull request is tested as a merge commit, whose first parent is the default.
+      base: ${{ github.event_name == 'push' && !github.event.created && github.event.before || github.event.merge_group.base_sha || 'HEAD^' }}
 
   macos:
     runs-on: macos-15

@@ -10,6 +10,10 @@ permissions:
   contents: read
 
 jobs:
+  # Nothing is published unless every suite passes.
+  gate:
+    uses: ./.github/workflows/suites.yaml
+
   build:
     strategy:
       matrix:
@@ -100,7 +104,7 @@ jobs:
           exit-code: 1
 
   publish:
-    needs: [packages, try]
+    needs: [gate, packages, try]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -11,7 +11,7 @@ WORKFLOWS = (*sorted((ROOT / ".github/workflows").iterdir()), STARTER)
 
 
 def test_every_action_is_pinned_to_one_commit_in_all_workflows():
-    uses = {action for file in WORKFLOWS for action in re.findall(r"uses: (.*)", file.read_text())}
+    uses = {action for file in WORKFLOWS for action in re.findall(r"uses: (?!\./)(.*)", file.read_text())}
     assert [use for use in uses if not re.fullmatch(r"[\w/-]+@[0-9a-f]{40} # v[\d.]+", use)] == []
     actions = sorted(use.partition("@")[0] for use in uses)
     assert actions == sorted(set(actions))
