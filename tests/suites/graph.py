@@ -86,7 +86,7 @@ class Graph:
                 edges |= self._module(name)
             edges |= self._named_pages(references)
         if _EXAMPLE_FINDER in edges:
-            for substring in references.examples:
+            for substring in self._example_substrings(references):
                 edges |= self._guides_with(substring)
         # A script or a data file beside the module.
         edges |= {f"{dirname(path)}/{text}" for text in references.strings} & self._files
@@ -134,6 +134,13 @@ class Graph:
             if reads_guides:
                 pages |= self._pages.get(f"{text}.md", set())
         return pages
+
+    def _example_substrings(self, references: References) -> set[str]:
+        """Replace a computed substring with those of the module's strings that the finder's table lists."""
+        listed = references.strings & self.references(_EXAMPLE_FINDER).strings
+        if "" in references.examples and listed - {""}:
+            return (references.examples | listed) - {""}
+        return references.examples
 
     def _guides_with(self, substring: str) -> set[str]:
         """Return the guides in which `example(substring)` finds its command."""

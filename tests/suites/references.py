@@ -12,7 +12,7 @@ _MODULE = re.compile(r"\b(?:charts_py|dwcp_runtime|tests|tools|bench)(?:\.\w+)+|
 _SUBCOMMAND = re.compile(r"\bnovacron ([a-z][a-z-]+)")
 _ROOT_PATH = re.compile(r'\b(?:ROOT|CHECKOUT)((?: / "[^"]+")+)')
 _TOOL_SOURCE = re.compile(r'\btool_source\("([\w-]+)"\)')
-_EXAMPLE = re.compile(r'\bexample\((?:"([^"]+)")?')
+_EXAMPLE = re.compile(r"""\bexample\((?:["']([^"']+))?""")
 _COMPUTED_IMPORT = re.compile(r'\b(?:iter_modules\(|import_module\(f")')
 
 _PROGRAMS = {

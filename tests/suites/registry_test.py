@@ -88,6 +88,7 @@ def test_inputs_follow_imports_commands_guides_images_and_tools():
     for name, paths in used.items():
         assert checkout.inputs(suites[name], [*paths, *unused]) == sorted(paths), name
         assert not unused.intersection(checkout.fingerprinted(suites[name])), name
+    assert not checkout.inputs(suites["refusals"], ["charts_py/restore/switch.py", "tests/recovery/lab.py"])
 
 
 def test_make_help_shows_at_most_twelve_targets_and_help_all_the_rest():
