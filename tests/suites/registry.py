@@ -331,6 +331,7 @@ LONG_TESTS = [
         covers=[*TRANSFERS, "dwcp_runtime/vms"],
     ),
     long_tests("long-operator", "tests/operator", seconds=150, covers=[*OPERATOR]),
+    long_tests("long-restore", "tests/restore", seconds=60, covers=[*RESTORE]),
     long_tests(
         "long-api",
         "tests/regional_api",
