@@ -128,6 +128,7 @@ def start_control_plane(
     address: str = LOOPBACK,
     real_nodes: bool = False,
     options: Sequence[str] = (),
+    manager_options: Sequence[str] = (),
 ) -> ControlPlane:
     """Start an API server with its own etcd key prefix, a controller manager and a scheduler.
 
@@ -137,6 +138,7 @@ def start_control_plane(
         address: Listen address of the API server. Real pods must be able to reach it.
         real_nodes: Whether nodes send heartbeats, so that a silent node is eventually marked as lost.
         options: Additional API server flags. If a flag is repeated, the last value wins.
+        manager_options: Additional flags of the controller manager.
     """
     directory = supervisor.directory / name
     directory.mkdir()
@@ -182,6 +184,7 @@ def start_control_plane(
         controller_options = [
             f"--service-account-private-key-file={signing_key}",
             f"--root-ca-file={certificate}",
+            *manager_options,
         ]
         if not real_nodes:
             # Simulated nodes send no heartbeats, and pods on a node that is marked as lost stop being Ready.

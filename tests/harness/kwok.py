@@ -67,6 +67,7 @@ def start_nodes(
     network: str | None = None,
     commands: LocalCommands | None = None,
     omitted_stages: Sequence[str] = (),
+    start_conditions: Sequence[Object] = (),
 ) -> Process:
     """Start KWOK for a cluster, create the given nodes and wait until they are Ready.
 
@@ -76,10 +77,14 @@ def start_nodes(
     Args:
         network: First three octets of the pod IPs, for tests that listen on those addresses. The last octet
             is the ordinal for StatefulSet pods, and 250 for all other pods.
+        start_conditions: KWOK match expressions. A pod stays Pending until it matches all of them.
     """
     served = set(cluster.kubectl("api-versions").split())
     stages = [stage for stage in _stages(network) if stage["spec"]["resourceRef"]["apiGroup"] in served]
     stages = [stage for stage in stages if stage["metadata"]["name"] not in omitted_stages]
+    for stage in stages:
+        if stage["metadata"]["name"] == "pod-ready":
+            stage["spec"]["selector"]["matchExpressions"] += start_conditions
     groups = {stage["spec"]["resourceRef"]["apiGroup"] for stage in stages}
 
     def without_schemas() -> set[str]:

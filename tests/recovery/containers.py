@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from charts_py.contract import names
@@ -14,6 +14,7 @@ from tests.harness.kubectl import Object
 from tests.harness.kwok import LocalCommands
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES, CHECKOUT
+from tests.recovery.mounts import Mounts, link
 from tests.recovery.storage import Storage
 from tests.repository import write_program
 
@@ -27,17 +28,14 @@ for argument; do
 done
 """
 _SHELL = _TRANSLATE_PATHS + 'exec /bin/sh "$@"'
-_PYTHON = 'exec "$PYTHON" "$1" "$2" "$DISKS/pvc-${3#/restores/}"'
+_PYTHON = 'exec "$PYTHON" "$1" "$2" "$(realpath "$CLAIMS/${3#/restores/}")"'
 """A restore's helper pod mounts each volume under the UID of its PVC."""
 _RUNTIME = (
     _TRANSLATE_PATHS
     + """\
 case "$2" in
 save) set -- "$@" --insecure --to "$SCRATCH" --tools "$TOOLS" ;;
-rehearse)
-  # A real pod starts only after its volume is restored.
-  for attempt in $(seq 100); do ls "$SCRATCH"/*.json > /dev/null 2>&1 && break; sleep 0.2; done
-  set -- "$@" --from "$SCRATCH" --tools "$TOOLS" ;;
+rehearse) set -- "$@" --from "$SCRATCH" --tools "$TOOLS" ;;
 status) set -- "$@" --agent "$AGENT" ;;
 *) set -- "$@" --insecure --data "$DATA" --tools "$TOOLS" ;;
 esac
@@ -50,7 +48,12 @@ class Containers:
     """`releases` has the source directory for each image tag of an earlier release."""
 
     def __init__(
-        self, supervisor: Supervisor, cluster: ControlPlane, storage: Storage, releases: Mapping[str, Path]
+        self,
+        supervisor: Supervisor,
+        cluster: ControlPlane,
+        storage: Storage,
+        mounts: Mounts,
+        releases: Mapping[str, Path],
     ) -> None:
         self._releases = releases
         self._supervisor = supervisor
@@ -62,7 +65,7 @@ class Containers:
         self._variables = {
             "PEERS": f"{names.CONSENSUS}-{{i}}={self._network}.{{i+1}}",
             "AGENT": self.client_endpoint(0)[0],
-            "DISKS": str(storage.disks),
+            "CLAIMS": str(mounts.claims),
             "TOOLS": str(BINARIES),
             "PYTHON": sys.executable,
             "ENTRY_POINT": str(Path(__file__).with_name("pod_runtime.py")),
@@ -92,9 +95,9 @@ class Containers:
         variables[""] = variables.pop(names.RESTORE_NAMESPACE)
         return LocalCommands(port=worker.port(), programs=self._directory / "programs", variables=variables)
 
-    def reconcile(self) -> None:
+    def reconcile(self, scheduled: Sequence[Object]) -> None:
         newest = {}
-        for pod in self._running_pods(names.CONSENSUS_BACKUP).values():
+        for pod in _pods_of(names.CONSENSUS_BACKUP, scheduled):
             namespace = pod["metadata"]["namespace"]
             newest[
                 names.RESTORE_NAMESPACE if namespace.startswith(names.RESTORE_NAMESPACE) else namespace
@@ -103,7 +106,10 @@ class Containers:
             self._mount(namespace, self._storage.scratch_volume(pod["metadata"]["uid"]))
             self._mount(f"{namespace}-image", self._source(pod))
 
-        pods = self._running_pods(names.CONSENSUS, f"/namespaces/{names.NAMESPACE}")
+        pods = {}
+        for pod in _pods_of(names.CONSENSUS, scheduled):
+            if pod["metadata"]["namespace"] == names.NAMESPACE and pod["status"]["phase"] == "Running":
+                pods[pod["metadata"]["uid"]] = pod
         for uid in self._members.keys() - pods.keys():
             self._members.pop(uid).kill()
         for uid in pods.keys() - self._members.keys():
@@ -134,14 +140,10 @@ class Containers:
         )
 
     def _mount(self, name: str, volume: Path) -> None:
-        link = self._directory / f"{name}.new"
-        link.symlink_to(volume)
-        link.replace(self._directory / name)
+        link(self._directory / name, volume)
 
-    def _running_pods(self, app: str, scope: str = "") -> dict[str, Object]:
-        """Return the app's running pods by UID, oldest first."""
-        pods = self._cluster.request(
-            f"/api/v1{scope}/pods?labelSelector=app={app}&fieldSelector=status.phase=Running"
-        )
-        by_age = sorted(pods["items"], key=lambda pod: pod["metadata"]["creationTimestamp"])
-        return {pod["metadata"]["uid"]: pod for pod in by_age}
+
+def _pods_of(app: str, pods: Sequence[Object]) -> list[Object]:
+    """Return the app's pods, oldest first."""
+    matching = [pod for pod in pods if pod["metadata"].get("labels", {}).get("app") == app]
+    return sorted(matching, key=lambda pod: pod["metadata"]["creationTimestamp"])

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -34,8 +34,10 @@ from tests.harness.processes import Supervisor
 from tests.harness.report import CheckError
 from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.harness.wait import wait_until
-from tests.recovery import storage, velero
+from tests.recovery import node_agent, storage, velero
 from tests.recovery.containers import MEMBERS, Containers
+from tests.recovery.mounts import IS_INITIALIZED, Mounts
+from tests.recovery.node_agent import NodeAgents
 from tests.recovery.storage import Storage
 from tests.repository import NOVACRON
 
@@ -65,7 +67,9 @@ class Site:
     plane: ControlPlane
     kubectl: Kubectl
     storage: Storage
+    mounts: Mounts
     containers: Containers
+    agents: NodeAgents
 
     def provide_credentials(self, *namespaces: str, kopia_password: str = "our own") -> None:
         """Create the objects that neither Git nor a backup has, and the pull Secret in `namespaces`."""
@@ -79,10 +83,17 @@ class Site:
 
     def simulate(self, stop: threading.Event) -> None:
         while not stop.wait(0.5):
-            for controller in (self.storage, self.containers):
-                # Like a real controller, try again if an object is missing or has just been deleted.
-                with suppress(HTTPError, CommandError):
-                    controller.reconcile()
+            # Like a real controller, try again if an object is missing or has just been deleted.
+            with suppress(HTTPError, CommandError):
+                self.storage.reconcile()
+            with suppress(HTTPError):
+                self._run_pods()
+
+    def _run_pods(self) -> None:
+        scheduled = self.plane.request("/api/v1/pods?fieldSelector=spec.nodeName!=")["items"]
+        for controller in (self.containers, self.mounts, self.agents):
+            with suppress(HTTPError, CommandError):
+                controller.reconcile(scheduled)
 
 
 def _secret(namespace: str, name: str, values: dict[str, str]) -> Object:
@@ -114,6 +125,7 @@ class Lab:
         }
 
         endpoint = velero.start_s3_server(supervisor, self.directory / "s3")
+        self._s3 = endpoint
         self.fleet = yaml.safe_load((CHECKOUT / "fleet/example.yaml").read_text())
         self.primary_bucket = self.directory / "s3" / velero.BUCKET
         self._version = self.fleet["version"]
@@ -272,7 +284,9 @@ class Lab:
         """Create an empty cluster with Velero. The user's kubeconfig context has the region's name."""
         name = f"cluster-{next(_cluster_numbers)}"
         with self.supervisor.scope():
-            plane = start_control_plane(self.supervisor, self._etcd, name)
+            # By default, a PVC that names its volume can wait 15 seconds to be bound.
+            binder = ["--pvclaimbinder-sync-period=2s"]
+            plane = start_control_plane(self.supervisor, self._etcd, name, manager_options=binder)
             write_kubeconfig(
                 self.directory / "kubeconfig",
                 self.region["name"],
@@ -281,8 +295,10 @@ class Lab:
                 plane.token,
             )
             apply_crds(plane.kubectl, self.crds.in_groups({"snapshot.storage.k8s.io", "cert-manager.io"}))
-            volumes = Storage(plane, self.supervisor.directory / name / "disks", self.directory / "uploads")
-            containers = Containers(self.supervisor, plane, volumes, self._releases)
+            volumes = Storage(plane, self.supervisor.directory / name)
+            mounts = Mounts(plane, volumes, self.supervisor.directory / name)
+            containers = Containers(self.supervisor, plane, volumes, mounts, self._releases)
+            agents = NodeAgents(self.supervisor, plane, volumes, self._s3)
             commands = containers.local_commands()
             start_nodes(
                 self.supervisor,
@@ -290,12 +306,20 @@ class Lab:
                 nodes(REGION, ["a", "b", "c"])[::2],
                 commands=commands,
                 omitted_stages=["volume-provision"],
+                start_conditions=[IS_INITIALIZED],
             )
             plane.kubectl("create", "namespace", names.VELERO_NAMESPACE)
-            plane.kubectl.apply([*storage.OBJECTS, velero.DEPLOYMENT])
+            plane.kubectl.apply([*storage.OBJECTS, *node_agent.objects(mounts.pods), velero.DEPLOYMENT])
             velero.start_velero(self.supervisor, plane)
-            site = Site(plane=plane, kubectl=plane.kubectl, storage=volumes, containers=containers)
-            with background(site.simulate):
+            site = Site(
+                plane=plane,
+                kubectl=plane.kubectl,
+                storage=volumes,
+                mounts=mounts,
+                containers=containers,
+                agents=agents,
+            )
+            with closing(agents), background(site.simulate):
                 yield site
 
     def register(self) -> None:

@@ -16,7 +16,8 @@ from tests.harness.wait import is_listening
 BUCKET = "backups"
 CROSS_REGION_BUCKET = "far-backups"
 _ACCESS_KEY, _SECRET_KEY = "lab", "lab-secret"
-
+CREDENTIALS = f"[default]\naws_access_key_id={_ACCESS_KEY}\naws_secret_access_key={_SECRET_KEY}\n"
+IMAGE = "velero/velero:v1.18.3"
 
 DEPLOYMENT: Object = {
     "apiVersion": "apps/v1",
@@ -27,7 +28,7 @@ DEPLOYMENT: Object = {
         "selector": {"matchLabels": {"deploy": "velero"}},
         "template": {
             "metadata": {"labels": {"deploy": "velero"}},
-            "spec": {"containers": [{"name": "velero", "image": "velero/velero:v1.18.3"}]},
+            "spec": {"containers": [{"name": "velero", "image": IMAGE}]},
         },
     },
 }
@@ -41,6 +42,11 @@ def velero(cluster: ControlPlane, *args: str) -> str:
 
 def wait_for(cluster: ControlPlane, name: str, condition: str) -> None:
     cluster.kubectl("wait", name, "-n", names.VELERO_NAMESPACE, f"--for={condition}", "--timeout=2m")
+
+
+def aws_variables(credentials: Path) -> dict[str, str]:
+    """Make the AWS SDK use this file, and never the instance metadata service."""
+    return {"AWS_SHARED_CREDENTIALS_FILE": str(credentials), "AWS_EC2_METADATA_DISABLED": "true"}
 
 
 def start_s3_server(supervisor: Supervisor, directory: Path) -> str:
@@ -65,9 +71,7 @@ def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
     # Velero does not load plugins through symlinks.
     shutil.copy(BINARIES / "velero-plugin-for-aws", plugins)
     credentials = home / "aws-credentials"
-    credentials.write_text(
-        f"[default]\naws_access_key_id={_ACCESS_KEY}\naws_secret_access_key={_SECRET_KEY}\n"
-    )
+    credentials.write_text(CREDENTIALS)
     velero(cluster, "install", "--crds-only")
     metrics = worker.port()
     process = supervisor.start(
@@ -81,14 +85,16 @@ def start_velero(supervisor: Supervisor, cluster: ControlPlane) -> None:
             f"--metrics-address=127.0.0.1:{metrics}",
             f"--profiler-address=127.0.0.1:{worker.port()}",
             "--backup-sync-period=10s",
-            "--item-operation-sync-frequency=2s",
+            "--item-operation-sync-frequency=1s",
+            "--item-block-worker-count=4",
             "--garbage-collection-frequency=5s",
             "--features=EnableCSI",
             "--store-validation-frequency=10s",
         ],
         environment={
-            "AWS_SHARED_CREDENTIALS_FILE": str(credentials),
-            "AWS_EC2_METADATA_DISABLED": "true",
+            **aws_variables(credentials),
+            # Otherwise, a backup waits five seconds for each snapshot.
+            "CSI_SNAPSHOT_EARLY_FREQUENT_POLLING": "true",
             "HOME": str(home),
             "TMPDIR": str(home),
         },
