@@ -28,7 +28,7 @@ _SIMULATED = {
     "third-party data mover": "Velero's node agents take over its uploads",
     "Argo CD's installation": "local processes that poll Git every 15 s",
     "Velero's clock": "backups are created from their Schedule on request, and one gets a past expiry date",
-    "NovaCron's operator": "the suite scales the etcd StatefulSet and reports the region as Ready",
+    "NovaCron's operator": "the suite scales etcd, records its volumes, and reports the region as Ready",
     "cert-manager": "only its CRDs and the status of Certificates",
 }
 

@@ -14,6 +14,7 @@ from tests.harness.kubectl import Object
 from tests.harness.kwok import LocalCommands
 from tests.harness.processes import Process, Supervisor
 from tests.harness.toolchain import BINARIES, CHECKOUT
+from tests.recovery.cache import Cache
 from tests.recovery.mounts import Mounts, link
 from tests.recovery.storage import Storage
 from tests.repository import write_program
@@ -58,6 +59,7 @@ class Containers:
         self._releases = releases
         self._supervisor = supervisor
         self._cluster = cluster
+        self._cache = Cache(cluster)
         self._storage = storage
         self._directory = supervisor.directory / cluster.name
         self._network = worker.network()
@@ -115,9 +117,9 @@ class Containers:
         for uid in pods.keys() - self._members.keys():
             self._members[uid] = self._start_member(pods[uid])
 
-        path = f"/apis/apps/v1/namespaces/{names.NAMESPACE}/statefulsets/{names.CONSENSUS}"
-        if self._cluster.request(path)["spec"]["replicas"] < MEMBERS:
-            scale_consensus(self._cluster.kubectl, MEMBERS)
+        for each in self._cache.items(f"/apis/apps/v1/namespaces/{names.NAMESPACE}/statefulsets"):
+            if each["metadata"]["name"] == names.CONSENSUS and each["spec"]["replicas"] < MEMBERS:
+                scale_consensus(self._cluster.kubectl, MEMBERS)
 
     def _source(self, pod: Object) -> Path:
         tag = pod["spec"]["containers"][0]["image"].rpartition(":")[2]

@@ -35,6 +35,7 @@ from tests.harness.report import CheckError
 from tests.harness.toolchain import BINARIES, CHECKOUT
 from tests.harness.wait import wait_until
 from tests.recovery import node_agent, storage, velero
+from tests.recovery.cache import Cache
 from tests.recovery.containers import MEMBERS, Containers
 from tests.recovery.mounts import IS_INITIALIZED, Mounts
 from tests.recovery.node_agent import NodeAgents
@@ -82,15 +83,16 @@ class Site:
         self.kubectl.apply(objects)
 
     def simulate(self, stop: threading.Event) -> None:
-        while not stop.wait(0.5):
+        cache = Cache(self.plane)
+        while not stop.wait(0.25):
             # Like a real controller, try again if an object is missing or has just been deleted.
             with suppress(HTTPError, CommandError):
                 self.storage.reconcile()
             with suppress(HTTPError):
-                self._run_pods()
+                self._run_pods(cache.items("/api/v1/pods"))
 
-    def _run_pods(self) -> None:
-        scheduled = self.plane.request("/api/v1/pods?fieldSelector=spec.nodeName!=")["items"]
+    def _run_pods(self, pods: list[Object]) -> None:
+        scheduled = [pod for pod in pods if "nodeName" in pod["spec"]]
         for controller in (self.containers, self.mounts, self.agents):
             with suppress(HTTPError, CommandError):
                 controller.reconcile(scheduled)

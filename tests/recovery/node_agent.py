@@ -24,6 +24,7 @@ from tests.harness.kubectl import CommandError, Object, run
 from tests.harness.processes import Supervisor, die_with_parent
 from tests.harness.toolchain import BINARIES, MissingToolError
 from tests.recovery import velero
+from tests.recovery.cache import Cache
 from tests.recovery.mounts import claim_names, pod_path
 from tests.recovery.storage import Storage
 
@@ -89,6 +90,7 @@ class _Container:
 class NodeAgents:
     def __init__(self, supervisor: Supervisor, cluster: ControlPlane, storage: Storage, s3: str) -> None:
         self._cluster = cluster
+        self._cache = Cache(cluster)
         self._storage = storage
         self._ports = [urlsplit(url).port for url in (cluster.server, s3)]
         self._roots = supervisor.directory / cluster.name / "containers"
@@ -216,7 +218,7 @@ class NodeAgents:
     def _adopt_plugin_uploads(self) -> None:
         """Hand the uploads of any other data mover to the agents, once the backup has recorded its name."""
         uploads = f"/apis/velero.io/v2alpha1/{_IN_NAMESPACE}/datauploads"
-        for backup in self._cluster.request(f"/apis/velero.io/v1/{_IN_NAMESPACE}/backups")["items"]:
+        for backup in self._cache.items(f"/apis/velero.io/v1/{_IN_NAMESPACE}/backups"):
             is_waiting = backup.get("status", {}).get("phase") == "WaitingForPluginOperations"
             if not is_waiting or backup["spec"].get("datamover", "velero") == "velero":
                 continue

@@ -10,6 +10,7 @@ from urllib.error import HTTPError
 from charts_py.contract import labels
 from tests.harness.control_plane import ControlPlane
 from tests.harness.kubectl import Object, run
+from tests.recovery.cache import Cache
 
 _DRIVER = "simulated.novacron.io"
 _SNAPSHOT_API = "snapshot.storage.k8s.io/v1"
@@ -43,6 +44,7 @@ OBJECTS: list[Object] = [
 class Storage:
     def __init__(self, cluster: ControlPlane, directory: Path) -> None:
         self._cluster = cluster
+        self._cache = Cache(cluster)
         self.disks = directory / "disks"
         self._snapshots = directory / "snapshots"
         self._scratch = directory / "scratch"
@@ -72,16 +74,16 @@ class Storage:
         return directory
 
     def reconcile(self) -> None:
-        for snapshot in self._items(f"/apis/{_SNAPSHOT_API}/volumesnapshots"):
+        for snapshot in self._cache.items(f"/apis/{_SNAPSHOT_API}/volumesnapshots"):
             if "status" not in snapshot:
                 with suppress(HTTPError):
                     self._bind_snapshot(snapshot)
-        for claim in self._items("/api/v1/persistentvolumeclaims"):
+        for claim in self._cache.items("/api/v1/persistentvolumeclaims"):
             # Velero adds a selector, so that the provisioner leaves the PVC to the data mover.
             if _awaits_volume(claim) and "selector" not in claim["spec"]:
                 with suppress(HTTPError):
                     self._provision(claim)
-        for volume in self._items(_VOLUMES):
+        for volume in self._cache.items(_VOLUMES):
             if volume["metadata"].get("annotations", {}).get(_PROVISIONED_BY) == _DRIVER:
                 with suppress(HTTPError):
                     self._reclaim(volume)
@@ -173,9 +175,6 @@ class Storage:
             return self._snapshots / f"snapcontent-{snapshot['metadata']['uid']}"
         content = self._cluster.request(f"{_SNAPSHOT_CONTENTS}/{content_name}")
         return self._snapshots / str(content["spec"]["source"]["snapshotHandle"])
-
-    def _items(self, path: str) -> list[Object]:
-        return list(self._cluster.request(path)["items"])
 
     def _apply(self, collection: str, manifest: Object) -> None:
         path = f"{collection}/{manifest['metadata']['name']}?fieldManager={_DRIVER}"
