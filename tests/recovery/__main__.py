@@ -25,6 +25,7 @@ _SIMULATED = {
     "storage": "disks and snapshots are local directories in one of three zones, and PVCs bind within 2 s",
     "Velero's installation": "local processes with shorter polling intervals and more parallel transfers",
     "Velero's restore helper": "the suite ends this init container when the downloads have finished",
+    "stalled downloads": "their data movers do not start, and the suite confirms a cancel in their place",
     "third-party data mover": "Velero's node agents take over its uploads",
     "Argo CD's installation": "local processes that poll Git every 15 s",
     "Velero's clock": "backups are created from their Schedule on request, and one gets a past expiry date",

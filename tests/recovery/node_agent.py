@@ -77,14 +77,13 @@ class _Fault(Enum):
     STALLED = auto()
     """The container does not start."""
     CANCELED = auto()
-    """A stalled download was canceled. Its container runs only because the agent waits for its events."""
+    """The download was canceled before its container started."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class _Container:
     process: subprocess.Popen[bytes]
     root: Path
-    fault: _Fault | None
 
 
 class NodeAgents:
@@ -122,14 +121,18 @@ class NodeAgents:
         container = self._containers.get(uid)
         if container is None:
             fault = self._fault(pod)
-            if fault is not _Fault.STALLED:
+            if fault is _Fault.CANCELED:
+                self._report_cancellation(pod)
+            elif fault is not _Fault.STALLED:
                 self._containers[uid] = self._start(pod, fault)
         elif container.process.poll() is None:
             return
         elif pod["spec"]["restartPolicy"] == "Always":
             self._remove(uid)
         else:
-            self._report_exit(pod, container)
+            log = container.root / "dev/termination-log"
+            message = log.read_text() if log.exists() else f"the container crashed; see {self._logs}"
+            self._report_exit(pod, container.process.returncode, message)
 
     def _fault(self, pod: Object) -> _Fault | None:
         owner = pod["metadata"]["ownerReferences"][0]
@@ -137,10 +140,12 @@ class NodeAgents:
             return None
         path = f"/apis/{owner['apiVersion']}/{_IN_NAMESPACE}/{owner['kind'].lower()}s/{owner['name']}"
         download = self._cluster.request(path)["spec"]
+        if download.get("cancel"):
+            return _Fault.CANCELED
 
         claim = self._target_claim(download)
         if claim in self._storage.slow_claims:
-            return _Fault.CANCELED if download.get("cancel") else _Fault.STALLED
+            return _Fault.STALLED
         if claim in self._storage.full_claims:
             return _Fault.FULL_DISK
         if claim in self._storage.truncated_claims:
@@ -184,7 +189,7 @@ class NodeAgents:
                 start_new_session=True,
                 preexec_fn=die_with_parent,
             )
-        return _Container(process=process, root=root, fault=fault)
+        return _Container(process=process, root=root)
 
     def _volume_options(self, pod: Object, fault: _Fault | None) -> list[str]:
         """Mount the pod's first volume: `/host_pods` for an agent, and the data for a data mover."""
@@ -192,7 +197,7 @@ class NodeAgents:
         target = pod["spec"]["containers"][0]["volumeMounts"][0]["mountPath"]
         if fault is _Fault.FULL_DISK:
             return ["--full-disk", target]
-        if fault is not None:
+        if fault is _Fault.LOST_WRITES:
             disk = self._storage.scratch_volume(pod["metadata"]["uid"])
         elif "hostPath" in volume:
             disk = Path(volume["hostPath"]["path"])
@@ -200,13 +205,20 @@ class NodeAgents:
             disk = self._storage.volume(names.VELERO_NAMESPACE, claim_names(pod)[volume["name"]])
         return ["--bind", str(disk), target]
 
-    def _report_exit(self, pod: Object, container: _Container) -> None:
-        log = container.root / "dev/termination-log"
-        code = container.process.returncode
-        message = log.read_text() if log.exists() else f"the container crashed; see {self._logs}"
-        if container.fault is _Fault.CANCELED:
-            code, message = 1, _CANCELED
+    def _report_cancellation(self, pod: Object) -> None:
+        """Answer as a running data mover does. Without these events, the agent waits for a minute."""
+        owner = pod["metadata"]["ownerReferences"][0]
+        download = {"kind": owner["kind"], "name": owner["name"], "namespace": names.VELERO_NAMESPACE}
+        for reason in ("Data-Path-Started", "Data-Path-Stopped"):
+            metadata = {
+                "name": f"{pod['metadata']['uid']}.{reason.lower()}",
+                "namespace": names.VELERO_NAMESPACE,
+            }
+            header = {"apiVersion": "v1", "kind": "Event", "metadata": metadata}
+            self._cluster.kubectl.apply([{**header, "involvedObject": download, "reason": reason}])
+        self._report_exit(pod, 1, _CANCELED)
 
+    def _report_exit(self, pod: Object, code: int, message: str) -> None:
         (running,) = pod["status"]["containerStatuses"]
         state = {"terminated": {"exitCode": code, "message": message}}
         status = {
