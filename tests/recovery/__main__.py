@@ -17,6 +17,7 @@ from tests.recovery import node_agent
 from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import GUIDE_BACKUP, ensure_guide_backup
 from tests.recovery.scenario import SCENARIOS, WITH_NEW_REGION
+from tests.repository import GIT_ENVIRONMENT
 
 _CRD_GROUPS = ("argoproj.io", "snapshot.storage.k8s.io", "cert-manager.io")
 
@@ -51,7 +52,7 @@ def _hold(lab: Lab, report: Report) -> None:
     print(f"Disks:       {lab.site.storage.disks} (one directory for each PersistentVolume)")
 
     print("\nRun these commands in another terminal:\n")
-    for name, value in lab.environment.items():
+    for name, value in {**lab.environment, **GIT_ENVIRONMENT}.items():
         print(f"export {name}={shlex.quote(value)}")
     print(f"cd {shlex.quote(str(lab.git.work))}")
     print("\nPress Ctrl-C to delete the region.", flush=True)
