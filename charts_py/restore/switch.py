@@ -101,7 +101,7 @@ def _check_replacements(owner: Owner, targets: Mapping[str, str], groups: Sequen
     """Refuse to stop a workload that could not start again. One that is already stopped must go on."""
     cluster, progress = owner.cluster, owner.progress
     storage = cluster.storage(namespaces_of(targets))
-    intact = {}
+    intact: dict[str, str] = {}
     for group in groups:
         live = [storage.claims.get(claim) for claim in group if progress.before.volumes[claim]]
         if all(each is not None and not is_terminating(each) for each in live):
