@@ -14,7 +14,7 @@ from charts_py.restore.cluster import Cluster
 from charts_py.restore.confirmation import confirm
 from charts_py.restore.decisions import consequences, history, lifecycle, switching, targets, workloads
 from charts_py.restore.decisions.errors import RestoreError
-from charts_py.restore.decisions.inventory import Storage, claim_reference, namespaces_of, uid
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, claim_reference, namespaces_of, uid
 from charts_py.restore.decisions.progress import Progress, Request, covers, existing_volumes
 from charts_py.restore.ownership import Owner, read_operations
 from charts_py.restore.recovery import Recovery
@@ -81,8 +81,6 @@ def undo(
     progress.kind = "undo"
     for each in choice.reversed:
         progress.reverses, progress.backup = each.operation, each.backup
-        if each.claim in choice.targets:
-            progress.unmarks += each.half_restored
     if latest is not None and latest.kind == "restore":
         progress.not_restored += consequences.not_undone(latest)
     return _start(cluster, request, progress, operations, storage)
@@ -152,6 +150,11 @@ def _plan(cluster: Cluster, request: Request, choice: targets.Choice, storage: S
             f"`novacron restore run {path} --namespace {missing[0]} --backup NAME`, or choose other volumes"
         )
 
+    # With its previous keys, the region no longer lacks the volumes that their restore left out.
+    keys = history.latest_switches(storage).get(MEMBER_CLAIMS[0])
+    if keys is not None and choice.targets.get(keys.claim) == keys.previous[keys.claim]:
+        progress.unmarks = keys.half_restored
+
     controllers = cluster.workloads(namespaces)
     for new in progress.volumes:
         new.replaces = uid(storage.volume_of(new.claim))
@@ -182,7 +185,8 @@ def _start(
         admission.require(cluster, progress.targets, progress.claims)
         _confirm(cluster, request, progress, storage)
     replaced = steps.free_claims(cluster, progress, previous)
-    for seen, ended in zip(previous, replaced, strict=True):
+    for seen, owner in zip(previous, replaced, strict=True):
+        ended = owner.progress
         if not ended.before.volumes.keys() <= seen.before.volumes.keys():
             raise RestoreError(
                 f"the {ended.title} is now canceled, but it replaced more data than you confirmed; run the "

@@ -43,10 +43,10 @@ class Owner:
         self._request: dict[str, str] | None = None
 
     @classmethod
-    def start(cls, cluster: Cluster, progress: Progress, replaced: Sequence[Progress]) -> Owner:
+    def start(cls, cluster: Cluster, progress: Progress, replaced: Sequence[Owner]) -> Owner:
         """Own a new operation, unless its claims are in another one than the ended `replaced` ones."""
         owner = cls(cluster, progress, progress.incident)
-        poll(cluster, lambda: owner._add_entry({each.id for each in replaced}))
+        poll(cluster, lambda: owner._add_entry({each.token for each in replaced}))
         return owner
 
     @classmethod
@@ -57,7 +57,7 @@ class Owner:
         poll(cluster, owner._invalidate_announced_request)
         return owner
 
-    def _add_entry(self, replaced: set[str]) -> None:
+    def _add_entry(self, own_tokens: set[str]) -> None:
         self._check_incident()
         progress, current = self.progress, ledger.read(self.cluster, may_be_unreadable=True)
         if progress.id in current.entries:
@@ -69,7 +69,8 @@ class Owner:
         switches = history.latest_switches(self.cluster.storage([])).values()
         progress.number = max([current.next_number, *(each.number + 1 for each in switches)])
         for other in current.operations:
-            if other.id in replaced:
+            # A cancel that has taken over a replaced operation also stops this command.
+            if current.entries[other.id].owner in own_tokens:
                 del current.entries[other.id]
             elif other.overlaps(progress.reserved):
                 raise RestoreError(_OVERTAKEN)

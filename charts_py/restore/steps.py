@@ -129,13 +129,13 @@ def _become_owner(request: Request, cluster: Cluster) -> Owner:
     starts = {each.id: lifecycle.how_to_start(request, each, incident) for each in overlapping}
     replaced = free_claims(cluster, progress, overlapping)
     for previous in replaced:
-        if starts[previous.id] == "replace":
-            lifecycle.inherit(progress, previous)
+        if starts[previous.progress.id] == "replace":
+            lifecycle.inherit(progress, previous.progress)
     return Owner.start(cluster, progress, replaced)
 
 
-def free_claims(cluster: Cluster, progress: Progress, previous: Sequence[Progress]) -> list[Progress]:
-    """End the previous operations on the claims of a new one, and return their final progress."""
+def free_claims(cluster: Cluster, progress: Progress, previous: Sequence[Progress]) -> list[Owner]:
+    """End the previous operations on the claims of a new one, and return their owners."""
     ended = []
     for each in previous:
         owner = Owner.take_over(cluster, each, progress.incident)
@@ -146,7 +146,7 @@ def free_claims(cluster: Cluster, progress: Progress, previous: Sequence[Progres
         if not each.has_ended:
             progress.running += owner.progress.running
         ending.abandon(owner, keep_locations=each.source == progress.source, is_undo=progress.kind == "undo")
-        ended.append(owner.progress)
+        ended.append(owner)
     return ended
 
 

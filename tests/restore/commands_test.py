@@ -296,3 +296,26 @@ def test_restore_that_3_4_0_left_with_an_empty_volume_can_be_ended(world, comman
     # The new PVC gets its empty volume only after the command has read the progress.
     getattr(suspended_before(world, "replace", "velero/novacron-restore", world.settle), command)()
     assert (leftovers(world), world.contents()) == ([], expected)
+
+
+def test_switch_to_the_previous_keys_makes_a_half_restored_region_whole(world):
+    previous = world.disk_of(ETCD)
+    Terminal(world).restore(until="etcd")
+    assert Terminal(world).cancel().half_restored
+    Terminal(world).switch(previous, replace_keys=True)
+    assert MARKER not in world.objects["configmaps"]
+
+
+def test_cancel_stops_a_start_over_that_has_just_ended_the_previous_restore(world):
+    Terminal(world).restore(parts=("shop",), until="download")
+    terminal = Terminal(world)
+
+    def after_write(verb, manifest):
+        if '"state": "canceled"' in str(manifest):
+            del terminal.after_write
+            Terminal(world).cancel()
+
+    terminal.after_write = after_write
+    with pytest.raises(UserError, match="another terminal"):
+        terminal.restore(parts=("shop",), start_over=True)
+    assert world.contents() == LIVE
