@@ -83,6 +83,8 @@ def rollback_lines(outcome: Outcome, region: str) -> list[str]:
     summary = f"The {title} is {state}."
     if not progress.volumes and progress.kind != "restore":
         summary = "No volume can be returned." if outcome.not_undone else "The volumes are already in use."
+    if outcome.had_ended:
+        summary = f"Nothing was canceled, because no matching operation is unfinished. {summary}"
     lines = [
         *(f"verified      {each}" for each in outcome.verified),
         *_retained_lines(progress),
@@ -91,7 +93,11 @@ def rollback_lines(outcome: Outcome, region: str) -> list[str]:
         summary,
     ]
     reverse = outcome.reverse_command
-    if progress.kind == "restore" and progress.state == "canceled" and outcome.not_undone:
+    if (
+        progress.kind == "restore"
+        and progress.state == "canceled"
+        and lifecycle.has_previous_volumes(progress)
+    ):
         reverse = lifecycle.command("undo", region, progress)
     if reverse:
         lines.append(f"To return to the data from before the {progress.kind}, run `{reverse}`.")

@@ -22,7 +22,7 @@ from charts_py.resources.backup.locations import velero_object
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import BackupContents, qualified_name
-from charts_py.restore.polling import poll
+from charts_py.restore.polling import Obstacle, poll
 
 _REQUEST_LABEL: Final = f"{names.API_GROUP}/request"
 
@@ -82,13 +82,19 @@ def signed_urls(cluster: Cluster, kind: str, backups: Sequence[str]) -> dict[str
         )
     urls: dict[str, str] = {}
 
-    def obstacle() -> str | None:
+    def obstacle() -> Obstacle | None:
         for request in cluster.items(
             "downloadrequests.velero.io", names.VELERO_NAMESPACE, f"{_REQUEST_LABEL}={batch}"
         ):
             if url := text(request, "status", "downloadURL"):
                 urls[request["spec"]["target"]["name"]] = url
-        return None if len(urls) == len(backups) else "Velero has not granted access to the backups"
+        if len(urls) == len(backups):
+            return None
+        return Obstacle(
+            "Velero has not answered the request for the backups' files",
+            "its server is probably not running or not responding. Check it with "
+            f"`kubectl --context {cluster.context} -n {names.VELERO_NAMESPACE} get deployments,pods`",
+        )
 
     poll(cluster, obstacle)
     return urls

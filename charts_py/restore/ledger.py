@@ -17,6 +17,7 @@ from charts_py.restore.decisions import format_1, format_2, lifecycle
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import namespaces_of
 from charts_py.restore.decisions.progress import Progress
+from charts_py.restore.decisions.scope import MAX_VOLUMES
 
 FORMAT: Final = "3"
 _NAME: Final = names.RESTORE_NAMESPACE
@@ -51,13 +52,16 @@ class Ledger:
     def next_number(self) -> int:
         return max((each.number for each in self.operations), default=0) + 1
 
-    def compact(self) -> None:
+    def compact(self, new_volumes: int) -> None:
         """Make room for a new operation. A ConfigMap holds at most 1 MiB."""
         ended = [each for each in self.operations if each.has_ended and each.has_history]
         for progress in ended:
             progress.claims, progress.checks, progress.running = {}, {}, []
-        for progress in ended[:-_MAX_ENDED]:
-            del self.entries[progress.id]
+        volumes = new_volumes + sum(len(each.volumes) for each in self.operations)
+        while ended and (len(ended) > _MAX_ENDED or volumes > MAX_VOLUMES):
+            oldest = ended.pop(0)
+            volumes -= len(oldest.volumes)
+            del self.entries[oldest.id]
 
 
 def read(cluster: Cluster, *, may_be_unreadable: bool = False) -> Ledger:

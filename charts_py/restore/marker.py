@@ -12,6 +12,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
+from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.inventory import BackupContents, is_terminating
 from charts_py.restore.ownership import Owner
 
@@ -38,8 +39,8 @@ def remove(owner: Owner, claims: Collection[str]) -> None:
         _write(owner, live, _claims(live) - set(claims))
 
 
-def remaining(owner: Owner) -> list[str]:
-    return sorted(_claims(owner.cluster.find("configmaps", NAME, names.NAMESPACE)))
+def remaining(cluster: Cluster) -> list[str]:
+    return sorted(_claims(cluster.find("configmaps", NAME, names.NAMESPACE)))
 
 
 def _write(owner: Owner, live: Manifest, claims: Collection[str]) -> None:

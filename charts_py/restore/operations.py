@@ -28,6 +28,8 @@ class Outcome:
     half_restored: list[str] = field(default_factory=list)
     """The claims in the marker of `marker.py`."""
     has_failed: bool = False
+    had_ended: bool = False
+    """Whether a cancel found no unfinished operation."""
     reverse_command: str = ""
 
 
@@ -51,9 +53,19 @@ def cancel(cluster: Cluster, target: Region, parts: Sequence[str] = (), *, is_co
     return Outcome(
         progress=owner.progress,
         not_undone=[f"{title}: already replaced" for title in consequences.data_titles(kept)],
-        half_restored=marker.remaining(owner),
+        half_restored=_half_restored(cluster),
+        had_ended=progress.has_ended,
         reverse_command=targets.switch_command(target.path, kept, ending.read_storage(cluster, progress)),
     )
+
+
+def _half_restored(cluster: Cluster) -> list[str]:
+    """Leave out the claims that are in the marker only because another operation is still running."""
+    claims = set(marker.remaining(cluster))
+    for other in read_operations(cluster):
+        if not other.has_ended:
+            claims.difference_update(other.marked)
+    return sorted(claims)
 
 
 def undo(
@@ -153,7 +165,7 @@ def _plan(cluster: Cluster, request: Request, choice: targets.Choice, storage: S
     # With its previous keys, the region no longer lacks the volumes that their restore left out.
     keys = history.latest_switches(storage).get(MEMBER_CLAIMS[0])
     if keys is not None and choice.targets.get(keys.claim) == keys.previous[keys.claim]:
-        progress.unmarks = keys.half_restored
+        progress.unmarks = sorted(set(keys.half_restored).intersection(marker.remaining(cluster)))
 
     controllers = cluster.workloads(namespaces)
     for new in progress.volumes:
@@ -165,6 +177,7 @@ def _plan(cluster: Cluster, request: Request, choice: targets.Choice, storage: S
         if recorded := history.read(volume):
             source = source or recorded.manifest
             progress.lease = progress.lease or recorded.lease
+            progress.marked = progress.marked or recorded.half_restored
         progress.claims[new.claim] = switching.claim_manifest(source or switching.claim_for(volume))
     return progress
 
@@ -182,6 +195,7 @@ def _start(
             previous.append(other)
 
     if progress.volumes or previous:
+        lifecycle.check_capacity(progress, operations)
         admission.require(cluster, progress.targets, progress.claims)
         _confirm(cluster, request, progress, storage)
     replaced = steps.free_claims(cluster, progress, previous)
@@ -214,10 +228,13 @@ def _confirm(cluster: Cluster, request: Request, progress: Progress, storage: St
         action = (
             f"undoes the restore of backup {progress.backup}" if progress.backup else "undoes the last switch"
         )
+    switches = history.latest_switches(storage).values()
+    staying = {each.claim for each in switches if each.operation == progress.reverses} - set(progress.targets)
     lines = [
         f"This {action} in {request.target.path} (context {cluster.context}).",
         *consequences.of_switch(progress.targets, storage, time.time()),
         *(f"Cannot be undone: {each}" for each in (*progress.failures, *progress.not_restored)),
+        *consequences.of_partial_undo(progress.targets, staying, storage),
     ]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
 
@@ -234,4 +251,5 @@ def _run(request: Request, owner: Owner) -> Outcome:
 
 def _outcome(progress: Progress) -> Outcome:
     not_undone = [*progress.failures, *progress.not_restored]
-    return Outcome(progress=progress, not_undone=not_undone, has_failed=bool(progress.failures))
+    has_failed = bool(progress.failures) or (progress.kind == "undo" and not progress.volumes)
+    return Outcome(progress=progress, not_undone=not_undone, has_failed=has_failed)

@@ -74,7 +74,8 @@ class Owner:
                 del current.entries[other.id]
             elif other.overlaps(progress.reserved):
                 raise RestoreError(_OVERTAKEN)
-        current.compact()
+        lifecycle.check_capacity(progress, current.operations)
+        current.compact(len(progress.volumes))
         current.entries[progress.id] = ledger.Entry(progress=progress, owner=self.token)
         self._stored = ledger.write(self.cluster, current)
 

@@ -22,6 +22,8 @@ class Obstacle:
     """One or more states, separated by semicolons."""
     details: str = ""
     """Shown when the wait stalls. Unlike a new summary, new details are not progress."""
+    note: str = ""
+    """A sentence that ends the error after a timeout."""
 
 
 Attempt = Callable[[], Obstacle | str | None]
@@ -54,9 +56,10 @@ def poll(cluster: Cluster, attempt: Attempt) -> None:
             explained_at = now
         if now - progressed_at > cluster.timeout:
             reason = ": ".join(filter(None, (obstacle.summary, obstacle.details)))
+            note = f". {obstacle.note}" if obstacle.note else ""
             raise RestoreError(
                 f"no progress in context {cluster.context} for {cluster.timeout:.0f} s: {reason}. Fix the "
-                "cause, and run the command again to continue"
+                f"cause, and run the command again to continue{note}"
             )
         cluster.sleep(interval)
         interval = min(interval * 1.25, _MAX_POLL_SECONDS)

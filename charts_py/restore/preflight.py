@@ -66,6 +66,7 @@ def plan_and_confirm(
         if previous.overlaps(progress.reserved):
             notes += consequences.for_previous(previous, lifecycle.how_to_start(request, previous, incident))
 
+    lifecycle.check_capacity(progress, operations)
     admission.require(cluster, progress.all_targets, progress.claims)
     download.check_nodes(cluster, progress, situation.backup)
     if not request.parts:
@@ -105,6 +106,8 @@ def _use_survivors(
 
     lines = [f"{each.description}. It is used instead of the backup." for each in chosen.values()]
     progress.survivors = {each.claim: each.uid for each in found if each.claim not in used}
+    preferred = {*used.values(), *progress.survivors.values()}
+    progress.other_survivors = {each.uid: each.claim for each in found if each.uid not in preferred}
     usable = targets.without_minority(progress.survivors, request.target.dwcp.acp.nodes)
     for survivor in found:
         if survivor.claim in usable:

@@ -89,7 +89,8 @@ def replace_claims(
                 unfinished.remove(group)
             else:
                 states.append(state)
-        return Obstacle("; ".join(states), "; ".join(details)) if unfinished else None
+        outage = switching.outage([claim for group in unfinished for claim in group], storage)
+        return Obstacle("; ".join(states), "; ".join(details), outage) if unfinished else None
 
     owner.retry_until_done(advance_groups)
     if failures:

@@ -125,8 +125,11 @@ def cancel_restores(owner: Owner, *contents: str, selectors: Sequence[str] = ())
             if not is_finished(download):
                 owner.update(download, {"spec": {"cancel": True}})
                 running.append(download)
+        if not running:
+            return None
         return (
-            f"Velero is canceling {running[0]['kind']} {running[0]['metadata']['name']}" if running else None
+            f"Velero is canceling {running[0]['kind']} {running[0]['metadata']['name']}, which can take 5 "
+            "minutes if a download has not started, or 30 minutes if its node agent stopped midway"
         )
 
     owner.retry_until_done(cancel)

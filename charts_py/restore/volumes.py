@@ -9,6 +9,7 @@ from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namesp
 from charts_py.restore.decisions.progress import Progress, Volume
 from charts_py.restore.decisions.switching import target_problem
 from charts_py.restore.decisions.targets import switch_command, without_minority
+from charts_py.restore.ownership import Owner
 from charts_py.restore.recovery import Recovery
 
 
@@ -19,8 +20,11 @@ def retain(recovery: Recovery) -> None:
     if not progress.switching:
         admission.require(owner.cluster, progress.all_targets, progress.claims)
     storage = recovery.cluster.storage(namespaces_of(progress.reserved))
-    _check_still_valid(progress, storage)
+    _check_still_valid(owner, storage)
     marker.add(owner, [claim for claim in progress.targets if claim not in MEMBER_CLAIMS[1:]])
+    if progress.kind != "restore":
+        # The keys of a half-restored region lack the same volumes as when they were last in use.
+        marker.add(owner, progress.marked)
     for new in progress.volumes:
         current, target = storage.volume_of(new.claim), storage.volume_with_uid(new.checked)
         if current is not None:
@@ -34,22 +38,23 @@ def retain(recovery: Recovery) -> None:
         else:
             retention.retain(owner, new.claim, target)
 
-    for survivor in filter(None, map(storage.volume_with_uid, progress.survivors.values())):
+    for survivor in filter(None, map(storage.volume_with_uid, _unused_survivors(progress))):
         owner.update(survivor, survivors.mark(survivor, progress.id))
 
 
 def replace(recovery: Recovery) -> None:
     owner, progress = recovery.owner, recovery.progress
     targets = {each.claim: each.checked for each in _workload_volumes(progress)}
-    _check_still_valid(progress, recovery.cluster.storage(namespaces_of(progress.claims)))
+    _check_still_valid(owner, recovery.cluster.storage(namespaces_of(progress.claims)))
     switch.begin(owner, targets)
     switch.replace_by_workload(owner, {claim: targets[claim] for claim in progress.switching})
     # An interrupted run may have left only its hold.
     holds.release(owner, targets)
 
 
-def _check_still_valid(progress: Progress, storage: Storage) -> None:
+def _check_still_valid(owner: Owner, storage: Storage) -> None:
     """Hours can pass between the confirmation, the download and the switch."""
+    progress = owner.progress
     for volume in progress.volumes:
         if volume.claim in progress.before.volumes and volume.claim not in progress.switching:
             continue
@@ -60,6 +65,8 @@ def _check_still_valid(progress: Progress, storage: Storage) -> None:
         if volume.replaces and not is_expected and volume.claim not in MEMBER_CLAIMS:
             problem = "it has had another volume since you confirmed the change"
         if problem:
+            # After a takeover, the new owner may have caused the problem.
+            owner.check()
             raise RestoreError(f"PVC {volume.claim}: {problem}. {lifecycle.way_out(progress)}")
 
 
@@ -75,15 +82,20 @@ def verify(recovery: Recovery) -> None:
 
 
 def name_survivors(recovery: Recovery) -> None:
-    unused = recovery.progress.survivors
+    unused = _unused_survivors(recovery.progress)
     if not unused:
         return
-    storage = recovery.cluster.storage(namespaces_of(unused))
-    for claim, survivor in unused.items():
+    storage = recovery.cluster.storage(namespaces_of(unused.values()))
+    for survivor, claim in unused.items():
         if volume := storage.volume_with_uid(survivor):
             recovery.surviving_volumes[qualified_name(volume)] = claim
-    usable = without_minority(unused, recovery.request.target.dwcp.acp.nodes)
+    usable = without_minority(recovery.progress.survivors, recovery.request.target.dwcp.acp.nodes)
     recovery.survivors_command = switch_command(recovery.request.target.path, usable, storage)
+
+
+def _unused_survivors(progress: Progress) -> dict[str, str]:
+    """Return the claim of each disk, by its UID."""
+    return progress.other_survivors | {volume: claim for claim, volume in progress.survivors.items()}
 
 
 def _workload_volumes(progress: Progress) -> list[Volume]:

@@ -21,7 +21,7 @@ BLOG = "blog/uploads"
 LEDGER = "velero/novacron-restore"
 FIELDS_SINCE_3_6 = (
     *("kind", "number", "reverses", "has_history", "lease"),
-    *("use_volumes", "unmarks", "survivors", "running"),
+    *("use_volumes", "unmarks", "survivors", "other_survivors", "running"),
 )
 
 

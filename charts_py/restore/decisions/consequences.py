@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime
 
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import short_duration
 from charts_py.contract.schema.quantity import parse
-from charts_py.restore.decisions import history, lifecycle, survivors
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, qualified_name
+from charts_py.restore.decisions import history, lifecycle, survivors, switching
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, Request, Volume, existing_volumes, timestamp
 from charts_py.restore.decisions.scope import requested_bytes
 
@@ -24,8 +24,10 @@ def of_restore(request: Request, progress: Progress, storage: Storage) -> list[s
         *_pod_lines(claims, storage),
         f"The new volumes need {additional_storage(request, progress)} of additional storage. No pod stops "
         "until all of them are downloaded and checked.",
-        f"The current volumes are retained. `{undo}` returns to them.",
+        *_finalizer_lines(progress.all_targets, storage),
     ]
+    if any(storage.volume_of(claim) for claim in claims):
+        lines.append(f"The current volumes are retained. `{undo}` returns to them.")
     permanent = [
         *(f"Namespace {name} is created." for name in progress.new_namespaces),
         *(f"Secret {name} is recreated." for name in progress.secrets),
@@ -76,12 +78,38 @@ def of_switch(targets: Mapping[str, str], storage: Storage, now: float) -> list[
         "The following data is replaced:",
         *_comparison_lines(existing_volumes(targets), storage, now),
         *_pod_lines(targets, storage),
-        "The current volumes are retained. `novacron restore switch` returns to them.",
+        *_finalizer_lines(targets, storage),
     ]
+    if any(uid(storage.volume_of(claim)) not in ("", target) for claim, target in targets.items()):
+        lines.append("The current volumes are retained. `novacron restore switch` returns to them.")
     if MEMBER_CLAIMS[0] in targets:
         lines.append(
             "etcd's revisions and fencing tokens return to earlier values. Restart your etcd clients."
         )
+    return lines
+
+
+def of_partial_undo(returning: Collection[str], staying: Collection[str], storage: Storage) -> list[str]:
+    """Warn about each pod that gets only some of its previous volumes."""
+    restarted = {qualified_name(pod) for claim in returning for pod in storage.pods_of(claim)}
+    lines = []
+    for claim in sorted(staying):
+        for pod in sorted(restarted.intersection(map(qualified_name, storage.pods_of(claim)))):
+            lines.append(
+                f"WARNING: Pod {pod} gets a mix of old and new data: PVC {claim} keeps its current volume, "
+                "while other PVCs of the pod return to their previous volumes."
+            )
+    return lines
+
+
+def _finalizer_lines(claims: Iterable[str], storage: Storage) -> list[str]:
+    lines = []
+    for claim in claims:
+        for finalizer in switching.foreign_finalizers(storage.claims.get(claim)):
+            lines.append(
+                f"WARNING: PVC {claim} has the finalizer {finalizer}. Once the PVC is being deleted, its "
+                "workload is down until that finalizer is removed."
+            )
     return lines
 
 
@@ -96,6 +124,9 @@ def _comparison_lines(volumes: Iterable[Volume], storage: Storage, now: float) -
     lines = []
     for title, volume in by_title.items():
         current = storage.volume_of(volume.claim)
+        if current and uid(current) == volume.checked:
+            lines += [f"  {title}", f"    keeps:   {_describe(current, now)}"]
+            continue
         lines += [
             f"  {title}",
             f"    current: {_describe(current, now) if current else 'no volume'}",

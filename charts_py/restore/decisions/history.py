@@ -66,6 +66,8 @@ class History:
     """For a retained etcd volume: the UID of each member's volume in the same etcd cluster."""
     lease: Manifest | None = None
     """The bootstrap Lease of `members`."""
+    half_restored: list[str] = field(default_factory=list)
+    """The claims that were still unrestored when `members` were taken out of use."""
 
 
 def read(volume: Manifest | None) -> History | None:
@@ -188,3 +190,4 @@ def _note_retention(history: History, progress: Progress) -> None:
     history.retained_at = state.time
     if history.claim in MEMBER_CLAIMS:
         history.members, history.lease = state.members, state.lease
+        history.half_restored = progress.unmarks

@@ -8,9 +8,10 @@ from typing import Literal
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore.decisions import format_1
+from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, uid
 from charts_py.restore.decisions.progress import Origin, Progress, Request, timestamp
-from charts_py.restore.decisions.scope import skipped_note
+from charts_py.restore.decisions.scope import MAX_VOLUMES, skipped_note
 from charts_py.restore.decisions.switching import target_problem
 
 Start = Literal["new", "continue", "replace"]
@@ -94,11 +95,30 @@ def operation_to_cancel(region: str, parts: Collection[str], operations: Sequenc
 
     progress = (unfinished or matching)[-1]
     if progress.state == "finished":
+        if not has_previous_volumes(progress):
+            raise UserError(f"the {progress.title} is no longer running, and has no volumes to return to")
         raise UserError(
             f"the {progress.title} is no longer running. To return to the data from before it, run "
             f"`{command('undo', region, progress)}`"
         )
     return progress
+
+
+def has_previous_volumes(progress: Progress) -> bool:
+    return any(origin(progress).volumes.values())
+
+
+def check_capacity(progress: Progress, operations: Sequence[Progress]) -> None:
+    """All operations share one ConfigMap, which must not fill up in the middle of a switch."""
+    others = [each for each in operations if not each.has_ended and not each.overlaps(progress.reserved)]
+    total = sum(len(each.volumes) for each in (progress, *others))
+    if others and total > MAX_VOLUMES:
+        largest = max(others, key=lambda each: len(each.volumes))
+        raise RestoreError(
+            f"this {progress.kind} and the unfinished operations have {total} volumes, but at most "
+            f"{MAX_VOLUMES} can be in progress at once. Choose fewer volumes, or first finish or cancel the "
+            f"{largest.title} in {', '.join(namespaces_of(largest.reserved))}"
+        )
 
 
 def _is_same_request(request: Request, progress: Progress) -> bool:

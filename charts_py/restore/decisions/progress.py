@@ -154,6 +154,8 @@ class Progress:
     """The other claims that leave the marker, because an undo returns etcd to the state of their data."""
     survivors: dict[str, str] = field(default_factory=dict)
     """The UID of each surviving disk that is newer than the backup and is not used, by its claim."""
+    other_survivors: dict[str, str] = field(default_factory=dict)
+    """If a claim has several surviving disks: the claim of each remaining disk, by its UID."""
     running: list[dict[str, Any]] = field(default_factory=list)
     """The workloads that must run again. See `restarts.py`."""
 

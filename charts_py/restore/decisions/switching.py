@@ -90,12 +90,21 @@ def target_problem(claim: str, target: str, storage: Storage, restore_id: str = 
 def deletion_obstacle(claim: str, storage: Storage) -> str:
     if pods := [qualified_name(pod) for pod in storage.pods_of(claim) if "nodeName" in pod["spec"]]:
         return f"PVC {claim} is still used by pod {', '.join(pods)}"
-    finalizers = set(texts(storage.claims[claim], "metadata", "finalizers")) - {
-        "kubernetes.io/pvc-protection"
-    }
-    if finalizers:
-        return f"PVC {claim} still has the finalizer {', '.join(sorted(finalizers))}"
+    if finalizers := foreign_finalizers(storage.claims[claim]):
+        return f"PVC {claim} still has the finalizer {', '.join(finalizers)}"
     return f"Kubernetes is deleting PVC {claim}"
+
+
+def foreign_finalizers(claim: Manifest | None) -> list[str]:
+    return sorted(set(texts(claim, "metadata", "finalizers")) - {"kubernetes.io/pvc-protection"})
+
+
+def outage(claims: Sequence[str], storage: Storage) -> str:
+    """Describe the effect of a switch that stops now, or return "" if the PVCs are usable."""
+    unusable = [each for each in claims if not storage.is_bound(each, uid(storage.volume_of(each)))]
+    if not unusable:
+        return ""
+    return f"Any workload that uses PVC {', '.join(unusable)} is down until the switch or its cancel finishes"
 
 
 def claim_manifest(source: Manifest, *, keep_owners: bool = True) -> Manifest:

@@ -48,7 +48,7 @@ def for_undo(region: str, parts: Collection[str], operation: Progress | None, st
     """Reverse the latest operation within `parts`. After an undo, reverse only what that undo left out."""
     switches = _switches_in(parts, storage)
     if operation is not None and all(each.operation != operation.id for each in switches):
-        raise _nothing_to_undo(region, operation)
+        raise _nothing_to_undo(region, operation, switches)
     if not switches:
         raise UserError(f"{', '.join(parts) or region} has had no restore that replaced a volume")
 
@@ -68,13 +68,27 @@ def for_undo(region: str, parts: Collection[str], operation: Progress | None, st
     return choice
 
 
-def _nothing_to_undo(region: str, operation: Progress) -> UserError:
+def _nothing_to_undo(region: str, operation: Progress, switches: Sequence[Switch]) -> UserError:
     if operation.state == "undone":
         return UserError(f"the restore has already been undone; see `novacron restore volumes {region}`")
     message = f"the {operation.title} has replaced no volumes or keys that still exist"
     if not operation.has_ended:
         message += f". To end it, run `{lifecycle.command('cancel', region, operation)}`"
-    return UserError(f"{message}. To undo the restore of other volumes, pass --namespace or --volume")
+
+    earlier = max(switches, key=lambda each: each.number, default=None)
+    if earlier is None or earlier.kind == "undo":
+        return UserError(message)
+    claims = sorted(each.claim for each in switches if each.operation == earlier.operation)
+    free = [claim for claim in claims if not operation.overlaps([claim])]
+    if not operation.has_ended:
+        message += f", and then repeat this command to undo the earlier {earlier.kind}"
+    if free and MEMBER_CLAIMS[0] not in claims:
+        options = " ".join(f"--volume {claim}" for claim in free)
+        message += (
+            f". To undo the earlier {earlier.kind} of the other PVCs now, run "
+            f"`novacron restore undo {region} {options}`"
+        )
+    return UserError(message)
 
 
 def _already_undone(region: str, switches: Sequence[Switch], storage: Storage) -> UserError:

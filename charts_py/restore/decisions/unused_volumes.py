@@ -18,7 +18,7 @@ from charts_py.restore.decisions.inventory import (
     uid,
 )
 from charts_py.restore.decisions.progress import Progress, timestamp
-from charts_py.restore.decisions.staging import is_staged
+from charts_py.restore.decisions.staging import is_staged, staged_name
 from charts_py.restore.decisions.switching import RETAINED_LABEL
 
 Origin = Literal["replaced", "download", "replacement", "survivor", "unknown"]
@@ -74,7 +74,7 @@ def describe_all(situation: Situation, namespaces: Collection[str]) -> list[Unus
         retained_at = timestamp(record.retained_at) if record and record.retained_at else None
         description = UnusedVolume(
             name=name,
-            claim=claim,
+            claim=_workload_claim(volume, situation.operations),
             size=text(volume, "spec", "capacity", "storage"),
             created_at=text(volume, "metadata", "creationTimestamp"),
             unused_since=survivors.released_at(volume) or retained_at,
@@ -86,6 +86,18 @@ def describe_all(situation: Situation, namespaces: Collection[str]) -> list[Unus
         )
         unused.append(description)
     return sorted(unused, key=lambda each: (each.claim, each.unused_since or "", each.name))
+
+
+def _workload_claim(volume: Manifest, operations: Sequence[Progress]) -> str:
+    """Return the volume's claim. For a download, return the claim that it was staged for."""
+    holder, record = claim_reference(volume), history.read(volume)
+    if record and is_staged(holder, record.switch.operation):
+        return record.claim
+    for progress in operations:
+        for claim in progress.targets:
+            if staged_name(claim, progress.id) == holder:
+                return claim
+    return holder
 
 
 def deletion_problem(volume: Manifest, situation: Situation) -> str | None:
