@@ -10,6 +10,7 @@ from charts_py.restore.operations import Outcome
 from charts_py.restore.recovery import Recovery
 
 GUIDE: Final = "docs/guides/backup-and-restore.md"
+_HALF_RESTORED: Final = f"The region is half-restored; see {GUIDE}#cancel-or-undo-a-restore."
 
 
 def restore_json(recovery: Recovery) -> dict[str, Any]:
@@ -23,6 +24,7 @@ def restore_json(recovery: Recovery) -> dict[str, Any]:
         "verified": recovery.verified,
         "checked_earlier": _earlier_checks(recovery),
         "not_restored": progress.not_restored,
+        "half_restored": recovery.half_restored,
         "failures": progress.failures,
         "retained_volumes": progress.retained_volumes,
         "surviving_volumes": recovery.surviving_volumes,
@@ -39,6 +41,7 @@ def restore_lines(recovery: Recovery) -> list[str]:
         *(f"verified      {each}" for each in recovery.verified),
         *_retained_lines(progress),
         *(f"not restored  {each}" for each in progress.not_restored),
+        *(f"not restored  PVC {each}: its restore was abandoned" for each in recovery.half_restored),
         *(f"FAILED        {each}" for each in progress.failures),
         f"Recovery point: {progress.recovery_point} (backup {progress.backup}). Time taken: "
         f"{progress.seconds} s.",
@@ -47,6 +50,8 @@ def restore_lines(recovery: Recovery) -> list[str]:
         lines.append(f"PersistentVolume {name} of {claim} survived, and is newer than the backup.")
     if recovery.survivors_command:
         lines.append(f"To use the surviving disks instead, run `{recovery.survivors_command}`.")
+    if recovery.half_restored:
+        lines.append(_HALF_RESTORED)
     if progress.failures:
         lines.append(f"The restore is incomplete; see {GUIDE}#if-the-restore-fails.")
     elif progress.loss is not None:
@@ -102,7 +107,7 @@ def rollback_lines(outcome: Outcome, region: str) -> list[str]:
     if reverse:
         lines.append(f"To return to the data from before the {progress.kind}, run `{reverse}`.")
     if outcome.half_restored:
-        lines.append(f"The region is half-restored; see {GUIDE}#cancel-or-undo-a-restore.")
+        lines.append(_HALF_RESTORED)
     return lines
 
 

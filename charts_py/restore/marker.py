@@ -14,7 +14,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.inventory import BackupContents, is_terminating
-from charts_py.restore.ownership import Owner
+from charts_py.restore.ownership import Owner, read_operations
 
 NAME: Final = f"{names.RESTORE_NAMESPACE}-unfinished"
 
@@ -41,6 +41,15 @@ def remove(owner: Owner, claims: Collection[str]) -> None:
 
 def remaining(cluster: Cluster) -> list[str]:
     return sorted(_claims(cluster.find("configmaps", NAME, names.NAMESPACE)))
+
+
+def abandoned(cluster: Cluster) -> list[str]:
+    """Return the marker's claims, except those of an operation that is still running."""
+    claims = set(remaining(cluster))
+    for other in read_operations(cluster):
+        if not other.has_ended:
+            claims.difference_update(other.marked)
+    return sorted(claims)
 
 
 def _write(owner: Owner, live: Manifest, claims: Collection[str]) -> None:

@@ -53,19 +53,10 @@ def cancel(cluster: Cluster, target: Region, parts: Sequence[str] = (), *, is_co
     return Outcome(
         progress=owner.progress,
         not_undone=[f"{title}: already replaced" for title in consequences.data_titles(kept)],
-        half_restored=_half_restored(cluster),
+        half_restored=marker.abandoned(cluster),
         had_ended=progress.has_ended,
         reverse_command=targets.switch_command(target.path, kept, ending.read_storage(cluster, progress)),
     )
-
-
-def _half_restored(cluster: Cluster) -> list[str]:
-    """Leave out the claims that are in the marker only because another operation is still running."""
-    claims = set(marker.remaining(cluster))
-    for other in read_operations(cluster):
-        if not other.has_ended:
-            claims.difference_update(other.marked)
-    return sorted(claims)
 
 
 def undo(

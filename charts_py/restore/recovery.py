@@ -22,6 +22,8 @@ class Recovery:
     surviving_volumes: dict[str, str] = field(default_factory=dict)
     """The claim of each of `Progress.survivors`, by the volume's name."""
     survivors_command: str = ""
+    half_restored: list[str] = field(default_factory=list)
+    """The claims that an abandoned restore of the region left out, and that this one did not restore."""
 
     @property
     def cluster(self) -> Cluster:

@@ -80,6 +80,8 @@ def execute(request: Request, cluster: Cluster, *, until: str | None = None) -> 
     recovery = Recovery(request=request, owner=_become_owner(request, cluster))
     run(recovery, steps_for(request.loss, request.target, is_partial=bool(request.parts)), until)
     volumes.name_survivors(recovery)
+    if not request.parts:
+        recovery.half_restored = marker.abandoned(cluster)
     return recovery
 
 

@@ -184,7 +184,7 @@ def _record_etcd_volumes(lab: Lab, *, lost: Iterable[str] = ()) -> None:
 def _merge_too_early(lab: Lab) -> None:
     command = guide_command(_AFTER_NAMESPACE)
     lab.merge(recovering=True)
-    lab.shell(f"{command} --backup {GUIDE_BACKUP} --until etcd")
+    lab.shell(f"{guide_command('--after data')} --until etcd")
     end_recovery(lab)
     back_up_and_change(lab, "early")
 
@@ -194,7 +194,9 @@ def _merge_too_early(lab: Lab) -> None:
     lab.merge(recovering=True)
     check_contains("backup early is of a half-restored region", lab.shell(f"{command} --start-over", code=2))
     with_survivor = guide_command("--use-volume $VOLUME")
-    lab.shell(f"{with_survivor} --start-over --backup early", VOLUME=survivors[0])
+    output = lab.shell(f"{with_survivor} --start-over --backup early", VOLUME=survivors[0])
+    check_contains(f"PVC {claims.SHOP_UPLOADS}: its restore was abandoned", output)
+    lab.shell(guide_command("delete configmap novacron-restore-unfinished"), CLUSTER=REGION)
     data.check_keys(lab.site, "too late")
     check_equal("etcd's volumes", survivors, [claims.volume(lab.site, claim) for claim in claims.ETCD])
     data.check_files_and_secrets(lab.site, "early", [names.NAMESPACE])

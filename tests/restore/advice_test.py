@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from charts_py.commands.restore_output import rollback_lines
+from charts_py.commands.restore_output import restore_lines, rollback_lines
 from charts_py.contract.program.user_error import UserError
 from charts_py.restore import ledger, marker, retained, volumes
 from charts_py.restore.decisions import lifecycle
@@ -95,6 +95,14 @@ def test_redo_to_half_restored_keys_marks_the_region_again(world):
         assert marker.remaining(terminal) == []
         terminal.switch(*re.findall(r"--to (\S+)", redo), replace_keys=True)
         assert marker.remaining(terminal) == lacking
+
+
+def test_narrower_restore_reports_the_volumes_of_the_abandoned_one(world):
+    Terminal(world).restore(until="etcd")
+    lines = restore_lines(Terminal(world).restore(start_over=True, skipped=(UPLOADS,)))
+    assert f"not restored  PVC {UPLOADS}: its restore was abandoned" in lines
+    assert any(line.startswith("The region is half-restored") for line in lines)
+    assert Terminal(world).restore(start_over=True).half_restored == []
 
 
 def test_result_names_each_surviving_disk_of_a_claim(world):
