@@ -20,7 +20,10 @@ from charts_py.restore.decisions.inventory import namespaces_of
 from charts_py.restore.decisions.staging import short_digest
 from charts_py.restore.ownership import Owner
 
-DENIAL: Final = "this volume is being restored; continue the restore, or run `novacron restore cancel`"
+DENIAL: Final = "this volume is being restored"
+"""The start of a hold's message. The advice after it differs between releases."""
+
+_MESSAGE: Final = f"{DENIAL}; continue the restore, or run `novacron restore cancel`"
 _KINDS: Final = (
     "validatingadmissionpolicybindings.admissionregistration.k8s.io,"
     "validatingadmissionpolicies.admissionregistration.k8s.io"
@@ -47,7 +50,7 @@ def place(owner: Owner, volumes: Mapping[str, str]) -> None:
         namespaces=namespaces_of([names.VELERO_NAMESPACE, *volumes]),
         requests=match_writes("v1", "persistentvolumeclaims", "configmaps", operations=["CREATE"]),
         variables={"volumes": allowed, "claim": "request.namespace + '/' + object.metadata.name"},
-        validations=[forbid_unless(is_allowed, DENIAL)],
+        validations=[forbid_unless(is_allowed, _MESSAGE)],
     )
 
     def create_and_delete_conflicting() -> str | None:

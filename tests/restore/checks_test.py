@@ -176,7 +176,14 @@ def test_unused_claim_does_not_make_the_default_backup_stale(world):
 
 @pytest.mark.parametrize(
     ("responses", "is_refused"),
-    [([holds.DENIAL], False), (["failed calling webhook"], False), (["failed calling webhook"] * 9, True)],
+    [
+        ([holds.DENIAL], False),
+        pytest.param(
+            ["this volume is being restored; run `novacron restore run` again"], False, id="hold of 3.4.0"
+        ),
+        (["failed calling webhook"], False),
+        (["failed calling webhook"] * 9, True),
+    ],
 )
 def test_hold_or_brief_webhook_outage_is_no_obstacle_but_a_lasting_outage_is(world, responses, is_refused):
     remaining = iter(responses)

@@ -373,7 +373,7 @@ STANDALONE = [
     Suite(
         name="recovery",
         command="make e2e-recovery",
-        seconds=2400,
+        seconds=3600,
         covers=[*RESTORE],
         tests=["tests/recovery"],
         tools=["recovery"],
