@@ -130,9 +130,9 @@ def _become_owner(request: Request, cluster: Cluster) -> Owner:
     overlapping = [each for each in operations if each.overlaps(progress.reserved)]
     starts = {each.id: lifecycle.how_to_start(request, each, incident) for each in overlapping}
     replaced = free_claims(cluster, progress, overlapping)
-    for previous in replaced:
-        if starts[previous.progress.id] == "replace":
-            lifecycle.inherit(progress, previous.progress)
+    for ended in replaced:
+        if starts[ended.progress.id] == "replace":
+            lifecycle.inherit(progress, ended.progress)
     return Owner.start(cluster, progress, replaced)
 
 
