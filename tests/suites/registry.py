@@ -65,12 +65,12 @@ SCENARIOS = [
         uses_example_fleet=True,
     ),
     scenario(
-        "operator", "operator_scenario:run_operator", seconds=220, covers=[*OPERATOR], uses_example_fleet=True
+        "operator", "operator_scenario:run_operator", seconds=130, covers=[*OPERATOR], uses_example_fleet=True
     ),
     scenario(
         "member-updates",
         "member_update_scenario:run_member_updates",
-        seconds=480,
+        seconds=320,
         covers=[*OPERATOR, "charts_py/resources/consensus"],
         uses_example_fleet=True,
     ),
@@ -97,7 +97,7 @@ SCENARIOS = [
     scenario(
         "strategies",
         "strategy_scenario:run_strategies",
-        seconds=120,
+        seconds=80,
         covers=["charts_py/resources/api"],
         extra_tools=["rollouts-controller"],
         uses_example_fleet=True,
@@ -108,7 +108,7 @@ SCENARIOS = [
     scenario(
         "status",
         "status_scenario:run_status",
-        seconds=420,
+        seconds=270,
         covers=[*ARGOCD, "charts_py/hub"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
@@ -184,7 +184,7 @@ SCENARIOS = [
     scenario(
         "upgrade",
         "history.upgrade_scenario:run_upgrade",
-        seconds=420,
+        seconds=330,
         covers=["charts_py/resources", "charts_py/contract", "charts_py/synth", "charts_py/output"],
     ),
     scenario(
@@ -214,11 +214,11 @@ SCENARIOS = [
         covers=[*ARGOCD],
         on_request=True,
     ),
-    scenario("rollout-order", "history.fixed_scenarios:run_rollout_order", seconds=520, covers=[*ARGOCD]),
+    scenario("rollout-order", "history.fixed_scenarios:run_rollout_order", seconds=410, covers=[*ARGOCD]),
     scenario(
         "overrides",
         "history.fixed_scenarios:run_overrides",
-        seconds=600,
+        seconds=430,
         covers=[
             *ARGOCD,
             "charts_py/hub",
@@ -419,7 +419,7 @@ STANDALONE = [
     Suite(
         name="pods-upgrade",
         command="make e2e-upgrade",
-        seconds=900,
+        seconds=420,
         covers=[
             *WORKLOADS,
             *OPERATOR,
@@ -435,7 +435,7 @@ STANDALONE = [
     Suite(
         name="production",
         command="make e2e-production",
-        seconds=3900,
+        seconds=3960,
         covers=[
             *WORKLOADS,
             *OPERATOR,
