@@ -30,6 +30,7 @@ RUN_BY: Final = {
     "--volume shop/uploads --backup": "tests/recovery/undo_scenario.py",
     "--volume novacron/": "tests/recovery/team_scenario.py",
     "restore cancel": "tests/recovery/undo_scenario.py",
+    "delete configmap novacron-restore-unfinished": "tests/recovery/scenario.py",
     "undo production/us-east-1 --volume": "tests/recovery/undo_scenario.py",
     "restore volumes": "tests/recovery/undo_scenario.py",
     "restore switch": "tests/recovery/undo_scenario.py",
