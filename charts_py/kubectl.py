@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import http.client
 import json
+import re
+import shlex
 import shutil
 import socket
 import subprocess
@@ -120,6 +122,22 @@ class Kubectl:
             others = [path for path in paths if path != VERSION_PATH]
             return {VERSION_PATH: version, **dict(zip(others, pool.map(self.get, others), strict=True))}
 
+    def has_context(self) -> bool:
+        """Return whether the kubeconfig defines the context."""
+        result = self._run("config", "get-contexts", "-o=name")
+        if result.returncode != 0:
+            raise UserError(f"cannot read the kubeconfig: {_error_message(result)}")
+        return self.context in result.stdout.splitlines()
+
+    def server(self) -> str:
+        """Return the address of the context's API server, without a password that it may contain."""
+        result = self._run_in_context(
+            "config", "view", "--minify", "-o=jsonpath={.clusters[0].cluster.server}"
+        )
+        if result.returncode != 0:
+            raise self._access_error(result)
+        return re.sub(r"//[^/]*@", "//", result.stdout.strip())
+
     def _current_context(self) -> str:
         result = self._run("config", "current-context")
         if result.returncode != 0:
@@ -150,14 +168,20 @@ class Kubectl:
             return UNAVAILABLE_API
         if "(Forbidden)" in problem:
             return AccessDenied(reason="permission denied")
-        if "context was not found" in result.stderr or f'context "{self.context}" does not exist' in problem:
-            raise UserError(
+        raise self._access_error(result)
+
+    def _access_error(self, result: subprocess.CompletedProcess[str]) -> UserError:
+        problem = _error_message(result)
+        if re.search(
+            r'context was not found|cannot locate context|context ".*" does not exist', result.stderr
+        ):
+            return UserError(
                 f"the kubeconfig has no context {self.context}. Pass the cluster's context with --context; "
                 "`kubectl config get-contexts` lists the contexts"
             )
-        raise UserError(
+        return UserError(
             f"cannot query the cluster of context {self.context}: {problem}. Run `kubectl --context "
-            f"{self.context} version`, and log in if it prompts you"
+            f"{shlex.quote(self.context)} version`, and log in if it prompts you"
         )
 
     def create(self, path: str, manifest: Manifest) -> None:

@@ -18,7 +18,7 @@ def add_arguments(parser: argparse.ArgumentParser, *, timeout_help: str) -> None
     parser.add_argument(
         "--context",
         metavar="NAME",
-        help="kubeconfig context of Argo CD's cluster (default: the current context)",
+        help="kubeconfig context of Argo CD's cluster (default: from the fleet file, or the current context)",
     )
     parser.add_argument(
         "--timeout",

@@ -11,9 +11,17 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Final
 
 from charts_py.contract import names
+from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import CLOUDS, S3, Cloud
 from charts_py.contract.processes.backup_drill import BackupDrill
-from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KUBERNETES, REGION_NAME, SEMVER
+from charts_py.contract.schema.patterns import (
+    DNS_LABEL,
+    DNS_NAME,
+    KUBE_CONTEXT,
+    KUBERNETES,
+    REGION_NAME,
+    SEMVER,
+)
 from charts_py.contract.schema.setting import CelRule, optional, setting
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.additions import Additions
@@ -260,6 +268,12 @@ class FleetRegion(FleetSettings):
         "the region's name",
         pattern=DNS_NAME,
     )
+    context: str | None = optional(
+        "Kubeconfig context of the region's cluster, which `novacron` commands and the commands in alerts use.",
+        "in alerts and restores, `cluster`, or the region's name if that is `in-cluster`; otherwise the "
+        "current context",
+        pattern=KUBE_CONTEXT,
+    )
     version: str | None = optional(
         "NovaCron version that this region runs. Set it to upgrade or hold back a single region.",
         "the top-level `version`",
@@ -283,6 +297,9 @@ class Region(FleetSettings):
     environment: str = setting("Environment the region belongs to.", pattern=DNS_LABEL)
     name: str = setting("Name of the region.", pattern=REGION_NAME)
     cluster: str = setting("Name of the region's cluster in Argo CD.", pattern=DNS_NAME)
+    context: str | None = optional(
+        "Kubeconfig context of the region's cluster.", "see `kube_context`", pattern=KUBE_CONTEXT
+    )
     version: str = setting("Platform version.", pattern=SEMVER)
     images: Images = setting(
         "Registry, tags and digests of the region's container images.", default_factory=Images
@@ -336,6 +353,11 @@ class Region(FleetSettings):
     def path(self) -> str:
         """`ENVIRONMENT/REGION`, as in findings and in the paths under `generated/`."""
         return f"{self.environment}/{self.name}"
+
+    @property
+    def kube_context(self) -> str:
+        """The kubeconfig context in alerts and printed commands: `context`, or its default."""
+        return self.context or (self.name if self.cluster == IN_CLUSTER else self.cluster)
 
     def cluster_of(self, part: str) -> str:
         """Return the Argo CD name of the cluster that a layer, such as `core`, is synced to."""

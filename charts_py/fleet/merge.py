@@ -22,7 +22,7 @@ from charts_py.contract.version import VERSION
 from charts_py.fleet.region_links import link_regions
 from charts_py.inputs.positions import KeyPath, Node
 
-REGION_ONLY_KEYS = ("name", "cluster", "version", "images")
+REGION_ONLY_KEYS = ("name", "cluster", "context", "version", "images")
 """Keys of a region that `defaults` cannot set."""
 
 
@@ -144,6 +144,7 @@ def _own_region(data: Mapping[str, Any], position: int, settings: FleetSettings,
         environment=data["environment"],
         name=entry["name"],
         cluster=entry.get("cluster") or entry["name"],
+        context=entry.get("context"),
         version=entry.get("version") or fleet_version(data),
         images=_region_images(data, entry),
         position=position,

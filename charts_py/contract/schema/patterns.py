@@ -51,6 +51,9 @@ HTTP_URL: Final = r"^https?://[a-zA-Z0-9.\[\]:-]+(/[^\s]*)?$"
 CHART_REPOSITORY: Final = r"^(https?|oci)://[a-zA-Z0-9.\[\]:-]+(/[^\s@?#]*)?$"
 """A Helm repository or OCI registry path, without credentials."""
 
+KUBE_CONTEXT: Final = r"^[A-Za-z0-9_][A-Za-z0-9_@%+=:,./-]*$"
+"""A kubeconfig context, such as an EKS ARN, that needs no quoting in a shell or in an alert's template."""
+
 SINGLE_LINE: Final = r"^[^\x00-\x1f\x7f]*$"
 
 DATE: Final = r"^[0-9]{4}-[0-9]{2}-[0-9]{2}$"

@@ -15,6 +15,7 @@ from charts_py.contract.schema.patterns import (
     GIT_DIRECTORY,
     GIT_REVISION,
     GIT_URL,
+    KUBE_CONTEXT,
     KUBERNETES,
     duration_seconds,
 )
@@ -70,6 +71,11 @@ class ArgoCd:
             path=("hubServer",),
             message="with mode: per-cluster, there is no hub; remove hubServer",
             cel="self.mode != 'per-cluster' || !has(self.hubServer)",
+        ),
+        CelRule(
+            path=("context",),
+            message="with mode: per-cluster, there is no hub; set context in each region instead",
+            cel="self.mode != 'per-cluster' || !has(self.context)",
         ),
     )
 
@@ -132,6 +138,12 @@ class ArgoCd:
         "Minor version of Argo CD. Set it only for these versions, which lack features that NovaCron uses.",
         "3.4 or newer",
         choices=("3.2", "3.3"),
+    )
+    context: str | None = optional(
+        "Kubeconfig context of the hub's cluster, for commands such as `novacron connect` and `novacron status`.",
+        "the value of another environment, the `context` of a region with `cluster: in-cluster`, or the "
+        "current context",
+        pattern=KUBE_CONTEXT,
     )
     hub_server: str | None = optional(
         "Address under which the hub's own cluster is registered in Argo CD.",
