@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import subprocess
 import sys
@@ -70,10 +71,9 @@ def run(arguments: argparse.Namespace) -> int:
         options += ["--sources", str(arguments.sources.resolve())]
     if arguments.newest:
         options.append("--newest")
-    with _checkout() as checkout:
-        _check_packages(checkout)
+    with _checkout() as checkout, _build_tools(checkout) as environment:
         result = subprocess.run(
-            [sys.executable, "-m", "images", "build", *options], cwd=checkout, check=False
+            [sys.executable, "-m", "images", "build", *options], cwd=checkout, env=environment, check=False
         )
     if result.returncode or arguments.publish is None:
         return result.returncode
@@ -122,12 +122,33 @@ def _checkout() -> Iterator[Path]:
         yield directory
 
 
-def _check_packages(checkout: Path) -> None:
+@contextmanager
+def _build_tools(checkout: Path) -> Iterator[dict[str, str]]:
+    """Yield an environment with the builder's Python packages, which are installed temporarily if necessary.
+
+    They take 300 MB and no other command needs them, so they are not dependencies of NovaCron.
+    """
     groups = tomllib.loads((checkout / "pyproject.toml").read_text())["dependency-groups"]
-    if missing := [each for each in groups["images"] if not package_version(each.partition("==")[0])]:
-        raise MissingToolError(
-            f"building images requires more Python packages; run: pip install {' '.join(missing)}"
-        )
+    names = [each.partition("==")[0] for each in groups["images"]]
+    if all(map(package_version, names)):
+        yield dict(os.environ)
+        return
+
+    print_diagnostic(f"images: downloading the build tools ({', '.join(names)})")
+    with tempfile.TemporaryDirectory(prefix="novacron-build-tools-") as directory:
+        requirements, target = Path(directory, "requirements.txt"), Path(directory, "packages")
+        select = [sys.executable, "-m", "images.lock_file", *names]
+        requirements.write_bytes(subprocess.check_output(select, cwd=checkout))
+
+        install = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
+        install += ["--no-deps", "--require-hashes", f"--target={target}", f"--requirement={requirements}"]
+        if subprocess.run(install, check=False).returncode:
+            raise MissingToolError(
+                "could not download the build tools. Check your access to PyPI, or run: "
+                f"pip install {' '.join(groups['images'])}"
+            )
+        path = os.pathsep.join([str(target / "bin"), *os.get_exec_path()])
+        yield {**os.environ, "PYTHONPATH": str(target), "PATH": path}
 
 
 def _publish(output_dir: Path, arguments: argparse.Namespace) -> int:

@@ -4,7 +4,7 @@ import os
 import pytest
 
 from charts_py.commands import images
-from charts_py.contract.program.user_error import MissingToolError, UserError
+from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.images import IMAGES
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, write_program
@@ -71,11 +71,3 @@ def test_invalid_publish_arguments_are_rejected_before_the_build(fleet, args, me
     assert result.returncode == 2
     assert message in result.stderr
     assert not (fleet.root / ".novacron/images").exists()
-
-
-def test_missing_build_dependency_error_shows_the_pip_command(tmp_path):
-    (tmp_path / "pyproject.toml").write_text(
-        '[dependency-groups]\nimages = ["pyyaml==6", "not-there==1.2"]\n'
-    )
-    with pytest.raises(MissingToolError, match=r"run: pip install not-there==1\.2$"):
-        images._check_packages(tmp_path)

@@ -10,6 +10,9 @@ from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, IMAGE_TAG, SEMVER
 from charts_py.contract.schema.setting import CelRule, optional, setting, setting_keys
 
+ARCHITECTURES: Final = ("amd64", "arm64")
+"""The values of `images.architecture`."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class ImagePin:
@@ -53,6 +56,11 @@ class Images:
         "the `version` next to `images`",
         pattern=SEMVER,
     )
+    architecture: Literal["amd64", "arm64"] | None = optional(
+        "CPU architecture of NovaCron's images, which must be that of the nodes. `novacron images` builds "
+        "for it, and `novacron doctor --cluster` compares it with the nodes. Omit it for multi-architecture "
+        "images."
+    )
     others: Literal["public", "registry"] = setting(
         "Where third-party images such as PostgreSQL's are pulled from: `public` uses their public "
         "registries, and `registry` uses a mirror at `images.registry` with the same paths.",
@@ -85,6 +93,6 @@ class Images:
 IMAGES: Final = {
     name.replace("_", "-"): key
     for name, key in setting_keys(Images)
-    if name not in ("registry", "flat", "others", "version")
+    if name not in ("registry", "flat", "others", "version", "architecture")
 }
 """Maps the name of each NovaCron image to the key under `images` that pins its tag and digest."""
