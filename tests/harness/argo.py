@@ -286,6 +286,8 @@ def _environment(kubeconfig: str, directory: Path) -> dict[str, str]:
         "GIT_CONFIG_NOSYSTEM": "1",
         # Treat the kubeconfig's cluster as the local cluster, although Argo CD does not run in a pod.
         "ARGOCD_FAKE_IN_CLUSTER": "true",
+        # The default is one path in /tmp, so Git would ask another Argo CD for a repository's password.
+        "ARGOCD_ASK_PASS_SOCK": str(directory / "ask-pass.sock"),
         "ARGOCD_GPG_ENABLED": "false",
         "ARGOCD_PLUGINSOCKFILEPATH": str(directory / "tmp"),
         "ARGOCD_SSH_DATA_PATH": str(directory / "tmp"),
