@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -56,6 +56,8 @@ class TutorialUser:
     origin: str
     """The Git URL that replaces the one in the tutorial."""
     environment: Mapping[str, str]
+    inherited: Mapping[str, str] = field(default_factory=activated_environment)
+    """The variables that `environment` is added to. The default is the development environment."""
 
     def type(self, block: Block) -> str:
         """Run a block, check its output against the page, and return it."""
@@ -77,7 +79,7 @@ class TutorialUser:
                 stdout=out,
                 stderr=subprocess.STDOUT,
                 text=True,
-                env={**activated_environment(), **GIT_ENVIRONMENT, **self.environment},
+                env={**self.inherited, **GIT_ENVIRONMENT, **self.environment},
                 check=False,
             )
         output = output_file.read_text()

@@ -7,10 +7,13 @@ import pytest
 from tests.docs.tutorial import FIRST_PAGE, SECOND_PAGE, TutorialUser, blocks
 from tests.repository import git
 
+NUMBERED_STEPS = [block for block in blocks(FIRST_PAGE) if block.step[0].isdigit()]
+"""The other sections apply only to a private repository or registry."""
+
 
 def test_first_page_has_twelve_commands_and_no_yaml_edit():
-    assert {block.language for block in blocks(FIRST_PAGE)} == {"bash"}
-    script = "".join(block.text for block in blocks(FIRST_PAGE))
+    assert {block.language for block in NUMBERED_STEPS} == {"bash"}
+    script = "".join(block.text for block in NUMBERED_STEPS)
     assert not re.search(r"[;&|`(]|<<", script), "a line has more than one command"
     assert len(script.replace("\\\n", "").splitlines()) == 12
 
@@ -21,7 +24,7 @@ def test_second_page_extends_the_first_region_without_recreating_it(tmp_path):
     git(tmp_path, "init", "--quiet", "--bare", "--initial-branch=main", origin)
     (tmp_path / "work").mkdir()
     user = TutorialUser(directory=tmp_path / "work", origin=origin.as_uri(), environment={})
-    create, publish, push, *_ = blocks(FIRST_PAGE)
+    create, publish, push, *_ = NUMBERED_STEPS
     # The page offers these options for a workstation without access to the cluster.
     offline = create.text.replace("--context eu-west-1", "--provider aws --kubernetes 1.34")
     user.check_output(create, user.run(offline))

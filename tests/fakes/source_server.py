@@ -20,8 +20,8 @@ from tests.harness.toolchain import BINARIES
 class SourceServer(ThreadingHTTPServer):
     """Serves a directory. Git's own `http-backend` answers the requests of Git clients."""
 
-    def __init__(self, directory: Path) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, directory: Path, port: int = 0) -> None:
+        super().__init__(("127.0.0.1", port), _Handler)
         self.directory = directory
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.requests: list[str] = []
@@ -59,7 +59,7 @@ class _Handler(SimpleHTTPRequestHandler):
             self._respond(401, {"WWW-Authenticate": 'Basic realm="test"', "Content-Length": "0"}, b"")
         elif self.server.truncates and not self.path.endswith("/index.yaml"):
             self._respond(200, {"Content-Length": "1000"}, b"partial")
-        elif self.path.endswith("git-upload-pack"):
+        elif self.path.endswith(("git-upload-pack", "git-receive-pack")):
             self._run_git()
         else:
             super().do_GET()
@@ -78,13 +78,29 @@ class _Handler(SimpleHTTPRequestHandler):
             "PATH_INFO": path,
             "QUERY_STRING": query,
             "CONTENT_TYPE": self.headers.get("Content-Type", ""),
+            "HTTP_CONTENT_ENCODING": self.headers.get("Content-Encoding", ""),
+            # Git accepts a push only from an authenticated user.
+            "REMOTE_USER": self.server.credentials.partition(":")[0],
         }
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = self._read_body()
         command = ["git", "http-backend"]
         output = subprocess.run(command, input=body, env=environment, capture_output=True, check=False).stdout
         head, _, content = output.partition(b"\r\n\r\n")
         headers = dict(line.split(": ", 1) for line in head.decode().splitlines())
+        headers["Content-Length"] = str(len(content))
         self._respond(int(headers.pop("Status", "200")[:3]), headers, content)
+
+    def _read_body(self) -> bytes:
+        if self.headers["Transfer-Encoding"] != "chunked":
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+        # Git sends a large push in chunks.
+        body = b""
+        while size := int(self.rfile.readline(), 16):
+            body += self.rfile.read(size)
+            self.rfile.readline()
+        self.rfile.readline()
+        return body
 
     def _respond(self, status: int, headers: dict[str, str], content: bytes) -> None:
         self.send_response(status)
@@ -98,9 +114,11 @@ class _Handler(SimpleHTTPRequestHandler):
 
 
 @contextmanager
-def serve_sources(directory: Path, tls: ssl.SSLContext | None = None) -> Iterator[SourceServer]:
+def serve_sources(
+    directory: Path, tls: ssl.SSLContext | None = None, *, port: int = 0
+) -> Iterator[SourceServer]:
     directory.mkdir(parents=True, exist_ok=True)
-    with SourceServer(directory) as server:
+    with SourceServer(directory, port) as server:
         if tls is not None:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
             server.url = server.url.replace("http://", "https://")

@@ -8,9 +8,9 @@ import os
 import signal
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from tests.harness.argo import Argo
 from tests.harness.crds import CrdSet
@@ -47,7 +47,16 @@ def publish(platform: Platform) -> None:
         "run_name": platform.run_name,
         "runs_external_secrets": platform.runs_external_secrets,
     }
+    write_state(state)
+
+
+def write_state(state: Mapping[str, object]) -> None:
+    """Write the state file. Its key `kubectl` has the environment variables that `enter` sets."""
     Path(tempfile.gettempdir(), _STATE_FILE).write_text(json.dumps(state, default=str))
+
+
+def read_state() -> dict[str, Any]:
+    return dict(json.loads(Path(os.environ[STATE_VARIABLE]).read_text()))
 
 
 def wait_until_interrupted() -> None:
@@ -79,7 +88,7 @@ def enter(command: Sequence[str]) -> int:
 
 def attach(supervisor: Supervisor, crds: CrdSet) -> Platform:
     """Return the held cluster. This process must have been started by `enter`."""
-    state = json.loads(Path(os.environ[STATE_VARIABLE]).read_text())
+    state = read_state()
     kubectl = Kubectl(environment=state["kubectl"])
     return Platform(
         kubectl=kubectl,

@@ -71,10 +71,14 @@ def start(
     stack.enter_context(FakeMetricsApi.serving(plane))
     return Cluster(
         kubectl=plane.kubectl,
-        member_host=lambda member: f"{names.CONSENSUS}-{member}.{names.CONSENSUS_HEADLESS}",
+        member_host=member_host,
         supervisor=supervisor,
         nodes=nodes,
     )
+
+
+def member_host(member: int) -> str:
+    return f"{names.CONSENSUS}-{member}.{names.CONSENSUS_HEADLESS}"
 
 
 def start_nodes(

@@ -25,6 +25,7 @@ from tests.pods.prerequisites import find_cni_dir
 DISK: Final = "100Gi"
 PAUSE: Final = "docker.io/novacron/pause:1"
 CNI_CONFIG: Final = "cni/10-pods.conflist"
+_REGISTRY_CONFIG: Final = "certs.d"
 
 _PRIVATE_MOUNTS_SCRIPT = """
 mount --make-rprivate /
@@ -59,6 +60,11 @@ class Node:
     def ctr(self, *args: str | Path, seconds: float = 240) -> str:
         command = [*self.enter, BINARIES / "ctr", "-a", self.socket, "-n", "k8s.io", *args]
         return run(command, seconds=seconds)
+
+    def trust_registry(self, host: str, ca_file: Path) -> None:
+        directory = self.socket.parent / _REGISTRY_CONFIG / host
+        directory.mkdir(parents=True)
+        (directory / "ca.crt").write_bytes(ca_file.read_bytes())
 
     def kill(self, container_id: str) -> None:
         """Kill a container's processes to simulate a crash. The kubelet restarts the container."""
@@ -177,6 +183,8 @@ state = "/run/containerd"
   address = "{node.socket}"
 [plugins."io.containerd.cri.v1.images".pinned_images]
   sandbox = "{PAUSE}"
+[plugins."io.containerd.cri.v1.images".registry]
+  config_path = "{directory / _REGISTRY_CONFIG}"
 [plugins."io.containerd.cri.v1.runtime"]
   # Where root lacks CAP_SYS_RESOURCE, as in many containers, no pod would start without it.
   restrict_oom_score_adj = true

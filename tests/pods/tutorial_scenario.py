@@ -1,198 +1,113 @@
-"""Follow the deployment tutorial verbatim in one region, from an empty cluster to running pods and back."""
+"""Follow the tutorial's first page verbatim, with a private registry and a private repository.
+
+The reader makes one mistake, a wrong token in the pull Secret, and corrects it as the page describes.
+"""
 
 from __future__ import annotations
 
 import json
-import os
+import re
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 import yaml
 
 from charts_py.contract import names
-from charts_py.contract.processes.commands import TLS_MOUNT
 from charts_py.contract.settings.images import IMAGES
-from charts_py.contract.version import VERSION
-from images.build import STATE_DIR
-from tests.docs.doc_examples import activated_environment, examples
-from tests.docs.tutorial import FIRST_PAGE, FLEET_FILE, SECOND_PAGE, Block, TutorialUser, blocks
-from tests.harness.apply import apply_crds
-from tests.harness.argo import start_argo
-from tests.harness.crds import CrdSet
+from tests.docs.tutorial import FIRST_PAGE, FLEET_FILE, REGISTRY, Block, blocks
 from tests.harness.kubectl import Object
-from tests.harness.report import Report, check_equal
-from tests.harness.toolchain import BINARIES, find_toolchain
+from tests.harness.report import Report, check_contains, check_equal
 from tests.harness.wait import wait_until
-from tests.platform import add_ons
-from tests.platform.images import write_cert_manager
-from tests.pods import images
-from tests.pods.local_cluster import Cluster, host_path_volume
-from tests.pods.node import PAUSE
-from tests.repository import git, write_program
+from tests.pods.tutorial_lab import TIMEOUT_SECONDS, TutorialLab
 
-REGION: Final = "eu-west-1"
-CERT_MANAGER_GROUP: Final = "cert-manager.io"
-TIMEOUT_SECONDS: Final = 600
+_WRONG_TOKEN: Final = "mistyped-token"
 
 
-@dataclass(kw_only=True)
-class TutorialRun:
-    """Runs the tutorial's code blocks as a user would."""
+def run_tutorial(lab: TutorialLab, report: Report) -> bool:
+    """Run the first page, and return whether its commands succeeded."""
+    create, repository, login, pull_secret, setting, publish, push, connect, wait, call = blocks(FIRST_PAGE)
+    user = lab.user
+    previous: str | None = None
 
-    cluster: Cluster
-    user: TutorialUser
-    push_log: Path
-    """A file with the arguments of each skopeo call, one line per image."""
+    def check(name: str, action: Callable[[], object]) -> bool:
+        return report.step(f"tutorial: {name}", action, needs=previous)
 
-    def follow(self, block: Block) -> None:
-        publishes = "novacron images" in block.text
-        if publishes:
-            self._link_build_cache()
-        self.user.type(block)
-        if publishes:
-            self._import_pushed_images()
+    def step(name: str, action: Callable[[], object]) -> bool:
+        """Run a step that all later steps depend on."""
+        nonlocal previous
+        passed = check(name, action)
+        previous = f"tutorial: {name}"
+        return passed
 
-    def probe(self) -> None:
-        results = json.loads(self.user.run("novacron doctor --cluster --probe --json 2>/dev/null"))
-        probes = [each for each in results if "network policies" in each["name"]]
-        check_equal(f"results of {probes}", [True, True], [each["ok"] for each in probes])
+    step(create.step, partial(user.type, create))
+    step("Argo CD gets the repository's credentials", partial(user.type, repository))
+    step("skopeo logs in to the registry", partial(user.type, login))
+    mistyped = f"PULL_TOKEN={_WRONG_TOKEN}\n{pull_secret.text}"
+    step("the pull Secret gets a wrong token", partial(user.run, mistyped))
+    step("the fleet names the pull Secret", partial(user.write, setting))
+    step(publish.step, partial(_publish, lab, publish))
+    step(push.step, partial(user.type, push))
+    check("doctor passes before the first sync", partial(user.run, "novacron doctor --cluster"))
 
-    def switch_to_common_ca(self) -> None:
-        """Follow the step of the second page that affects the running workloads the most."""
-        before = self._volume_ids()
-        _, push, wait, *later = blocks(SECOND_PAGE)
-        self.user.write(next(block for block in later if "cert-manager" in block.text))
-        self.user.type(push)
-        script = "".join(examples("docs/guides/certificates.md", "ca.key"))
-        self.user.run(f"(cd ../keys\n{script})")
-        self.user.type(wait)
+    step(connect.step, partial(user.type, connect))
+    check("status names the refused image pull", partial(_check_refused_pull, lab, wait))
+    step("the pull Secret gets the right token", partial(user.type, pull_secret))
+    step("the commit is rolled out", partial(user.type, wait))
+    check("the pods run the published images", partial(_check_images, lab))
 
-        ca = (self.user.directory.parent / "keys/ca.crt").read_text()
-        for workload in (f"deployment/{names.API}", f"statefulset/{names.CONSENSUS}"):
-            wait_until(
-                f"{workload} has the CA",
-                partial(self._has_ca, workload, ca),
-                seconds=TIMEOUT_SECONDS,
-                interval=3,
-            )
-        call = blocks(FIRST_PAGE)[-1]
-        request = partial(self.user.run, call.text[call.text.index(f"kubectl --context {REGION} exec") :])
-        wait_until(
-            "the API reports no problems",
-            lambda: call.matches_output(request()),
-            seconds=TIMEOUT_SECONDS,
-            details=request,
-            interval=3,
-        )
-        check_equal("PersistentVolumeClaims", before, self._volume_ids())
-
-    def uninstall(self) -> None:
-        for substring in ("delete applicationset", "delete -R -f"):
-            (script,) = examples("docs/guides/uninstall.md", substring)
-            self.user.run(script)
-        wait_until("no pod is left", lambda: not self._pods(), seconds=TIMEOUT_SECONDS)
-
-    def _has_ca(self, workload: str, ca: str) -> bool:
-        return ca in self.cluster.kubectl(
-            "exec", "-n", names.NAMESPACE, workload, "--", "cat", f"{TLS_MOUNT}/ca.crt"
-        )
-
-    def _volume_ids(self) -> set[str]:
-        return {each["metadata"]["uid"] for each in self.cluster.kubectl.items("pvc", "-n", names.NAMESPACE)}
-
-    def _link_build_cache(self) -> None:
-        """Reuse the Debian packages and image layers from this checkout's last build."""
-        directory = self.user.directory / ".novacron/images"
-        directory.mkdir(exist_ok=True)
-        for name in ("debian", "layers"):
-            if not (directory / name).exists():
-                (directory / name).symlink_to(STATE_DIR / name)
-
-    def _import_pushed_images(self) -> None:
-        """Import the pushed images into the nodes, as if the nodes had pulled them."""
-        pushed = [line.split()[-2:] for line in self.push_log.read_text().splitlines()]
-        archives = [Path(archive.partition(":")[2]) for archive, _ in pushed]
-        with images.loading(self.cluster.nodes, archives):
-            text = (self.user.directory / FLEET_FILE).read_text()
-        pins = yaml.safe_load(text)["images"]
-        for archive, (_, name) in zip(archives, pushed, strict=True):
-            built = f"docker.io/{names.PRODUCT}/{archive.stem}:{VERSION}"
-            digest = pins[IMAGES[archive.stem]]["digest"]
-            pinned = f"{name.removeprefix('docker://').rpartition(':')[0]}@{digest}"
-            for node in self.cluster.nodes:
-                node.ctr("images", "tag", "--force", built, pinned)
-
-    def _pods(self) -> list[Object]:
-        return self.cluster.kubectl.items("pods", "-A", "-l", f"app.kubernetes.io/part-of={names.PRODUCT}")
+    deployed = step(call.step, partial(user.type, call))
+    check("the probes of doctor pass", partial(_check_probes, lab))
+    return deployed
 
 
-def run_tutorial(cluster: Cluster, crds: CrdSet, report: Report) -> None:
-    report.simulated["CoreDNS"] = "a placeholder pod for novacron doctor; the DNS server is not a pod"
-    report.simulated["registry.example.com"] = "images pushed with skopeo are imported into the nodes"
-    report.simulated["Argo CD's add-ons"] = "none: the cluster already has a metrics API and cert-manager"
-    tutorial = report.step_with_result(
-        "a cluster, Argo CD and an empty repository are ready", lambda: _set_up(cluster, crds)
+def _publish(lab: TutorialLab, publish: Block) -> None:
+    lab.fill_build_cache()
+    lab.user.type(publish)
+
+
+def _check_refused_pull(lab: TutorialLab, wait: Block) -> None:
+    pod = wait_until(
+        "a pod cannot pull its image", partial(_refused_pod, lab), seconds=TIMEOUT_SECONDS, interval=2
     )
-    if tutorial is None:
-        return
-    steps: list[tuple[str, Callable[[], None]]] = [
-        *((block.step, partial(tutorial.follow, block)) for block in blocks(FIRST_PAGE)),
-        ("the running region switches to a common CA", tutorial.switch_to_common_ca),
-        ("the uninstall guide leaves no pod", tutorial.uninstall),
-    ]
-    previous_step = None
-    for heading, action in steps:
-        report.step(f"tutorial: {heading}", action, needs=previous_step)
-        previous_step = f"tutorial: {heading}"
-        if "Push" in heading:
-            doctor = partial(tutorial.user.run, f"novacron doctor --cluster --context {REGION}")
-            report.step_with_result("tutorial: the optional doctor passes before the first sync", doctor)
-        elif "API" in heading:
-            report.step("tutorial: the probes of doctor pass", tutorial.probe, needs=previous_step)
+    output = lab.user.run(f'{wait.text.strip()} --timeout 20 || echo "exit code $?"')
+
+    check_contains("exit code 1", output)
+    cause = re.search(rf"Pod {pod}\b.*: ImagePullBackOff: (.*)", output)
+    assert cause, f"status does not name the pod {pod}:\n{output}"
+    check_contains(REGISTRY, cause[1])
+    check_contains("401 Unauthorized", cause[1])
+    assert _WRONG_TOKEN not in output
 
 
-def _set_up(cluster: Cluster, crds: CrdSet) -> TutorialRun:
-    find_toolchain("cert-manager", "helm")
-    directory = cluster.supervisor.directory / "week"
-    for each in ("work", "bin", "images"):
-        (directory / each).mkdir(parents=True)
-    cluster.kubectl.apply(
-        [host_path_volume(cluster.supervisor.directory / "large", each, "20Gi") for each in range(3)]
-    )
-    cluster.kubectl.apply([_dns_placeholder_pod()])
-    with images.loading(cluster.nodes, write_cert_manager(directory / "images")):
-        apply_crds(cluster.kubectl, crds.in_groups({CERT_MANAGER_GROUP}))
-    add_ons.install_cert_manager(cluster.kubectl)
-    start_argo(cluster.supervisor, cluster.kubectl, crds.in_groups({"argoproj.io"}))
-    origin = directory / "origin.git"
-    git(directory, "init", "--quiet", "--bare", "--initial-branch=main", origin)
-    push_log = directory / "pushed"
-    push_log.touch()
-    write_program(directory / "bin/skopeo", f'echo "$@" >>{push_log}')
-    kubeconfig = directory / "kubeconfig"
-    kubeconfig.write_text(cluster.kubectl("config", "view", "--raw", "--flatten"))
-    cluster.kubectl("config", "rename-context", "region", REGION, f"--kubeconfig={kubeconfig}")
-    path = (str(directory / "bin"), str(BINARIES), activated_environment()["PATH"])
-    environment = {
-        "KUBECONFIG": str(kubeconfig),
-        "CLUSTER": REGION,
-        "HUB": REGION,
-        "PATH": os.pathsep.join(path),
-        # The sandbox has no network access, and all packages are available locally.
-        "UV_OFFLINE": "1",
-    }
-    user = TutorialUser(directory=directory / "work", origin=origin.as_uri(), environment=environment)
-    return TutorialRun(cluster=cluster, user=user, push_log=push_log)
+def _refused_pod(lab: TutorialLab) -> str | None:
+    """Return the namespace and the workload's name prefix of a pod whose image pull has failed."""
+    for pod in _pods(lab):
+        for container in _container_statuses(pod):
+            if container["state"].get("waiting", {}).get("reason") in ("ErrImagePull", "ImagePullBackOff"):
+                return f"{pod['metadata']['namespace']}/{pod['metadata']['generateName']}"
+    return None
 
 
-def _dns_placeholder_pod() -> Object:
-    """Return a placeholder pod where clusters usually run CoreDNS. This cluster's DNS server is not a pod."""
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": "coredns", "namespace": names.DNS_NAMESPACE, "labels": {"k8s-app": "kube-dns"}},
-        "spec": {"containers": [{"name": "pause", "image": PAUSE}]},
-    }
+def _check_images(lab: TutorialLab) -> None:
+    """Check the running digests. The nodes started without NovaCron's images, so they have pulled them."""
+    pins = yaml.safe_load((lab.user.directory / FLEET_FILE).read_text())["images"]
+    published = {f"{REGISTRY}/{names.PRODUCT}/{image}@{pins[key]['digest']}" for image, key in IMAGES.items()}
+    running: set[str] = set()
+    for pod in _pods(lab):
+        running.update(container["imageID"] for container in _container_statuses(pod))
+    check_equal("running images", published, running)
+
+
+def _check_probes(lab: TutorialLab) -> None:
+    results = json.loads(lab.user.run("novacron doctor --cluster --probe --json 2>/dev/null"))
+    probes = [each for each in results if "network policies" in each["name"]]
+    check_equal(f"results of {probes}", [True, True], [each["ok"] for each in probes])
+
+
+def _pods(lab: TutorialLab) -> list[Object]:
+    return lab.cluster.kubectl.items("pods", "-A", "-l", f"app.kubernetes.io/part-of={names.PRODUCT}")
+
+
+def _container_statuses(pod: Object) -> list[Object]:
+    return [*pod["status"].get("initContainerStatuses", []), *pod["status"].get("containerStatuses", [])]

@@ -31,21 +31,24 @@ class Registry:
     ca_bundle: Path
 
     @classmethod
-    def start(cls, supervisor: Supervisor) -> Registry:
-        directory, port = supervisor.directory / "registry", worker.port()
+    def start(
+        cls, supervisor: Supervisor, *, name: str = "localhost", address: str = "127.0.0.1", port: int = 0
+    ) -> Registry:
+        """Start a registry with a certificate for the host `name`, by default on a free port."""
+        directory, port = supervisor.directory / "registry", port or worker.port()
         directory.mkdir()
         (directory / "htpasswd").write_text(_HTPASSWD_LINE)
         settings = {
             "version": "0.1",
             "storage": {"filesystem": {"rootdirectory": str(directory / "images")}},
             "http": {
-                "addr": f"127.0.0.1:{port}",
+                "addr": f"{address}:{port}",
                 "tls": {"certificate": str(directory / "tls.crt"), "key": str(directory / "tls.key")},
             },
             "auth": {"htpasswd": {"realm": "rehearsal", "path": str(directory / "htpasswd")}},
         }
         ca = trustme.CA()
-        certificate = ca.issue_cert("localhost")
+        certificate = ca.issue_cert(name)
         certificate.cert_chain_pems[0].write_to_path(directory / "tls.crt")
         certificate.private_key_pem.write_to_path(directory / "tls.key")
         ca_bundle = directory / "authorities.pem"
@@ -54,5 +57,5 @@ class Registry:
         ca.cert_pem.write_to_path(ca_bundle, append=True)
         (directory / "config.yaml").write_text(yaml.safe_dump(settings))
         process = supervisor.start("registry", [BINARIES / "registry", "serve", directory / "config.yaml"])
-        supervisor.wait_ready(process, lambda: is_listening(port))
-        return cls(host=f"localhost:{port}", ca_bundle=ca_bundle)
+        supervisor.wait_ready(process, lambda: is_listening(port, address))
+        return cls(host=f"{name}:{port}", ca_bundle=ca_bundle)
