@@ -35,10 +35,17 @@ _APP_NOT_RUN: Final = NotEvaluated(
 )
 
 
+def _recorded_branches(root: Path) -> list[str]:
+    # Few repositories need this, and the import would delay the start of the comparison.
+    from charts_py.starter.branches import recorded_branches
+
+    return recorded_branches(root)
+
+
 def build_report(
     root: Path, base_ref: str | None, *, synth_check: str | None, fetch: bool, full: bool
 ) -> Report:
-    base = resolve_base(root, base_ref)
+    base = resolve_base(root, base_ref, lambda: _recorded_branches(root))
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources

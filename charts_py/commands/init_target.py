@@ -1,9 +1,10 @@
-"""Find the provider, the Kubernetes version and the repository URL for `novacron init`."""
+"""Find the provider, the Kubernetes version, the repository and its branch for `novacron init`."""
 
 from __future__ import annotations
 
 import argparse
 import re
+import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import Final
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.schema.patterns import GIT_URL, KUBERNETES
+from charts_py.contract.schema.patterns import GIT_URL, KUBE_CONTEXT, KUBERNETES
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.third_party import KUBERNETES_VERSIONS, NEW_FLEET_KUBERNETES
 from charts_py.contract.version_order import version_numbers
@@ -21,6 +22,7 @@ from charts_py.inputs.git import find_git_root, run_git
 from charts_py.kubectl import Kubectl
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH
 from charts_py.starter import cluster_defaults
+from charts_py.starter.branches import Refs, read_refs
 from charts_py.starter.target import Target
 
 _ARGOCD_PATH: Final = "/api/v1/configmaps?fieldSelector=metadata.name%3Dargocd-cm"
@@ -34,8 +36,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--context",
         metavar="NAME",
-        help="kubeconfig context of the first region, from which to read its provider, Kubernetes version "
-        "and add-ons (default: none; with --from-cluster, the current context)",
+        help="kubeconfig context of the first region. The fleet file records it, with the cluster's "
+        "provider, Kubernetes version and add-ons "
+        "(default: none; with --from-cluster, the current context)",
     )
     parser.add_argument(
         "--provider", choices=tuple(CLOUDS), help="cloud provider (default: from --context, otherwise none)"
@@ -70,9 +73,16 @@ def find_target(arguments: argparse.Namespace) -> Target | None:
         provider=arguments.provider or (detect_provider(responses) if responses else "none"),
         kubernetes=_minor_version(version),
         repo_url=_repo_url(root, arguments.repo_url),
+        refs=read_refs(root),
+        context=_recordable_context(arguments.context),
         responses=responses,
     )
     return _with_argocd(target, kubectl) if kubectl else target
+
+
+def _recordable_context(context: str | None) -> str:
+    """Return the context if a fleet file can have that name, and otherwise ""."""
+    return context if context and matches(KUBE_CONTEXT, context) else ""
 
 
 def _with_argocd(target: Target, kubectl: Kubectl) -> Target:
@@ -91,12 +101,31 @@ def notes(target: Target | None, arguments: argparse.Namespace) -> list[str]:
     lines = [
         f"Provider {target.provider}, Kubernetes {target.kubernetes}, repository {target.repo_url or 'none'}."
     ]
+    if target.repo_url:
+        lines += _branch_notes(target.refs)
+    if arguments.context and not target.context:
+        lines.append(
+            f"The context {arguments.context!r} was not recorded, because its name has special characters. "
+            "Rename it with `kubectl config rename-context`, and set the region's `context` in the fleet file."
+        )
     if not target.repo_url:
         lines.append("To deploy with Argo CD, set argocd.repoURL in the fleet file.")
     elif not target.argocd_namespace:
-        command = f"argocd cluster add {arguments.context or 'CONTEXT'} --name {arguments.region}"
+        command = (
+            f"argocd cluster add {shlex.quote(arguments.context or 'CONTEXT')} --name {arguments.region}"
+        )
         lines.append(f"Register the region's cluster in Argo CD: {command}")
+        lines.append("Set argocd.context in the fleet file to the kubeconfig context of Argo CD's cluster.")
     return ["\n".join(lines)]
+
+
+def _branch_notes(refs: Refs) -> list[str]:
+    branch = refs.default_branch
+    lines = [f"Argo CD will track the branch {branch} (argocd.revision in the fleet file)."]
+    if refs.current != branch:
+        position = f"You are on {refs.current}" if refs.current else "HEAD is detached"
+        lines.append(f"{position}, so merge your commit into {branch} before you connect Argo CD.")
+    return lines
 
 
 def detect_provider(responses: Mapping[str, object]) -> str:

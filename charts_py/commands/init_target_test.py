@@ -10,6 +10,8 @@ from charts_py.fleet.read import read_fleet
 from charts_py.resources.argocd.install import with_shared_settings
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH
 from charts_py.resources.versions import DEFAULT_CHART_VERSIONS, unsupported_charts
+from charts_py.starter.files import starter_files
+from charts_py.starter.target import Target
 from tests.in_process_cli import novacron, novacron_output
 from tests.repository import Repository, git
 
@@ -39,6 +41,20 @@ def init(directory, *options):
 )
 def test_provider_is_detected_from_the_version_or_the_nodes(responses, provider):
     assert detect_provider(responses) == provider
+
+
+@pytest.mark.parametrize(
+    ("architectures", "expected"), [(["arm64"], "arm64"), (["arm64", "amd64"], "amd64"), ([], None)]
+)
+def test_context_and_node_architecture_are_recorded(tmp_path, architectures, expected):
+    nodes = [{"metadata": {"labels": {"kubernetes.io/arch": each}}} for each in architectures]
+    context = "arn:aws:eks:eu-west-1:123456789012:cluster/one"
+    target = Target(context=context, responses={NODES_PATH: {"items": nodes}})
+    files = starter_files(environment="lab", region="one", version="3.5.0", requirement="", target=target)
+    (tmp_path / "lab.yaml").write_text(files["fleet/lab.yaml"])
+
+    (region,) = read_fleet(tmp_path)[0].regions
+    assert (region.context, region.images.architecture) == (context, expected)
 
 
 def test_provider_is_not_guessed_without_nodes():

@@ -6,7 +6,7 @@ import errno
 import os
 import stat
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from io import BytesIO
 from pathlib import Path
 from typing import Final
@@ -32,8 +32,11 @@ def path_in_git_repository(root: Path) -> str:
     return "." if git_root is None else root.resolve().relative_to(git_root).as_posix()
 
 
-def resolve_base(root: Path, ref: str | None) -> str:
-    """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch."""
+def resolve_base(root: Path, ref: str | None, other_branches: Callable[[], Sequence[str]] = tuple) -> str:
+    """Return the commit to compare with: `ref` if given, otherwise the merge base with the main branch.
+
+    `other_branches` is called only if the main branch has none of the usual names.
+    """
     if ref == "":
         raise UserError("no such commit: the argument is empty; if you passed a shell variable, set it first")
     if ref is not None:
@@ -45,7 +48,7 @@ def resolve_base(root: Path, ref: str | None) -> str:
             )
         return result.stdout.decode().strip()
     merging = run_git(root, "rev-parse", "--verify", "--quiet", "MERGE_HEAD").stdout.decode().split()
-    for main in MAIN_BRANCHES:
+    for main in _base_refs(other_branches):
         # During a merge, the working tree also has the commits of MERGE_HEAD.
         result = run_git(root, "merge-base", main, "HEAD", *merging)
         if result.returncode == 0:
@@ -58,6 +61,12 @@ def resolve_base(root: Path, ref: str | None) -> str:
     if advice := shallow_advice(root):
         raise UserError(f"found no commit that HEAD shares with the main branch; {advice}")
     raise UserError("found no main or master branch to compare with; name a commit: novacron diff COMMIT")
+
+
+def _base_refs(other_branches: Callable[[], Sequence[str]]) -> Iterator[str]:
+    yield from MAIN_BRANCHES
+    for branch in other_branches():
+        yield from branch_refs(branch)
 
 
 def shallow_advice(root: Path) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.inputs.requirements import CONSTRAINTS, REQUIREMENTS, read_lines
 from charts_py.starter import lock, renovate
+from charts_py.starter.branches import synced_branches
 from charts_py.starter.pipelines import pipeline_files, pipeline_notes
 from charts_py.starter.requirement import USE_LOCK, installed_generator
 
@@ -23,7 +24,7 @@ class Automation:
 def plan_automation(root: Path, git_root: Path, ci: str | None) -> Automation:
     """Return the files for the fleet in `root`, which already has its fleet files and requirements."""
     folder = path_in_git_repository(root)
-    files = pipeline_files(git_root, folder, ci)
+    files = pipeline_files(git_root, folder, ci, synced_branches(root))
     notes = pipeline_notes(git_root, files)
 
     requirements = read_lines(root / REQUIREMENTS)

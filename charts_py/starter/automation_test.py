@@ -40,7 +40,7 @@ def test_lock_follows_a_requested_extra():
 def test_fleets_with_similar_names_keep_their_own_workflows_and_check_names(tmp_path):
     folders = ["first", "a/b", "a-b", "."]
     for folder in [*folders, *reversed(folders)]:
-        write(pipeline_files(tmp_path, folder, None))
+        write(pipeline_files(tmp_path, folder, None, ["main"]))
     workflows = [yaml.safe_load(path.read_text()) for path in (tmp_path / WORKFLOW).parent.iterdir()]
     assert sorted(each["defaults"]["run"]["working-directory"] for each in workflows) == sorted(folders)
     assert len({each["concurrency"]["group"] for each in workflows}) == 4

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from charts_py.contract import clouds
+from charts_py.contract import clouds, labels
+from charts_py.contract.accessors import mappings, text
+from charts_py.contract.settings.images import ARCHITECTURES
 from charts_py.resources.prerequisites import cluster_traits
 
 _ADD_ON_APIS: Final = {
@@ -41,6 +43,17 @@ def cluster_settings(
     if add_ons and (overrides := _add_on_settings(responses)):
         settings["addOns"] = overrides
     return settings
+
+
+def image_architecture(responses: Mapping[str, object]) -> str:
+    """Return the architecture of the nodes that the region's pods will run on, or "" if it is unknown."""
+    if selected := cluster_traits.platform_selector(responses).get(labels.ARCHITECTURE):
+        return selected
+    for node in mappings(responses.get(cluster_traits.NODES_PATH), "items"):
+        architecture = text(node, "metadata", "labels", labels.ARCHITECTURE)
+        if architecture in ARCHITECTURES:
+            return architecture
+    return ""
 
 
 def _add_on_settings(responses: Mapping[str, object]) -> dict[str, Any]:

@@ -4,7 +4,7 @@ environment: $environment
 version: $version
 
 # The registry of your NovaCron images. Without it, nodes pull from Docker Hub, where anyone could own the names.
-# images: {registry: registry.example.com/team}
+$images
 
 # The Git repository that Argo CD syncs. Without it, you deploy with `kubectl apply`.
 # A changed region must stay healthy for the duration of `soak` before the next region starts.

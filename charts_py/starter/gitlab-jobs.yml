@@ -36,7 +36,8 @@ novacron-manifests__SUFFIX__:
   needs: []
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
-    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH # the branch that Argo CD syncs
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+    - if: __IS_SYNCED_BRANCH__ # the branch that Argo CD syncs
   variables:
     # Another version can generate different manifests, so use the same versions on your workstation.
     HELM_VERSION: v4.2.1

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import json
 import re
+import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
+
+import yaml
 
 from charts_py.inputs.yaml_loader import load_documents
 
@@ -17,13 +21,13 @@ _ALL_GITLAB_JOBS: Final = ".gitlab/novacron*.yml"
 _DIRECTORY: Final = re.compile(r"^ *(?:FLEET_DIRECTORY|working-directory): (.+)$", re.MULTILINE)
 
 
-def pipeline_files(git_root: Path, folder: str, ci: str | None) -> dict[Path, str]:
+def pipeline_files(git_root: Path, folder: str, ci: str | None, branches: Sequence[str]) -> dict[Path, str]:
     """Return the files for the fleet in `folder`. Without `ci`, continue with the repository's CI system."""
     if ci == "gitlab" or (ci is None and any(git_root.glob(_ALL_GITLAB_JOBS))):
         # GitLab expands variables in the value of a variable.
-        jobs = _render("gitlab-jobs.yml", git_root / GITLAB_JOBS, folder.replace("$", "$$"))
-        return {git_root / GITLAB_PIPELINE: _template("gitlab-ci.yml"), **jobs}
-    return _render("workflow.yaml", git_root / WORKFLOW, folder)
+        jobs = _render("gitlab-jobs.yml", git_root / GITLAB_JOBS, folder.replace("$", "$$"), branches)
+        return {git_root / GITLAB_PIPELINE: _template("gitlab-ci.yml", branches), **jobs}
+    return _render("workflow.yaml", git_root / WORKFLOW, folder, branches)
 
 
 def pipeline_notes(git_root: Path, files: dict[Path, str]) -> list[str]:
@@ -62,9 +66,9 @@ def slug(folder: str) -> str:
     return "-".join(re.findall(r"[a-z0-9]+", folder.lower())) or "root"
 
 
-def _render(template: str, default: Path, folder: str) -> dict[Path, str]:
+def _render(template: str, default: Path, folder: str, branches: Sequence[str]) -> dict[Path, str]:
     path = _own_path(default, folder)
-    text = _template(template).replace("__SUFFIX__", path.stem.removeprefix(default.stem))
+    text = _template(template, branches).replace("__SUFFIX__", path.stem.removeprefix(default.stem))
     return {path: text.replace("__DIRECTORY__", json.dumps(folder, ensure_ascii=False))}
 
 
@@ -98,5 +102,16 @@ def _read(path: Path) -> str:
     return path.read_text("utf-8-sig", errors="replace")
 
 
-def _template(name: str) -> str:
-    return _read(Path(__file__).with_name(name))
+def _template(name: str, branches: Sequence[str]) -> str:
+    """Return a template that runs after each push to one of the branches."""
+    # These characters are valid in a branch, but special in GitHub's filters.
+    patterns = [re.sub(r"[+!]", r"\\\g<0>", branch) for branch in branches]
+    github = yaml.safe_dump(patterns, default_flow_style=True, allow_unicode=True, width=sys.maxsize).strip()
+
+    conditions = []
+    for branch in branches:
+        quote = "'" if '"' in branch else '"'  # GitLab's expressions have no escape sequences.
+        conditions.append(f"$CI_COMMIT_BRANCH == {quote}{branch}{quote}")
+
+    text = _read(Path(__file__).with_name(name))
+    return text.replace("__BRANCHES__", github).replace("__IS_SYNCED_BRANCH__", " || ".join(conditions))

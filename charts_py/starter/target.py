@@ -14,10 +14,12 @@ from charts_py.contract import names
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.third_party import MIN_ARGOCD_VERSION, NEW_FLEET_KUBERNETES
-from charts_py.starter.cluster_defaults import cluster_settings
+from charts_py.starter.branches import Refs
+from charts_py.starter.cluster_defaults import cluster_settings, image_architecture
 
 SOAK: Final = "10m"
 
+_EXAMPLE_REGISTRY: Final = "registry.example.com/team"
 _EXAMPLE_URL: Final = "https://git.example.com/platform/fleet.git"
 
 
@@ -26,6 +28,9 @@ class Target:
     provider: str = "none"
     kubernetes: str = NEW_FLEET_KUBERNETES
     repo_url: str = ""
+    refs: Refs = field(default_factory=Refs)
+    context: str = ""
+    """The kubeconfig context of the first region."""
     argocd_namespace: str = ""
     """The namespace of Argo CD, if it runs in the first region's cluster."""
     argocd_version: tuple[int, int] | None = None
@@ -39,13 +44,25 @@ def template_values(target: Target, *, runtime: bool) -> dict[str, str]:
     return {
         "provider": target.provider,
         "kubernetes": target.kubernetes,
+        "images": _images_lines(target),
         "argocd": _argocd_line(target),
         "region_settings": f"\n{lines}" if settings else "",
     }
 
 
+def _images_lines(target: Target) -> str:
+    if architecture := image_architecture(target.responses):
+        return f"images:\n  # registry: {_EXAMPLE_REGISTRY}\n  architecture: {architecture}"
+    return f"# images: {{registry: {_EXAMPLE_REGISTRY}}}"
+
+
 def _argocd_line(target: Target) -> str:
-    entries = ["mode: hub", f"repoURL: {json.dumps(target.repo_url or _EXAMPLE_URL)}", f"soak: {SOAK}"]
+    entries = [
+        "mode: hub",
+        f"repoURL: {json.dumps(target.repo_url or _EXAMPLE_URL)}",
+        f"revision: {json.dumps(target.refs.default_branch, ensure_ascii=False)}",
+        f"soak: {SOAK}",
+    ]
     if target.argocd_namespace not in ("", names.ARGOCD_NAMESPACE):
         entries.append(f"namespace: {json.dumps(target.argocd_namespace)}")
     if target.argocd_version and MIN_ARGOCD_VERSION <= target.argocd_version < ArgoCd().required_version:
@@ -58,6 +75,8 @@ def _region_settings(target: Target, *, runtime: bool) -> dict[str, Any]:
     settings: dict[str, Any] = {}
     if target.repo_url and target.argocd_namespace:
         settings["cluster"] = IN_CLUSTER
+    if target.context:
+        settings["context"] = target.context
     if not runtime:
         return settings
 

@@ -12,7 +12,7 @@ on:
   # Two pull requests that each pass can merge into manifests that are out of date.
   merge_group:
   push:
-    branches: [main] # the branch that Argo CD syncs
+    branches: __BRANCHES__ # the branch that Argo CD syncs
 
 env:
   FAIL_ON: danger # the lowest severity that fails a pull request: notice, warning or danger
