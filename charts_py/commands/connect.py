@@ -7,22 +7,25 @@ run before the layers that use their CRDs and webhooks.
 from __future__ import annotations
 
 import argparse
+import shlex
 import time
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
 
+from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import checks
-from charts_py.hub.client import HubClient, open_hub
+from charts_py.hub.client import HubClient, applications_path, open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.report import waiting_lines
+from charts_py.hub.repository_access import MAX_WAIT_SECONDS, MIN_WAIT_SECONDS, find_repository_problem
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.kubectl import Kubectl, RequestFailedError
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
@@ -30,7 +33,9 @@ from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
 HELP = "install or update the fleet's health checks, policies and root Applications in Argo CD"
 EXAMPLE = "novacron connect --context hub"
-EXIT_CODES = (exit_codes.failed_if("the add-ons did not become healthy in time; run the command again"),)
+EXIT_CODES = (
+    exit_codes.failed_if("Argo CD cannot read the repository, or the add-ons did not become healthy in time"),
+)
 
 # Under kubectl's default field manager, applying argocd-cm could delete the installation's other keys.
 _SERVER_SIDE: Final = ("--server-side", f"--field-manager={names.PRODUCT}")
@@ -48,15 +53,21 @@ class _Step:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    hub_options.add_arguments(parser, timeout_help="give up waiting for the add-ons after this long")
+    hub_options.add_arguments(
+        parser,
+        timeout_help="give up waiting for the add-ons after this long. The wait for Argo CD to read the "
+        f"repository has the same limit, but at least {MIN_WAIT_SECONDS} and at most {MAX_WAIT_SECONDS} seconds",
+    )
 
 
 def run(arguments: argparse.Namespace) -> int:
     files = read_hub_files(arguments.root, arguments.region)
     checkout = Checkout(arguments.root)
-    kubectl = Kubectl(arguments.root, arguments.context)
+    kubectl = contexts.for_hub(arguments.root, files.instance, arguments.context)
+    contexts.confirm_hub(arguments.root, files.instance, kubectl)
     applied: list[str] = []
     waiting: list[str] = []
+    next_step = "Argo CD is not connected yet. Correct this, and run the command again."
 
     def apply(step: _Step) -> None:
         _apply(kubectl, step)
@@ -65,7 +76,7 @@ def run(arguments: argparse.Namespace) -> int:
 
     with open_hub(kubectl, files.namespace) as hub:
         live = {each["metadata"]["name"]: each for each in hub.applications()}
-        _refuse_other_fleet(files, live)
+        _refuse_other_fleet(files, live, kubectl.context)
         results = checks.check_argocd(files, hub.get)
         _require(results)
         for unknown in (result for result in results if not result.known):
@@ -82,22 +93,25 @@ def run(arguments: argparse.Namespace) -> int:
             time.sleep(_POLICY_DELAY_SECONDS)
             _require(checks.check_hub(files, hub.get))  # Another controller can have reverted the changes.
 
-        if names.ADD_ONS in files.roots:
-            apply(roots.pop(0))
-            if any(step.name not in live for step in roots):
+        if names.ADD_ONS in files.roots and any(step.name not in live for step in roots[1:]):
+            first = roots.pop(0)
+            apply(first)
+            waiting = _check_repository([first], hub, kubectl, checkout, arguments.timeout)
+            if not waiting:
                 add_ons = _wait_for_add_ons(files, hub, checkout, arguments.timeout)
-                waiting = waiting_lines(add_ons, full_errors=arguments.json)
-        for step in [] if waiting else roots:
-            apply(step)
+                if waiting := waiting_lines(add_ons, full_errors=arguments.json):
+                    next_step = "The add-ons are not healthy yet. Run the command again to continue."
+        if not waiting:
+            for step in roots:
+                apply(step)
+            waiting = _check_repository(roots, hub, kubectl, checkout, arguments.timeout)
 
     if arguments.json:
         print_json({"connected": not waiting, "applied": applied, "waiting": waiting})
     elif waiting:
-        print_output(
-            "\n".join([*waiting, "The add-ons are not healthy yet. Run the command again to continue."])
-        )
+        print_output("\n".join([*waiting, next_step]))
     else:
-        context = f" --context {arguments.context}" if arguments.context else ""
+        context = f" --context {shlex.quote(arguments.context)}" if arguments.context else ""
         follow = f"{files.command('status')} --wait{context}"
         print_output(f"Connected Argo CD in context {kubectl.context}. To follow the rollout, run: {follow}")
     return exit_codes.CHECK_FAILED if waiting else exit_codes.OK
@@ -108,17 +122,41 @@ def _require(results: list[Prerequisite]) -> None:
         raise UserError("\n  ".join(["cannot connect Argo CD:", *map(checks.describe, problems)]))
 
 
-def _refuse_other_fleet(files: HubFiles, live: dict[str, Manifest]) -> None:
+def _check_repository(
+    roots: list[_Step], hub: HubClient, kubectl: Kubectl, checkout: Checkout, timeout_seconds: int
+) -> list[str]:
+    """Return why Argo CD cannot read the root Applications' sources and what to do, or no lines if it can."""
+    print_diagnostic("waiting for Argo CD to read the repository")
+    if problem := find_repository_problem([step.name for step in roots], hub, kubectl, timeout_seconds):
+        return [problem.description, problem.advice]
+
+    root = hub.get(f"{applications_path(hub.namespace)}/{roots[0].name}")
+    if not checkout.is_contained_in(text(root, "status", "sync", "revision")):
+        print_diagnostic(
+            f"warning: Argo CD tracks {text(root, 'spec', 'source', 'targetRevision')}, which does not "
+            f"contain your commit {checkout.head[:8]}; push or merge it"
+        )
+    return []
+
+
+def _refuse_other_fleet(files: HubFiles, live: dict[str, Manifest], context: str) -> None:
     """A hub without admission policies would let this fleet replace another one, and prune its objects."""
-    for generated in files.applications:
-        name = generated["metadata"]["name"]
-        is_root = name in map(names.argocd_application, files.roots)
-        if is_root and name in live and _location(live[name]) != _location(generated):
-            raise UserError(
-                f"the Application {name} already syncs {_location(live[name])}. Another fleet or region "
-                "needs its own Argo CD, so check --context. If the fleet has moved, delete that Application "
-                "first, which leaves the workloads running"
-            )
+    generated = {each["metadata"]["name"]: each for each in files.applications}
+    conflicts = []
+    delete = ["kubectl", "--context", context, "-n", files.namespace, "delete"]
+    for layer in files.roots:
+        name = names.argocd_application(layer)
+        if name in live and _location(live[name]) != _location(generated[name]):
+            conflicts.append(name)
+            delete += [f"applications.argoproj.io/{name}", f"appproject/{names.fleet_project(layer)}"]
+
+    if conflicts:
+        raise UserError(
+            f"the Application {conflicts[0]} already syncs {_location(live[conflicts[0]])}. Another fleet or "
+            "region needs its own Argo CD, so check --context. If this fleet has moved, or you have "
+            "corrected its URL, first delete the root Applications and their AppProjects, which leaves the "
+            f"workloads running:\n  {shlex.join(delete)}"
+        )
 
 
 def _location(application: Manifest) -> str:

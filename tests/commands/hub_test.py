@@ -1,17 +1,20 @@
 """`init --context`, `connect`, `status` and `doctor --hub` against a real API server with Argo CD's CRDs.
 
-No controller runs here. `tests/e2e/status_scenario.py` has the real Argo CD.
+A thread stands in for the controller, and only answers refreshes. The e2e scenario `status` has the real one.
 """
 
 import json
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 
 import pytest
 
+from charts_py.contract import labels
 from charts_py.resources.argocd.health import APPLICATION_KEY
 from charts_py.resources.argocd.install import health_config_map
 from tests.harness.apply import apply_crds
-from tests.harness.argo import APPLICATIONS, NEWEST, application_crds, source_directory
+from tests.harness.argo import APPLICATIONS, NEWEST, application_crds, patch_application, source_directory
 from tests.harness.control_plane import start_control_plane, start_etcd
 from tests.harness.git_repository import GitRepository
 from tests.harness.processes import Supervisor
@@ -53,11 +56,36 @@ def fleet(cluster, tmp_path_factory):
 
 
 @pytest.fixture
-def hub(cluster, fleet):
+def conditions():
+    """The conditions that each refresh reports."""
+    return []
+
+
+@pytest.fixture
+def hub(cluster, fleet, conditions):
     for path in (POLICIES, APPLICATIONS, SETTINGS, "/apis/apps/v1/namespaces/argocd/statefulsets"):
         cluster.kubectl("delete", "--raw", path)
     cluster.kubectl("create", "configmap", "argocd-cm", *ARGOCD, "--from-literal=url=ours")
-    return cluster
+    stopped = Event()
+    with ThreadPoolExecutor() as pool:
+        head = git(fleet.root, "rev-parse", "HEAD").strip()
+        controller = pool.submit(answer_refreshes, cluster, head, conditions, stopped)
+        yield cluster
+        stopped.set()
+        controller.result()
+
+
+def answer_refreshes(hub, revision, conditions, stopped):
+    while not stopped.wait(0.2):
+        for application in hub.request(APPLICATIONS)["items"]:
+            if application["metadata"].get("annotations", {}).get(labels.REFRESH) == "hard":
+                compared = {"source": application["spec"]["source"], "destination": {}}
+                sync = {"status": "Synced", "revision": revision, "comparedTo": compared}
+                patch = {
+                    "metadata": {"annotations": {labels.REFRESH: None}},
+                    "status": {"sync": sync, "conditions": conditions},
+                }
+                patch_application(hub, application["metadata"]["name"], patch)
 
 
 def names(hub, path):
@@ -95,6 +123,20 @@ def test_connect_applies_the_layers_only_after_the_add_ons_are_healthy(hub, flee
     novacron_output(fleet, "connect", "--timeout=0")
     assert {"novacron-core", "novacron-dwcp"} < set(names(hub, APPLICATIONS))
     assert novacron(fleet, "status").stderr == ""
+
+
+def test_connect_does_not_wait_for_add_ons_from_an_unreadable_repository(hub, fleet, conditions):
+    message = "Failed to load target state: authentication required"
+    conditions.append({"type": "ComparisonError", "message": message})
+    assert "no valid credentials" in novacron_output(fleet, "connect", code=1)
+    assert names(hub, APPLICATIONS) == ["novacron-add-ons"]
+
+
+def test_connect_names_the_recorded_context_and_ignores_the_current_one(hub, fleet, tmp_path, monkeypatch):
+    (tmp_path / "config").write_text("current-context: other")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"), prepend=":")
+    assert f"context {hub.name} ({hub.server})" in novacron(fleet, "connect", "--timeout=0").stderr
+    assert names(hub, APPLICATIONS) == ["novacron-add-ons"]
 
 
 def test_doctor_and_status_report_a_changed_installation_and_connect_repairs_it(hub, fleet):

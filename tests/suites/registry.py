@@ -107,9 +107,10 @@ SCENARIOS = [
     ),
     scenario(
         "status",
+        "status_connect:run_connect",
         "status_scenario:run_status",
-        seconds=270,
-        covers=[*ARGOCD, "charts_py/hub"],
+        seconds=400,
+        covers=[*ARGOCD, "charts_py/commands/connect.py", "charts_py/hub"],
     ),
     scenario("team-settings", "team_settings_scenario:run_team_settings", seconds=400, covers=[*ARGOCD]),
     scenario(

@@ -1,0 +1,91 @@
+"""Make Argo CD read the repository now, and wait for the result.
+
+An Application's status does not show whether Argo CD can still read its source: Argo CD caches commits and
+manifests, and ignores Git errors for three minutes. A hard refresh bypasses both. The controller removes the
+refresh annotation in the same update that records the result, so no clocks are compared.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from charts_py.contract import labels
+from charts_py.contract.accessors import mapping
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.program.user_error import UserError
+from charts_py.hub.client import HubClient, applications_path
+from charts_py.hub.repository_problems import RepositoryProblem, comparison_problem, timeout_problem
+from charts_py.kubectl import Kubectl, RequestFailedError
+
+MIN_WAIT_SECONDS: Final = 20
+"""`connect --timeout 0` skips the wait for the add-ons, and must still succeed on a healthy hub."""
+MAX_WAIT_SECONDS: Final = 120
+"""By default, the controller gives up on the repo server after 60 seconds."""
+
+_POLL_SECONDS: Final = 0.5
+_ATTEMPTS: Final = 2
+"""The first comparison can start before the controller has seen a new AppProject or Secret."""
+
+
+@dataclass
+class _Check:
+    """The progress of one Application."""
+
+    requests: int = 0
+    problem: RepositoryProblem | None = None
+
+
+def find_repository_problem(
+    names: Sequence[str], hub: HubClient, kubectl: Kubectl, timeout_seconds: int
+) -> RepositoryProblem | None:
+    """Refresh the Applications, and return the first problem, or None if Argo CD has read every source."""
+    seconds = min(max(timeout_seconds, MIN_WAIT_SECONDS), MAX_WAIT_SECONDS)
+    deadline = time.monotonic() + seconds
+    pending = {name: _Check() for name in names}
+    while True:
+        live = _read_applications(names, hub)
+        for name, check in list(pending.items()):
+            # This also waits for an earlier refresh, whose end would otherwise remove the new request.
+            if labels.REFRESH in mapping(live[name], "metadata", "annotations"):
+                continue
+            if check.requests:
+                check.problem = comparison_problem(live[name], hub.context)
+                if check.problem is None:
+                    del pending[name]
+                    continue
+            if check.requests == _ATTEMPTS:
+                return check.problem
+            _request_refresh(name, hub.namespace, kubectl)
+            check.requests += 1
+
+        if not pending:
+            return None
+        if time.monotonic() >= deadline:
+            name, check = next(iter(pending.items()))
+            return check.problem or timeout_problem(live[name], hub.context, seconds)
+        time.sleep(_POLL_SECONDS)
+
+
+def _read_applications(names: Sequence[str], hub: HubClient) -> dict[str, Manifest]:
+    live = {}
+    for name in names:
+        application = hub.get(f"{applications_path(hub.namespace)}/{name}")
+        if not isinstance(application, dict):
+            raise UserError(f"the Application {name} was deleted or is not readable; run the command again")
+        live[name] = application
+    return live
+
+
+def _request_refresh(name: str, namespace: str, kubectl: Kubectl) -> None:
+    path = "/metadata/annotations/" + labels.REFRESH.replace("/", "~1")
+    operation = {"op": "add", "path": path, "value": "hard"}
+    try:
+        kubectl.patch(f"applications.argoproj.io/{name}", namespace, [operation])
+    except RequestFailedError as error:
+        raise UserError(
+            f"context {kubectl.context} cannot refresh the Application {name}: {error}\nCorrect this, and "
+            "run the command again"
+        ) from error
