@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     hub_options.add_arguments(
         parser,
         timeout_help="give up waiting for the add-ons after this long. The wait for Argo CD to read the "
-        f"repository has the same limit, but at least {MIN_WAIT_SECONDS} and at most {MAX_WAIT_SECONDS} seconds",
+        f"repository has the same limit, kept between {MIN_WAIT_SECONDS} and {MAX_WAIT_SECONDS} seconds",
     )
 
 

@@ -106,7 +106,7 @@ def notes(target: Target | None, arguments: argparse.Namespace) -> list[str]:
     if arguments.context and not target.context:
         lines.append(
             f"The context {arguments.context!r} was not recorded, because its name has special characters. "
-            "Rename it with `kubectl config rename-context`, and set the region's `context` in the fleet file."
+            "Rename it with `kubectl config rename-context`, and set the region's `context`."
         )
     if not target.repo_url:
         lines.append("To deploy with Argo CD, set argocd.repoURL in the fleet file.")
