@@ -63,7 +63,7 @@ class RequestSender(Protocol):
     ) -> ApiResponse: ...
 
 
-def _send_request(
+def send_request(
     socket_path: str, method: str, path: str, applied: Manifest | None = None, *, metadata_only: bool = False
 ) -> ApiResponse:
     """Send one request through `kubectl proxy`.
@@ -114,6 +114,10 @@ class Kubectl:
             )
         self._program = program
         self.context = context or self._current_context()
+
+    @property
+    def program(self) -> str:
+        return self._program
 
     def get_many(self, paths: Sequence[str]) -> dict[str, LookupResult]:
         """Fetch the paths concurrently, after first checking that the API server's version can be read."""
@@ -228,7 +232,7 @@ class Kubectl:
             try:
                 if not process.stdout.readline():  # kubectl prints a line once it is listening
                     raise UserError(f"kubectl proxy exited immediately: {process.stderr.read().strip()}")
-                yield partial(_send_request, socket_path)
+                yield partial(send_request, socket_path)
             finally:
                 process.terminate()
                 process.communicate()

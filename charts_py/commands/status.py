@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import argparse
+import time
+from contextlib import closing
 from datetime import UTC, datetime
 from functools import partial
 
+from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
 from charts_py.hub import checks, report
 from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
+from charts_py.hub.diagnosis.inspector import Inspector, inspection_deadline
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.override_history import OverrideHistory
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.selection import Selection, select
 from charts_py.hub.wait import wait_for_rollouts
-from charts_py.kubectl import Kubectl
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
@@ -51,6 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
+    started = time.monotonic()
     files = read_hub_files(arguments.root, arguments.region)
     selection = Selection(layers=arguments.layer, environments=arguments.environment)
     goal = None
@@ -58,18 +62,25 @@ def run(arguments: argparse.Namespace) -> int:
         checkout = Checkout(arguments.root)
         goal = Goal(checkout.head, checkout.is_contained_in)
 
-    with open_hub(Kubectl(arguments.root, arguments.context), files.namespace) as hub:
+    kubectl = contexts.for_hub(arguments.root, files.instance, arguments.context)
+    login_started = time.monotonic()
+    with open_hub(kubectl, files.namespace) as hub, closing(Inspector(kubectl, files.contexts)) as inspector:
+        login_seconds = time.monotonic() - login_started
         read_all = partial(_read_rollouts, files, hub, OverrideHistory(arguments.root, files), goal)
         rollouts = read_all()
         selection.validate(rollouts)
-        rollouts = select(rollouts, selection, goal)
+        rollouts = inspector.poll(select(rollouts, selection, goal))
         results = checks.check_hub(files, hub.get)
         warnings = _warnings(files, results, rollouts)
         for warning in warnings:
             print_diagnostic(f"warning: {warning}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
         if goal and is_reliable:
-            rollouts = wait_for_rollouts(lambda: select(read_all(), selection, goal), arguments.timeout)
+            rollouts = wait_for_rollouts(
+                lambda: inspector.poll(select(read_all(), selection, goal)), arguments.timeout
+            )
+        deadline = inspection_deadline(started=started, now=time.monotonic(), login_seconds=login_seconds)
+        rollouts = inspector.finish(rollouts, deadline)
 
     now = datetime.now(UTC)
     waiting = report.waiting_lines(rollouts)

@@ -11,6 +11,7 @@ from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.argocd.application import ArgoApplication
 from charts_py.contract.argocd.objects import sync_wave
 from charts_py.contract.manifest import Manifest
+from charts_py.hub.diagnosis.result import Diagnosis
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -21,6 +22,8 @@ class Obstacle:
     reason: str
     since: str | None
     """An RFC 3339 time, or None if Argo CD does not record one."""
+    diagnosis: Diagnosis | None = None
+    """The causes inside the region, if it was inspected."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -125,6 +128,15 @@ class LiveApplication(ArgoApplication):
     def unsynced_objects(self) -> set[str]:
         resources = mappings(self.manifest, "status", "resources")
         return {text(each, "name") for each in resources if each.get("status") == "OutOfSync"}
+
+    @property
+    def awaits_objects(self) -> bool:
+        """Whether the state of an object in the region can explain why the Application is not finished."""
+        if self.comparison_obstacle() or not self.obstacle():
+            return False
+        # Hooks do not count toward the health.
+        is_unfinished = self.status("operationState", "phase") in ("Running", "Failed")
+        return is_unfinished or self._reported_health in ("Progressing", "Degraded", "Unknown")
 
     def waiting(self, reason: str, since: str = "") -> Obstacle:
         return Obstacle(application=self.name, reason=" ".join(reason.split()), since=since or None)

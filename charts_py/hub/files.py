@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, INSTALL
 from charts_py.contract.settings.delivery import ArgoCd
+from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.read import read_fleet
 from charts_py.generated_files.argocd_files import argocd_objects, instance_of, is_argocd_file
 from charts_py.resources.argocd.deployed import HUB
@@ -34,6 +35,8 @@ class HubFiles:
     """Every Application, including those that Argo CD creates."""
     paths: Mapping[str, str]
     """The file that defines each Application, by the Application's name."""
+    contexts: Mapping[str, str]
+    """The kubeconfig context of each region, by `ENVIRONMENT/REGION`."""
 
     @property
     def has_mutating_policies(self) -> bool:
@@ -73,21 +76,27 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
     settings = [each for each in installed if text(each, "metadata", "namespace") == namespace]
     if not roots or not settings:
         raise UserError(f"{root / ARGOCD} is incomplete; run `novacron synth`")
+
+    fleet = read_fleet(root / "fleet")
+    contexts = {}
+    for environment in fleet:
+        contexts.update({each.path: each.kube_context for each in environment.regions})
     return HubFiles(
         instance=instance,
         namespace=namespace,
-        required_version=_required_version(root, applications),
+        required_version=_required_version(fleet, applications),
         settings=settings[0],
         policies=[each for each in installed if "Admission" in each["kind"]],
         roots=roots,
         applications=applications,
         paths=paths,
+        contexts=contexts,
     )
 
 
-def _required_version(root: Path, applications: list[Manifest]) -> tuple[int, ...]:
+def _required_version(fleet: Sequence[Environment], applications: list[Manifest]) -> tuple[int, ...]:
     synced = {text(each, "metadata", "labels", labels.ENVIRONMENT) for each in applications}
-    versions = [each.argocd.required_version for each in read_fleet(root / "fleet") if each.name in synced]
+    versions = [each.argocd.required_version for each in fleet if each.name in synced]
     return max(versions, default=ArgoCd().required_version)
 
 

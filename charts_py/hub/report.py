@@ -11,9 +11,12 @@ from charts_py.contract import labels
 from charts_py.contract.program.wording import align_columns, short_duration
 from charts_py.hub.application import LiveApplication, Obstacle
 from charts_py.hub.commits import COMMIT
+from charts_py.hub.diagnosis.result import Diagnosis
 from charts_py.hub.override_status import Override, Start
 from charts_py.hub.progress import Rollout
 from charts_py.hub.reachability import connection_error
+
+_MAX_CAUSES: Final = 8
 
 _OVERRIDE_STATES: Final = {
     "pending": "is not in effect yet",
@@ -125,18 +128,32 @@ def _name(rollout: Rollout) -> str:
 
 
 def waiting_lines(rollouts: Sequence[Rollout], *, full_errors: bool = False) -> list[str]:
-    """Return one line for each rollout that is not complete, and the manual steps that it needs."""
+    """Return an entry for each incomplete rollout, including its causes, and one for each manual step."""
     lines = []
     for rollout in rollouts:
         if obstacle := rollout.obstacle:
             name = _name(rollout)
             since = f" since {obstacle.since}" if obstacle.since else ""
             reason = obstacle.reason if full_errors else _short_reason(obstacle)
-            lines.append(f"{name} waits for {obstacle.application}{since}: {reason}")
+            heading = f"{name} waits for {obstacle.application}{since}: {reason}"
+            details = _diagnosis_lines(obstacle.diagnosis) if obstacle.diagnosis else []
+            lines.append("\n  ".join([heading, *details]))
             for override in rollout.overrides:
                 if step := override.manual_step:
                     lines.append(f"The override in {override.application.region} needs a manual step: {step}")
     return lines
+
+
+def _diagnosis_lines(diagnosis: Diagnosis) -> list[str]:
+    lines = [str(cause) for cause in diagnosis.causes[:_MAX_CAUSES]]
+    if omitted := diagnosis.causes[_MAX_CAUSES:]:
+        lines.append(f"--json lists {len(omitted)} more.")
+    if diagnosis.error:
+        extent = "all of " if diagnosis.causes else ""
+        lines.append(f"Could not inspect {extent}{diagnosis.region}: {diagnosis.error}")
+    elif not diagnosis.causes:
+        lines.append(f"Found no cause in {diagnosis.region} yet.")
+    return lines + [f"Run: {command}" for command in diagnosis.commands]
 
 
 def _short_reason(obstacle: Obstacle) -> str:
