@@ -50,6 +50,7 @@ nav:
           - guides/pull-request-diffs.md
       - Deploy:
           - guides/argocd.md
+          - guides/contexts.md
           - guides/rollout-status.md
           - guides/migrate-applications.md
           - guides/team-applications.md

@@ -6,6 +6,8 @@ kubeconfig as an alias. That needs no code here, and also works for the commands
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
@@ -16,7 +18,6 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet.find_region import FLEET_DIR
-from charts_py.fleet.problem import FleetError
 from charts_py.fleet.read import SUFFIX, read_fleet
 from charts_py.kubectl import Kubectl
 from charts_py.resources.argocd.deployed import HUB
@@ -83,6 +84,25 @@ def confirm_hub(root: Path, instance: str, kubectl: Kubectl) -> None:
         _refuse_other_region(root, region, kubectl)
 
 
+def for_reading(root: Path, region: Region, option: str | None) -> Kubectl:
+    """Return kubectl for a command that only reads a region, and warn if the cluster is another region's."""
+    kubectl = for_region(root, region, option, or_current=True)
+    if message := mismatch(root, region, kubectl):
+        print_diagnostic(f"warning: {message}")
+    return kubectl
+
+
+def in_advice(message: str, context: str) -> str:
+    """Add the context to each command in backticks that would otherwise select its own cluster."""
+
+    def add_option(match: re.Match[str]) -> str:
+        command = match[1]
+        option = "--kubecontext" if command.startswith("velero") else "--context"
+        return match[0] if option in command else f"`{command} {option} {shlex.quote(context)}`"
+
+    return re.sub(r"`((?:kubectl (?!config )|velero |novacron restore [\w-]+ )[^`]+)`", add_option, message)
+
+
 def running_regions(kubectl: Kubectl) -> list[str]:
     """Return `ENVIRONMENT/REGION` for each NovaCronRegion that the user can read in the cluster."""
     listing = kubectl.get(f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions")
@@ -146,7 +166,7 @@ def _fleet_if_valid(root: Path) -> Sequence[Environment]:
     """A missing or invalid fleet must not block a restore from a saved fleet file."""
     try:
         return read_fleet(root / FLEET_DIR)
-    except (FleetError, UserError):
+    except UserError:
         return ()
 
 
@@ -154,5 +174,6 @@ def _missing_context(name: str, owner: str) -> UserError:
     return UserError(
         f"the kubeconfig has no context {name}, which the fleet names for {owner}. If your context has "
         "another name, pass it with --context, or add an alias with its CLUSTER and AUTHINFO from "
-        f"`kubectl config get-contexts`:\n  kubectl config set-context {name} --cluster CLUSTER --user AUTHINFO"
+        "`kubectl config get-contexts`:\n"
+        f"  kubectl config set-context {name} --cluster CLUSTER --user AUTHINFO"
     )

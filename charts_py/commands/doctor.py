@@ -9,16 +9,19 @@ import platform
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
+from charts_py import contexts
 from charts_py.commands import doctor_hub, exit_codes
 from charts_py.commands.region_options import select_region
 from charts_py.contract import distributions
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.version_order import version_numbers
 from charts_py.doctor.cluster import check_cluster
-from charts_py.kubectl import Kubectl, find_program
+from charts_py.hub.checks import check_hub
+from charts_py.hub.files import read_hub_files
+from charts_py.kubectl import find_program
 from charts_py.resources.prerequisites.network_policy_probe import (
     NAMESPACE,
     OPTION,
@@ -87,7 +90,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--context",
         metavar="NAME",
-        help="kubeconfig context for --cluster or --hub (default: the current context)",
+        help="kubeconfig context for --cluster or --hub (default: from the fleet file, or the "
+        "current context)",
     )
     parser.add_argument(
         OPTION,
@@ -105,9 +109,9 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.probe:
         raise UserError(f"{OPTION} requires --cluster REGION")
     if arguments.hub is not None:
-        kubectl = Kubectl(Path.cwd(), arguments.context)
-        results = doctor_hub.check(Path.cwd(), arguments.hub, kubectl)
-        return _report(f"Argo CD (context {kubectl.context})", results, as_json=arguments.json)
+        files = read_hub_files(Path.cwd(), arguments.hub)
+        kubectl = contexts.for_hub(Path.cwd(), files.instance, arguments.context)
+        return _report("Argo CD", kubectl.context, check_hub(files, kubectl.get), as_json=arguments.json)
     if arguments.context is not None:
         raise UserError("--context requires --cluster REGION or --hub")
     checks = list(_local_checks(Path.cwd()))
@@ -225,18 +229,23 @@ def _check_cluster(arguments: argparse.Namespace) -> int:
     region = select_region(Path.cwd(), arguments.cluster, option="--cluster: ")
     if arguments.probe and not region.runtime:
         raise UserError(f"{OPTION} runs a NovaCron image, but {region.path} sets runtime: false; omit it")
-    kubectl = Kubectl(Path.cwd(), arguments.context)
+    if arguments.probe:
+        kubectl = contexts.for_region(Path.cwd(), region, arguments.context, or_current=True)
+        contexts.confirm_region(Path.cwd(), region, kubectl)
+    else:
+        kubectl = contexts.for_reading(Path.cwd(), region, arguments.context)
     results = list(check_cluster(Path.cwd(), region, kubectl, probe=arguments.probe))
     results += doctor_hub.check_if_connected(Path.cwd(), region, kubectl)
-    return _report(f"{region.path} (context {kubectl.context})", results, as_json=arguments.json)
+    return _report(region.path, kubectl.context, results, as_json=arguments.json)
 
 
-def _report(title: str, results: Sequence[Prerequisite], *, as_json: bool) -> int:
+def _report(title: str, context: str, results: Sequence[Prerequisite], *, as_json: bool) -> int:
+    results = [replace(each, advice=contexts.in_advice(each.advice, context)) for each in results]
     if as_json:
         print_json([asdict(each) for each in results])
     else:
         rows = [
             (_cluster_status(each), each.name, each.found, f"{each.owner}: {each.advice}") for each in results
         ]
-        print_output(f"{title}\n{_format_table(rows)}")
+        print_output(f"{title} (context {context})\n{_format_table(rows)}")
     return exit_codes.CHECK_FAILED if any(each.known and not each.ok for each in results) else exit_codes.OK

@@ -15,10 +15,6 @@ from charts_py.resources.argocd.deployed import HUB
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 
 
-def check(root: Path, region: str, kubectl: Kubectl) -> list[Prerequisite]:
-    return check_hub(read_hub_files(root, region), kubectl.get)
-
-
 def check_if_connected(root: Path, region: Region, kubectl: Kubectl) -> list[Prerequisite]:
     """Check the Argo CD in a region's cluster, if it has one of the fleet's root Applications."""
     instances = find_instances(root)

@@ -16,6 +16,7 @@ from pathlib import Path
 from secrets import token_hex
 from typing import Any, Final
 
+from charts_py import contexts
 from charts_py.causes.findings import with_causes
 from charts_py.commands import exit_codes
 from charts_py.commands.region_options import add_arguments as add_arguments
@@ -25,7 +26,7 @@ from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.user_error import UserError
 from charts_py.fleet.read import read_sources
 from charts_py.generated_files.region_files import read_region_manifests
-from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestSender
+from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, RequestSender
 from charts_py.review.fleet import dry_run
 from charts_py.synth.progress import Progress, stderr_progress
 from charts_py.synth.streams import print_json, print_output
@@ -42,7 +43,7 @@ def run(arguments: argparse.Namespace) -> int:
     root: Path = arguments.root
     region = select_region(root, arguments.region)
     files = read_region_manifests(root, region.path)
-    kubectl = Kubectl(root, arguments.context)
+    kubectl = contexts.for_reading(root, region, arguments.context)
     sources = read_sources(root / "fleet")
     # Server-side apply removes the fields that their manager no longer sends, so use the real manager.
     manager = "argocd-controller" if region.synced_by_argocd else "kubectl"

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import argparse
 import base64
+import shlex
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from charts_py import contexts
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.contract import names
 from charts_py.contract.access.certificates import agent_name
@@ -47,7 +49,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--context",
         metavar="NAME",
-        help="kubeconfig context (default: the current context)",
+        help="kubeconfig context (default: from the fleet file, or the current context)",
     )
     parser.add_argument("--root", **ROOT_OPTION)
 
@@ -72,7 +74,9 @@ def run(arguments: argparse.Namespace) -> int:
             host=host,
             receiver=receiver,
             region=agent_name(region.environment, region.name),
-            files=_read_tls_files(Kubectl(arguments.root, arguments.context), region, host),
+            files=_read_tls_files(
+                contexts.for_region(arguments.root, region, arguments.context, or_current=True), region, host
+            ),
         ).serialize()
     )
     return exit_codes.OK
@@ -147,7 +151,7 @@ def _read_tls_files(kubectl: Kubectl, region: Region, host: str) -> Mapping[str,
     )
     raise HostNotReadyError(
         f"{host} has no certificate yet. It is normally issued within a minute; "
-        f"otherwise `{diagnostic_command}` shows the reason"
+        f"otherwise `{diagnostic_command} --context {shlex.quote(kubectl.context)}` shows the reason"
     )
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
+from charts_py import contexts
 from charts_py.commands import exit_codes
 from charts_py.commands.region_options import add_arguments as add_arguments
 from charts_py.commands.region_options import select_region
@@ -22,7 +23,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import GENERATED
 from charts_py.generated_files.argocd_files import is_argocd_file, parse_deployed
 from charts_py.generated_files.destination_files import read_argocd_files
-from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, Kubectl, RequestSender
+from charts_py.kubectl import MAX_CONCURRENT_REQUESTS, RequestSender
 from charts_py.output.file_names import identity_of_file
 from charts_py.review.fleet.leftovers import Leftover, find_leftover
 from charts_py.synth.progress import Progress, stderr_progress
@@ -57,7 +58,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise UserError(f"Argo CD does not sync {region.path}, because its fleet file sets no argocd.mode")
     generated = _generated_objects(root, region)
     deployed = parse_deployed(read_argocd_files(root, is_argocd_file))
-    kubectl = Kubectl(root, arguments.context)
+    kubectl = contexts.for_reading(root, region, arguments.context)
     with stderr_progress(as_json=arguments.json) as progress, kubectl.proxy() as request:
         listings = _list_cluster(request, progress)
     leftovers = []

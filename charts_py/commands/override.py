@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from charts_py import contexts
 from charts_py.commands import ROOT_OPTION, exit_codes
 from charts_py.commands.override_choice import Choice, Target, choose_from_hub
 from charts_py.commands.release import select_files
@@ -24,7 +25,7 @@ from charts_py.hub.application import LiveApplication
 from charts_py.hub.files import read_hub_files
 from charts_py.hub.layer_history import Commit, LayerHistory
 from charts_py.inputs.git import resolve_base
-from charts_py.kubectl import Kubectl
+from charts_py.resources.argocd.deployed import HUB
 from charts_py.resources.argocd.overrides import held_regions
 from charts_py.review.fleet.overrides.avoided_changes import remaining_changes
 from charts_py.review.fleet.overrides.messages import REVERT_FIRST, remaining_clause
@@ -81,8 +82,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--context",
         action=StoreOnce,
         metavar="NAME",
-        help="with --previous or --current: kubeconfig context of Argo CD's cluster (default: the current "
-        "context)",
+        help="with --previous or --current: kubeconfig context of Argo CD's cluster (default: from the "
+        "fleet file, or the current context)",
     )
     parser.add_argument("--dry-run", action="store_true", help="print the changes without writing them")
     parser.add_argument("--json", action="store_true", help="print the changes as JSON")
@@ -180,13 +181,14 @@ def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[
 
     argocd = file.environment.argocd
     if argocd.mode == "per-cluster" and len(targets) > 1:
-        raise UserError("each region has its own Argo CD; pass one --region at a time, with its --context")
+        raise UserError("each region has its own Argo CD; pass one --region at a time")
 
     all_regions = []
     for region in file.environment.regions:
         all_regions.append(_target(arguments.root, file.environment, arguments.layer, region.name))
+    instance = f"{file.environment.name}/{targets[0].region}" if argocd.mode == "per-cluster" else HUB
     try:
-        kubectl = Kubectl(arguments.root, arguments.context)
+        kubectl = contexts.for_hub(arguments.root, instance, arguments.context)
         return choose_from_hub(kubectl, argocd.namespace, targets, all_regions, previous=arguments.previous)
     except UserError as error:
         lines = [str(error), "Alternatively, find the commit in Git, and pass it with --commit:"]

@@ -19,7 +19,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="REGION",
         help="the region, or ENVIRONMENT/REGION if its name is ambiguous (default: the only region)",
     )
-    parser.add_argument("--context", metavar="NAME", help="kubeconfig context (default: the current context)")
+    parser.add_argument(
+        "--context",
+        metavar="NAME",
+        help="kubeconfig context (default: from the fleet file, or the current context)",
+    )
     parser.add_argument("--json", action="store_true", help="print the result as JSON")
     parser.add_argument("--root", **ROOT_OPTION)
 

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import get_args
 
+from charts_py import contexts
 from charts_py.commands import ROOT_OPTION, exit_codes, restore_output, restore_plan, restore_volumes
 from charts_py.commands.restore_output import GUIDE
 from charts_py.contract.program.user_error import UserError
@@ -209,7 +210,7 @@ def _add_region_arguments(command: argparse.ArgumentParser, meaning: str) -> Non
     command.add_argument(
         "--context",
         metavar="NAME",
-        help="kubeconfig context of the target cluster (default: the region's `cluster` in the fleet file)",
+        help="kubeconfig context of the target cluster (default: the region's `context` in the fleet file)",
     )
     command.add_argument(
         "--fleet",
@@ -222,6 +223,19 @@ def _add_region_arguments(command: argparse.ArgumentParser, meaning: str) -> Non
 
 
 def run(arguments: argparse.Namespace) -> int:
+    try:
+        return _run(arguments)
+    except UserError as error:
+        error.args = (_with_context(str(error), arguments),)
+        raise
+
+
+def _with_context(message: str, arguments: argparse.Namespace) -> str:
+    """Repeat `--context` in the commands that a message suggests, so that they reach the same cluster."""
+    return contexts.in_advice(message, arguments.context) if arguments.context else message
+
+
+def _run(arguments: argparse.Namespace) -> int:
     source = _find_source_region(arguments)
     if not source.region.runtime:
         raise UserError(
@@ -278,7 +292,10 @@ def _parts(arguments: argparse.Namespace, skipped: Sequence[str] = ()) -> tuple[
 def _cluster(arguments: argparse.Namespace, target: Region) -> Cluster:
     if arguments.timeout < 1:
         raise UserError(f"--timeout {arguments.timeout}: expected a positive number of seconds")
-    return Cluster(arguments.root, arguments.context or target.cluster, arguments.timeout)
+    kubectl = contexts.for_region(arguments.root, target, arguments.context)
+    if arguments.restore_command != "volumes":
+        contexts.confirm_region(arguments.root, target, kubectl)
+    return Cluster(arguments.root, kubectl.context, arguments.timeout)
 
 
 def _roll_back(arguments: argparse.Namespace, target: Region) -> int:
@@ -295,7 +312,7 @@ def _roll_back(arguments: argparse.Namespace, target: Region) -> int:
     if arguments.json:
         print_json(restore_output.rollback_json(outcome, cluster.context))
     else:
-        print_output("\n".join(restore_output.rollback_lines(outcome, target.path)))
+        print_output(_with_context("\n".join(restore_output.rollback_lines(outcome, target.path)), arguments))
     return exit_codes.CHECK_FAILED if outcome.has_failed else exit_codes.OK
 
 
@@ -370,6 +387,6 @@ def _restore(
     if arguments.json:
         print_json(restore_output.restore_json(recovery))
     else:
-        print_output("\n".join(restore_output.restore_lines(recovery)))
+        print_output(_with_context("\n".join(restore_output.restore_lines(recovery)), arguments))
     has_failed = recovery.progress.state == "finished" and recovery.progress.failures
     return exit_codes.CHECK_FAILED if has_failed else exit_codes.OK

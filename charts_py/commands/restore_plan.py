@@ -71,7 +71,7 @@ def _run_command(arguments: argparse.Namespace, source: Region, target: Region |
         argv += ["--after", arguments.after]
     else:
         argv += ["--into", target.path if target else "TARGET_REGION"]
-    argv += ["--context", arguments.context or (target.cluster if target else "TARGET_CONTEXT")]
+    argv += ["--context", arguments.context or (target.kube_context if target else "TARGET_CONTEXT")]
     if arguments.backup is not None:
         argv += ["--backup", arguments.backup]
     if arguments.replace_keys:

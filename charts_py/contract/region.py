@@ -269,7 +269,7 @@ class FleetRegion(FleetSettings):
         pattern=DNS_NAME,
     )
     context: str | None = optional(
-        "Kubeconfig context of the region's cluster, which `novacron` commands and the commands in alerts use.",
+        "Kubeconfig context of the region's cluster, for `novacron` commands and the commands in alerts.",
         "in alerts and restores, `cluster`, or the region's name if that is `in-cluster`; otherwise the "
         "current context",
         pattern=KUBE_CONTEXT,

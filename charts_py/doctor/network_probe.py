@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from charts_py import contexts
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -82,7 +83,8 @@ def _delete_namespace(kubectl: Kubectl) -> None:
     try:
         kubectl.delete(f"{_NAMESPACES}/{NAMESPACE}")
     except RequestFailedError as error:
-        print_diagnostic(f"could not delete the test namespace ({error}); run `{_CLEANUP_COMMAND}`")
+        message = f"could not delete the test namespace ({error}); run `{_CLEANUP_COMMAND}`"
+        print_diagnostic(contexts.in_advice(message, kubectl.context))
 
 
 def _start_pods(region: Region, kubectl: Kubectl) -> None:

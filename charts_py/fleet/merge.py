@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any
 
 from charts_py.contract.accessors import mapping
+from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.merge_patch import merge_patch
 from charts_py.contract.region import FleetSettings, Region
 from charts_py.contract.repository import APP_VALUES
@@ -139,12 +140,13 @@ def _own_region(data: Mapping[str, Any], position: int, settings: FleetSettings,
     entry = data["regions"][position]
     runtime = data.get("runtime", True)
     synced_by_argocd = argocd.mode != "none"
+    is_hub = argocd.mode == "hub" and entry.get("cluster") == IN_CLUSTER
     return Region(
         **{field.name: getattr(settings, field.name) for field in dataclasses.fields(FleetSettings)},
         environment=data["environment"],
         name=entry["name"],
         cluster=entry.get("cluster") or entry["name"],
-        context=entry.get("context"),
+        context=entry.get("context") or (argocd.context if is_hub else None),
         version=entry.get("version") or fleet_version(data),
         images=_region_images(data, entry),
         position=position,

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 
 from charts_py.contract.accessors import mapping
+from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
@@ -219,6 +220,19 @@ def rollout_order_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
             if value:
                 message = f"no region waits for another {cause}. Remove {key}, or set {fix}"
                 yield file.problem(("argocd", key), message)
+
+
+def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield a warning for each region whose alerts and restores have to guess its kubeconfig context."""
+    for file in sources:
+        for region in file.environment.regions:
+            if region.runtime and region.cluster == IN_CLUSTER and region.context is None:
+                message = (
+                    f"{IN_CLUSTER} is Argo CD's name for the cluster, so alerts and restores assume the "
+                    f"kubeconfig context {region.kube_context}. Add `context: NAME` to this region; "
+                    "`kubectl config get-contexts` lists the names"
+                )
+                yield file.problem(("regions", region.position, "cluster"), message)
 
 
 def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:

@@ -6,6 +6,7 @@ import gzip
 import http.client
 import json
 import secrets
+import shlex
 import tarfile
 import urllib.request
 import zlib
@@ -93,7 +94,8 @@ def signed_urls(cluster: Cluster, kind: str, backups: Sequence[str]) -> dict[str
         return Obstacle(
             "Velero has not answered the request for the backups' files",
             "its server is probably not running or not responding. Check it with "
-            f"`kubectl --context {cluster.context} -n {names.VELERO_NAMESPACE} get deployments,pods`",
+            f"`kubectl --context {shlex.quote(cluster.context)} "
+            f"-n {names.VELERO_NAMESPACE} get deployments,pods`",
         )
 
     poll(cluster, obstacle)

@@ -6,6 +6,7 @@ the way, and Argo CD creates the new one from Git.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from typing import Final
 
@@ -154,7 +155,7 @@ def verify(recovery: Recovery) -> None:
     if live is None or not has_started(live):
         progress.failures.append(
             "PostgreSQL: it was not restored. Check postgresql.rebuilds, and that backup.bucket still has "
-            f"the archive. Read `kubectl --context {cluster.context} logs -n "
+            f"the archive. Read `kubectl --context {shlex.quote(cluster.context)} logs -n "
             f"{names.NAMESPACE} -l cnpg.io/jobRole=full-recovery --all-containers`, and see {GUIDE}"
         )
         return

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from charts_py import contexts
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup import restore
@@ -47,7 +48,8 @@ def restore_of(owner: Owner, volume: Volume, staged: Manifest | None) -> Manifes
     for each in velero.restores(owner, "files"):
         if each["metadata"]["name"] == text(staged, "metadata", "labels", restore.VELERO_RESTORE_LABEL):
             return each
-    raise VolumeError("Velero did not create its new volume; see `velero restore get`")
+    message = "Velero did not create its new volume; see `velero restore get`"
+    raise VolumeError(contexts.in_advice(message, owner.cluster.context))
 
 
 def _running_restore(owner: Owner, namespace: str) -> Manifest | None:

@@ -9,6 +9,7 @@ import secrets
 import time
 from collections.abc import Sequence
 
+from charts_py import contexts
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
@@ -76,6 +77,7 @@ def plan_and_confirm(
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
     lines = [title, *notes, *consequences.of_restore(request, progress, storage)]
+    lines = [contexts.in_advice(line, cluster.context) for line in lines]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
     return progress
 

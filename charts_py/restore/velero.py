@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+import shlex
 from collections.abc import Sequence
 from typing import Final
 
@@ -78,7 +79,8 @@ def failure(cluster: Cluster, request: Manifest) -> str | None:
         return f"the download of its data is {status['phase']}: {text(status, 'message')}"
     outcome = "; ".join([status["phase"], *texts(status, "validationErrors")])
     return (
-        f"Restore {name} is {outcome}; see `velero --kubecontext {cluster.context} restore describe {name}`"
+        f"Restore {name} is {outcome}; see "
+        f"`velero --kubecontext {shlex.quote(cluster.context)} restore describe {name}`"
     )
 
 

@@ -250,6 +250,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *fleet_warnings.prometheus_volume_warnings(sources),
         *fleet_warnings.unknown_chart_warnings(sources, tree.charts),
         *fleet_warnings.rollout_order_warnings(sources),
+        *fleet_warnings.context_warnings(sources),
         *fleet_warnings.gitlab_url_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]

@@ -388,6 +388,11 @@ def _project_file(directory: str, argocd: ArgoCd, project: Manifest) -> Files:
 
 def _shared_settings(environments: Sequence[Environment]) -> ArgoCd:
     """Return the Argo CD settings that all environments on a hub share, or raise UserError if they differ."""
+    contexts = {each.argocd.context: each.name for each in environments if each.argocd.context}
+    if len(contexts) > 1:
+        values = " and ".join(f"{context} in {name}" for context, name in contexts.items())
+        raise UserError(f"argocd.context is {values}, but these environments share a hub; keep one value")
+
     first = environments[0]
     for other in environments[1:]:
         for key, first_value, other_value in (

@@ -37,9 +37,8 @@ class Alert:
 
     def manifest(self, region: Region) -> dict[str, Any]:
         """Return the rule as an entry of a PrometheusRule group."""
-        # Templates cannot read the labels that the rule itself adds, so the cluster name is written
-        # literally.
-        command = triage_command.with_variables(self.command, region.cluster)
+        # Templates cannot read the labels that the rule itself adds, so the context is written literally.
+        command = triage_command.with_variables(self.command, region.kube_context)
         return {
             "alert": self.name,
             "expr": self.expression,

@@ -71,9 +71,9 @@ def variables(command: str) -> list[str]:
     return list(dict.fromkeys(re.findall(r"\$([A-Z]+)", command)))
 
 
-def with_variables(command: str, cluster: str) -> str:
+def with_variables(command: str, context: str) -> str:
     """Return the command, preceded by assignments of its variables, which Prometheus fills in from labels."""
     values = {name: f"{{{{ $labels.{label} }}}}" for name, label in VARIABLE_LABELS.items()} | {
-        "CLUSTER": cluster
+        "CLUSTER": shlex.quote(context)
     }
     return f"{' '.join(f'{name}={values[name]}' for name in variables(command))}; {command}"
