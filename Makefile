@@ -179,6 +179,13 @@ else
 endif
 	$(BIN)/python -m tests.pods $(E2E_OPTIONS)
 
+.PHONY: e2e-tutorial
+e2e-tutorial: $(ENV) ## Test the installation and the first deployment as documented, as root
+	$(BIN)/python -m tests.pods.prerequisites
+	$(SUITES) --build-tools tutorial
+	$(BIN)/python -m images build
+	env -u KUBECONFIG $(BIN)/python -m tests.pods --only tutorial $(E2E_OPTIONS)
+
 .PHONY: e2e-platform
 e2e-platform: $(ENV) ## Test a production region with its real add-ons, as root and on idle cores
 	$(BIN)/python -m tests.pods.prerequisites
