@@ -81,7 +81,7 @@ def enter(command: Sequence[str]) -> int:
         "TMPDIR": str(state_file.parent),
         "PYTHONPATH": str(CHECKOUT),
     }
-    first_process = _only_child(_only_child(owner))
+    first_process = _newest_child(_newest_child(owner))
     nsenter = ("nsenter", "--target", first_process, "--net", "--mount", "--pid", "--wd=.")
     return subprocess.run([*nsenter, *command], env=environment, check=False).returncode
 
@@ -102,5 +102,6 @@ def attach(supervisor: Supervisor, crds: CrdSet) -> Platform:
     )
 
 
-def _only_child(pid: str) -> str:
-    return subprocess.check_output(["pgrep", "--parent", pid], text=True).strip()
+def _newest_child(pid: str) -> str:
+    # A suite that imports cdk8s has started Node.js before its sandbox.
+    return subprocess.check_output(["pgrep", "--newest", "--parent", pid], text=True).strip()
