@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from charts_py import contexts
+from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
@@ -46,6 +47,7 @@ DNS: Final = "DNS under network policies"
 _CLEANUP_COMMAND: Final = f"kubectl delete namespace {NAMESPACE}"
 _NAMESPACES: Final = "/api/v1/namespaces"
 _PODS: Final = f"{_NAMESPACES}/{NAMESPACE}/pods"
+_SECRETS: Final = f"{_NAMESPACES}/{NAMESPACE}/secrets"
 _SERVICES: Final = f"{_NAMESPACES}/{NAMESPACE}/services"
 _POLICIES: Final = f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies"
 
@@ -67,6 +69,7 @@ def run_probe(region: Region, kubectl: Kubectl) -> list[Prerequisite]:
         return [to_prerequisite(ProbeResult.NOT_TESTED, problem=f"not tested: {error}")]
     print_diagnostic(f"testing network policies and DNS with three pods in namespace {NAMESPACE}")
     try:
+        _copy_pull_secrets(region, kubectl)
         _start_pods(region, kubectl)
         enforcement = _test_enforcement(kubectl)
         if enforcement is ProbeResult.NO_CONNECTIVITY:
@@ -85,6 +88,20 @@ def _delete_namespace(kubectl: Kubectl) -> None:
     except RequestFailedError as error:
         message = f"could not delete the test namespace ({error}); run `{_CLEANUP_COMMAND}`"
         print_diagnostic(contexts.in_advice(message, kubectl.context))
+
+
+def _copy_pull_secrets(region: Region, kubectl: Kubectl) -> None:
+    """Copy the region's pull Secrets. A failure is only a warning, because the nodes may not need them."""
+    for name in network_policy_probe.pull_secret_names(region):
+        warning = f"warning: testing without the pull Secret {names.NAMESPACE}/{name}"
+        secret = kubectl.get(f"{_NAMESPACES}/{names.NAMESPACE}/secrets/{name}")
+        if not isinstance(secret, Mapping):
+            print_diagnostic(f"{warning}: it does not exist, or you may not read it")
+            continue
+        try:
+            kubectl.create(_SECRETS, network_policy_probe.secret_copy(secret))
+        except RequestFailedError as error:
+            print_diagnostic(f"{warning}: {error}")
 
 
 def _start_pods(region: Region, kubectl: Kubectl) -> None:

@@ -98,7 +98,8 @@ novacron doctor --cluster production/us-east-1 --context us-east-1 {OPTION}
 ```
 
 The test runs three pods with the region's API image in the namespace `{NAMESPACE}` for about a minute. You
-need permission to create that namespace, and the nodes must be able to pull the image without a pull Secret.
+need permission to create that namespace. If you set `pods.imagePullSecrets`, the test copies those
+Secrets from the namespace `novacron`, and deletes the copies with its namespace.
 """
 
 _SIZE: Final = """## Cluster size and cost

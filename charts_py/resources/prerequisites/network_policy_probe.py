@@ -76,6 +76,22 @@ def namespace() -> Manifest:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
 
 
+def pull_secret_names(region: Region) -> list[str]:
+    """Return the Secrets with which the region pulls its API image."""
+    return sorted({*region.pods.image_pull_secrets, *region.pods.api.image_pull_secrets})
+
+
+def secret_copy(secret: Mapping[str, Any]) -> Manifest:
+    """Return a copy for the test namespace, without the labels and owners that controllers act on."""
+    return {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": secret["metadata"]["name"], "namespace": NAMESPACE},
+        "type": secret["type"],
+        "data": secret.get("data", {}),
+    }
+
+
 def service() -> Manifest:
     """Return the server's Service. Its name resolves as soon as the pod has an address."""
     spec = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": labels.selector(SERVER)}
@@ -144,6 +160,7 @@ def _pod(region: Region, name: str, probe: Mapping[str, Any], environment: list[
             restart="Never",
             grace_seconds=1,
             activeDeadlineSeconds=POD_DEADLINE_SECONDS,
+            imagePullSecrets=[{"name": secret} for secret in pull_secret_names(region)] or None,
             nodeSelector={labels.OS: "linux", **region.pods.node_selector, **region.pods.api.node_selector},
             tolerations=[*region.pods.tolerations, *region.pods.api.tolerations],
             volumes=[pods.TMP_VOLUME],
