@@ -60,6 +60,7 @@ def test_gitlab_runs_the_check_on_the_branch(tmp_path):
     assert rule in yaml.safe_load((tmp_path / GITLAB_JOBS).read_text())["novacron-manifests"]["rules"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("revision", "pattern"),
     [("live", "live"), ("c++", r"c\+\+"), ("HEAD", "master"), ("v1", "master"), ("a" * 40, "master")],
