@@ -7,7 +7,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-
     ca-certificates curl git jq make openssl procps python3-venv xz-utils zstd \
     gcc libc6-dev libseccomp-dev pkg-config \
     conntrack containernetworking-plugins iproute2 ipset iptables kmod \
-    buildah mmdebstrap netavark skopeo \
+    buildah crun mmdebstrap netavark podman skopeo \
     busybox-static cpio e2fsprogs xfsprogs ovmf swtpm swtpm-tools \
     libvirt-clients libvirt-daemon-system qemu-block-extra qemu-system-x86 qemu-utils \
     chromium openssh-client openssh-server postgresql redis-server rsync systemd

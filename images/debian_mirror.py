@@ -211,7 +211,7 @@ class Mirror:
     def _update(self) -> None:
         if shutil.which("apt-get") is None:
             raise MissingToolError(
-                "apt-get was not found; build images on Debian or Ubuntu, or in a container"
+                "apt-get was not found; build images on Debian or Ubuntu, or pass --builder docker or podman"
             )
         if not KEYRING.exists():
             raise MissingToolError(f"{KEYRING} is missing; run: apt-get install debian-archive-keyring")

@@ -15,7 +15,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 BUNDLED_PATHS: Final = (
     *("images", "tools/build.py", "tools/go/etcd", "tools/build_subset_wheel.py"),
-    *("pyproject.toml", "dwcp_runtime/pyproject.toml", "requirements.lock"),
+    *("pyproject.toml", "dwcp_runtime/pyproject.toml", "requirements.lock", "Dockerfile", ".dockerignore"),
 )
 BUNDLE_DIR: Final = "charts_py/bundled/checkout"
 

@@ -1,50 +1,69 @@
-"""`novacron images`: build the container images with NovaCron's own builder, and optionally push them."""
+"""`novacron images`: build the container images, and optionally push them."""
 
 from __future__ import annotations
 
 import argparse
 import os
+import platform
 import shutil
 import subprocess
 import sys
 import tempfile
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from charts_py.commands import ROOT_OPTION, release
+from charts_py.commands import ROOT_OPTION, exit_codes, release
 from charts_py.commands.doctor import package_version
+from charts_py.commands.images_engine import ENGINES, Engine, PushError, find_engine
 from charts_py.contract.accessors import value_at
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import STATE
 from charts_py.contract.schema.patterns import IMAGE_REGISTRY
 from charts_py.contract.schema.setting import matches
-from charts_py.contract.settings.images import IMAGES, Images
+from charts_py.contract.settings.images import ARCHITECTURES, IMAGES, Images
+from charts_py.contract.version import VERSION
+from charts_py.fleet.architecture import conflicting_overrides, required_architecture
 from charts_py.fleet.check import FleetSource
+from charts_py.fleet.problem import FleetError
 from charts_py.fleet.read import read_sources
-from charts_py.synth.streams import print_diagnostic
+from charts_py.fleet.release import Release
+from charts_py.synth.streams import print_diagnostic, print_output
 from charts_py.validation.schemas import bundled
 
 HELP = "build and test the container images, and optionally push them to your registry"
 EXAMPLE = "novacron images --publish registry.example.com/team"
 
 _PACKAGE_DIR: Final = Path(__file__).parents[1]
+_DEBIAN: Final = "debian"
+_RELEASE_FILE: Final = "release.txt"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--publish",
         metavar="HOST/PATH",
-        help="push the images to this registry with skopeo, and write their version, registry and digests "
+        help="push the images to this registry, and write their version, registry, architecture and digests "
         "into the fleet files",
     )
     release.add_environment_option(parser)
     parser.add_argument(
         "--arch",
-        choices=("amd64", "arm64"),
-        help="CPU architecture of the nodes (default: this computer's architecture)",
+        choices=ARCHITECTURES,
+        help="CPU architecture of the nodes (default: the fleet's images.architecture or node selector, "
+        "otherwise this computer's architecture)",
+    )
+    parser.add_argument(
+        "--builder",
+        choices=(_DEBIAN, *ENGINES),
+        help="build from Debian packages and push with skopeo, or use a container engine (default: the first "
+        "of these that is available)",
+    )
+    parser.add_argument(
+        "--base", metavar="IMAGE", help="base image for Docker or Podman (default: Docker Hub's Python image)"
     )
     parser.add_argument(
         "--newest",
@@ -61,41 +80,102 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    if arguments.publish is not None:
-        _check_publishing(arguments)
-    output_dir = (arguments.root / STATE / "images").resolve()
-    options = ["--into", str(output_dir)]
-    if arguments.arch:
-        options += ["--arch", arguments.arch]
-    if arguments.sources:
-        options += ["--sources", str(arguments.sources.resolve())]
-    if arguments.newest:
-        options.append("--newest")
-    with _checkout() as checkout, _build_tools(checkout) as environment:
-        result = subprocess.run(
-            [sys.executable, "-m", "images", "build", *options], cwd=checkout, env=environment, check=False
-        )
-    if result.returncode or arguments.publish is None:
-        return result.returncode
-    return _publish(output_dir, arguments)
-
-
-def _check_publishing(arguments: argparse.Namespace) -> None:
-    """Check the prerequisites of `--publish` first, so that it does not fail after minutes of building."""
-    if not matches(IMAGE_REGISTRY, arguments.publish):
+    # Check the arguments and the tools first, so that the command does not fail after minutes of building.
+    if arguments.publish is not None and not matches(IMAGE_REGISTRY, arguments.publish):
         raise UserError(
             f"invalid value {arguments.publish} for --publish: expected HOST[:PORT][/PATH] in lowercase"
         )
-    _target_files(arguments)
-    if shutil.which("skopeo") is None:
-        raise MissingToolError(
-            "skopeo is required to push images; on Debian and Ubuntu, run: apt-get install skopeo"
+    architecture = _architecture(arguments)
+    output_dir = (arguments.root / STATE / "images").resolve()
+
+    with _checkout() as checkout:
+        engine = _select_engine(arguments)
+        print_diagnostic(f"images: building for {architecture} nodes")
+        if engine is not None:
+            engine.build(checkout, architecture, arguments.base)
+        elif status := _build_from_debian(checkout, output_dir, architecture, arguments):
+            return status
+
+    if arguments.publish is not None:
+        _publish(engine.push if engine else partial(_push_archive, output_dir), architecture, arguments)
+    elif engine is not None:
+        _save_archives(engine, output_dir)
+    return exit_codes.OK
+
+
+def _architecture(arguments: argparse.Namespace) -> str:
+    try:
+        files = _target_files(arguments)
+    except UserError:
+        # A build that is not published needs no fleet.
+        if arguments.publish is not None or arguments.environment:
+            raise
+        files = []
+
+    architecture: str | None = arguments.arch or required_architecture(files, VERSION)
+    if architecture is None:
+        architecture = "arm64" if platform.machine() in ("arm64", "aarch64") else "amd64"
+        print_diagnostic(
+            f"images: found no images.architecture, so assuming that the nodes are {architecture} like this "
+            "computer. If they are not, pass --arch"
         )
+
+    if arguments.publish is not None:
+        for file in files:
+            if problems := list(conflicting_overrides(file, VERSION, architecture)):
+                raise FleetError(problems)
+    return architecture
 
 
 def _target_files(arguments: argparse.Namespace) -> list[FleetSource]:
     files = release.select_files(read_sources(arguments.root / "fleet"), arguments.environment)
     return release.require_runtime(files)
+
+
+def _select_engine(arguments: argparse.Namespace) -> Engine | None:
+    """Return the container engine to build with, or None for the Debian builder."""
+    needs_debian = arguments.builder == _DEBIAN or arguments.newest or arguments.sources
+    needs_engine = arguments.builder in ENGINES or arguments.base
+    if needs_debian and needs_engine:
+        raise UserError(
+            "--newest and --sources need the debian builder, and --base needs docker or podman; pass the "
+            "options of one builder"
+        )
+
+    lacks_skopeo = arguments.publish is not None and shutil.which("skopeo") is None
+    if needs_debian:
+        if lacks_skopeo:
+            raise MissingToolError(
+                "skopeo is required to push images; on Debian and Ubuntu, run: apt-get install skopeo"
+            )
+        return None
+
+    if needs_engine or lacks_skopeo or shutil.which("apt-get") is None:
+        return find_engine([arguments.builder] if arguments.builder else ENGINES)
+    return None
+
+
+def _build_from_debian(
+    checkout: Path, output_dir: Path, architecture: str, arguments: argparse.Namespace
+) -> int:
+    command = [sys.executable, "-m", "images", "build", "--into", str(output_dir), "--arch", architecture]
+    if arguments.sources:
+        command += ["--sources", str(arguments.sources.resolve())]
+    if arguments.newest:
+        command.append("--newest")
+    with _build_tools(checkout) as environment:
+        return subprocess.run(command, cwd=checkout, env=environment, check=False).returncode
+
+
+def _save_archives(engine: Engine, output_dir: Path) -> None:
+    output_dir.mkdir(parents=True, exist_ok=True)
+    # The digests and SBOMs of an earlier Debian build do not describe the new archives.
+    (output_dir / _RELEASE_FILE).unlink(missing_ok=True)
+    for image in IMAGES:
+        (output_dir / f"{image}.spdx.json").unlink(missing_ok=True)
+        archive = output_dir / f"{image}.tar"
+        engine.save(image, archive)
+        print_output(str(archive))
 
 
 @contextmanager
@@ -151,25 +231,33 @@ def _build_tools(checkout: Path) -> Iterator[dict[str, str]]:
         yield {**os.environ, "PYTHONPATH": str(target), "PATH": path}
 
 
-def _publish(output_dir: Path, arguments: argparse.Namespace) -> int:
-    release_args = (output_dir / "release.txt").read_text().split()
+def _push_archive(output_dir: Path, image: str, name: str) -> str:
+    """Push an archive of the Debian builder, and return its digest."""
+    command = ["skopeo", "copy", "--quiet", "--preserve-digests"]
+    command += [f"oci-archive:{output_dir / image}.tar", f"docker://{name}"]
+    if subprocess.run(command, check=False).returncode:
+        raise PushError("skopeo", name)
+
+    prefix = f"--digest={image}="
+    release_arguments = (output_dir / _RELEASE_FILE).read_text().split()
+    return next(each.removeprefix(prefix) for each in release_arguments if each.startswith(prefix))
+
+
+def _publish(push: Callable[[str, str], str], architecture: str, arguments: argparse.Namespace) -> None:
+    """Push the images, then pin them. An engine can report another digest for each name of an image."""
     files = _target_files(arguments)
-    for flat in {bool(value_at(file.root.value, "images", "flat")) for file in files}:
-        images = Images(registry=arguments.publish, flat=flat)
+    digests_by_naming: dict[Images, dict[str, str]] = {}
+    releases = {}
+    for file in files:
+        naming = Images(registry=arguments.publish, flat=bool(value_at(file.root.value, "images", "flat")))
+        digests = digests_by_naming.setdefault(naming, {})
         for image in IMAGES:
-            name = images.reference(image, release_args[0])
-            print_diagnostic(f"images: pushing {name}")
-            command = ("skopeo", "copy", "--quiet", "--preserve-digests")
-            result = subprocess.run(
-                [*command, f"oci-archive:{output_dir / image}.tar", f"docker://{name}"], check=False
-            )
-            if result.returncode:
-                raise UserError(
-                    f"could not push {name}, so no fleet file was changed. To log in, run: skopeo login "
-                    f"{arguments.publish.partition('/')[0]}"
-                )
-    parser = argparse.ArgumentParser()
-    release.add_arguments(parser)
-    environment_args = [word for name in arguments.environment or () for word in ("--environment", name)]
-    location_args = ("--registry", arguments.publish, "--root", str(arguments.root))
-    return release.run(parser.parse_args([*release_args, *environment_args, *location_args]))
+            if image not in digests:
+                name = naming.reference(image, VERSION)
+                print_diagnostic(f"images: pushing {name}")
+                digests[image] = push(image, name)
+
+        releases[file.environment.name] = Release(
+            version=VERSION, digests=digests, registry=arguments.publish, architecture=architecture
+        )
+    release.record(files, releases)

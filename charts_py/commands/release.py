@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final
@@ -25,6 +25,7 @@ from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, SEM
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.version_order import is_older
+from charts_py.fleet.architecture import required_architecture
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.edit import set_values
 from charts_py.fleet.image_files import IMAGE_KEY, IMAGES_DIR, read_image_files
@@ -150,11 +151,7 @@ def run(arguments: argparse.Namespace) -> int:
         (source,) = select_files(files, [arguments.source], option="--from")
         _plan_promotion(plan, source, [file for file in targets if file is not source], arguments, digests)
 
-    for change in filter(_is_downgrade, plan.changes):
-        print_diagnostic(
-            f"warning: {change.file}: {change.path} moves to an older version ({change.before} -> "
-            f"{change.after}). To leave an environment unchanged, select the others with --environment"
-        )
+    _warn_about_downgrades(plan)
     if not arguments.dry_run:
         write_files(plan.contents)
 
@@ -165,6 +162,24 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         print_output(_format_text(plan, dry_run=arguments.dry_run))
     return exit_codes.OK
+
+
+def record(files: Iterable[FleetSource], releases: Mapping[str, Release]) -> None:
+    """Write each environment's release to its fleet file, and print the changes."""
+    plan = _Plan()
+    for file in files:
+        _plan_fleet_files(plan, [file], releases[file.environment.name])
+    _warn_about_downgrades(plan)
+    write_files(plan.contents)
+    print_output(_format_text(plan, dry_run=False))
+
+
+def _warn_about_downgrades(plan: _Plan) -> None:
+    for change in filter(_is_downgrade, plan.changes):
+        print_diagnostic(
+            f"warning: {change.file}: {change.path} moves to an older version ({change.before} -> "
+            f"{change.after}). To leave an environment unchanged, select the others with --environment"
+        )
 
 
 def _is_downgrade(change: ValueChange) -> bool:
@@ -220,7 +235,9 @@ def _plan_images(
     matched: set[str] = set()
     runtime_targets = _with_runtime(targets)
     if not arguments.namespace and _with_runtime([source]) and runtime_targets:
-        _plan_fleet_files(plan, runtime_targets, _promoted_release(source, arguments, digests))
+        release = _promoted_release(source, arguments, digests)
+        _check_architecture(release, runtime_targets)
+        _plan_fleet_files(plan, runtime_targets, release)
         matched.update(file.environment.name for file in runtime_targets)
 
     environments = [file.environment.name for file in targets]
@@ -240,6 +257,19 @@ def _plan_images(
     _warn_about_source_pins(pairs)
     for pair in pairs:
         _plan_image_file(plan, pair)
+
+
+def _check_architecture(release: Release, targets: Iterable[FleetSource]) -> None:
+    if release.architecture is None:
+        return
+    for file in targets:
+        required = required_architecture([file], release.version)
+        if required not in (None, release.architecture):
+            raise UserError(
+                f"{file.source.file} needs {required} images, but the promoted images are "
+                f"{release.architecture}. Run `novacron images --publish REGISTRY --environment "
+                f"{file.environment.name}`, and promote the teams' images with --namespace"
+            )
 
 
 def _plan_fleet_files(plan: _Plan, targets: Iterable[FleetSource], release: Release) -> None:

@@ -9,6 +9,7 @@ from charts_py.contract import labels
 from charts_py.contract.manifest import ObjectId
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.databases import Postgresql, Redis
+from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.platform import Backup, Bucket
 from charts_py.contract.settings.workloads import Api
 from charts_py.doctor import autoscalers, ownership, placement, storage
@@ -154,6 +155,40 @@ def test_agent_that_exceeds_karpenters_default_disk_fails_although_it_fits_the_n
 def test_nodes_of_two_architectures_are_a_warning():
     row = place(dwcp.manifests(REGION), {NODES_PATH: [node(), node("b", {labels.ARCHITECTURE: "arm64"})]})[-1]
     assert (outcome(row), row.found) == ("warning", "linux/amd64, linux/arm64")
+
+
+def architecture_rows(built, contents):
+    region = lab(images=Images(registry="r.example/team", architecture=built))
+    manifests = dwcp.manifests(region)
+    rows = placement.check_placement(
+        region, manifests, region_workloads(region, manifests), cluster(contents)
+    )
+    return [row for row in rows if row.name == "image architecture"]
+
+
+@pytest.mark.parametrize(
+    ("built", "of_nodes", "expected"),
+    [
+        ("amd64", "arm64", ["failed"]),
+        ("arm64", "amd64", ["failed"]),
+        ("arm64", "arm64", []),
+        (None, "arm64", ["warning"]),
+        (None, "amd64", []),
+    ],
+)
+def test_image_architecture_is_compared_with_the_nodes(built, of_nodes, expected):
+    rows = architecture_rows(built, {NODES_PATH: [node("a", {labels.ARCHITECTURE: of_nodes})]})
+    assert [outcome(row) for row in rows] == expected
+    for row in rows:
+        assert f"--publish r.example/team --environment {REGION.environment} --arch {of_nodes}`" in row.advice
+
+
+@pytest.mark.parametrize(("offered", "expected"), [(["amd64"], []), (["amd64", "arm64"], ["warning"])])
+def test_karpenter_pool_with_another_architecture_is_a_warning(offered, expected):
+    requirement = {"key": labels.ARCHITECTURE, "operator": "In", "values": offered}
+    pool = named("pool", spec={"template": {"spec": {"requirements": [requirement]}}})
+    rows = architecture_rows("amd64", {autoscalers.NODE_POOLS_PATH: [pool]})
+    assert [outcome(row) for row in rows] == expected
 
 
 def test_placement_is_unknown_without_access_to_pods():

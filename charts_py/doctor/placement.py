@@ -10,14 +10,14 @@ from typing import Final
 from charts_py.contract import labels, names, node_filters
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest, ObjectId
-from charts_py.contract.node_filters import Node, Obstacle, capacity_obstacle, eligibility_obstacle
+from charts_py.contract.node_filters import Node, Obstacle, capacity_obstacle
 from charts_py.contract.program.wording import join_truncated, pluralize
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object, amounts
 from charts_py.contract.schema.quantity import parse
-from charts_py.contract.settings.images import IMAGES
 from charts_py.doctor import autoscalers, results
 from charts_py.doctor.autoscalers import Autoscalers
+from charts_py.doctor.platforms import check_platforms
 from charts_py.doctor.results import fleet_line
 from charts_py.doctor.scheduler import Placement, Schedule
 from charts_py.doctor.workloads import Workload, of_kind
@@ -67,7 +67,7 @@ def check_placement(
     for placement in schedule.placements:
         problems += _problems(placement, schedule, scalers)
     yield from problems or [results.passed(NAME, f"all pods fit on {pluralize(len(schedule.nodes), 'node')}")]
-    yield from _check_platforms(region, schedule)
+    yield from check_platforms(region, schedule, scalers)
     if region.backup.enabled:
         yield from _check_velero_agents(region, mappings(responses[PODS_PATH], "items"))
 
@@ -201,19 +201,3 @@ def _format(resource: str, amount: int) -> str:
     """Format an amount, rounded down to a readable unit."""
     unit = "m" if resource == "cpu" else "Gi" if amount >= parse("4Gi").nano else "Mi"
     return f"{amount // parse(f'1{unit}').nano}{unit}"
-
-
-def _check_platforms(region: Region, schedule: Schedule) -> Iterator[Prerequisite]:
-    """Warn if NovaCron's pods can reach nodes of several platforms, which the scheduler does not check."""
-    images = {region.image(each) for each in IMAGES}
-    platforms = set()
-    for placement in schedule.placements:
-        pod = placement.workload.pod
-        if any(container.get("image") in images for container in mappings(pod.spec, "containers")):
-            for node in schedule.nodes:
-                if not eligibility_obstacle(pod, node):
-                    platforms.add(f"{node.labels.get(labels.OS)}/{node.labels.get(labels.ARCHITECTURE)}")
-    if len(platforms) > 1:
-        line = fleet_line("pods.nodeSelector", {labels.OS: "linux", labels.ARCHITECTURE: "amd64"})
-        advice = f"`novacron images` builds for one platform, so select its nodes, as in {line}"
-        yield results.warning("node platforms", ", ".join(sorted(platforms)), advice)

@@ -25,6 +25,8 @@ class Release:
     """The new registry of the images, or None to keep the current one."""
     tags: Mapping[str, str] = field(default_factory=dict)
     """The tags that differ from the version, by image name."""
+    architecture: str | None = None
+    """The CPU architecture of the builds, or None if it is unknown or they have several."""
 
 
 def running_release(file: FleetSource) -> Release:
@@ -53,6 +55,7 @@ def _region_release(region: Region) -> Release:
         version=region.version,
         digests={image: pin.digest for image, pin in pins.items() if pin.digest},
         tags={image: pin.tag for image, pin in pins.items() if pin.tag not in (None, region.version)},
+        architecture=region.images.architecture,
     )
 
 
@@ -66,6 +69,8 @@ def release_values(file: FleetSource, release: Release) -> dict[KeyPath, str]:
     updates: dict[KeyPath, str] = {("version",): release.version}
     if release.registry is not None:
         updates["images", "registry"] = release.registry
+    if release.architecture is not None:
+        updates["images", "architecture"] = release.architecture
     if release.digests or file.root.find(("images", "version")):
         updates["images", "version"] = release.version
     stale = list(_stale_region_pins(file, release))

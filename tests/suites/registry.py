@@ -313,6 +313,8 @@ LONG_TESTS = [
         covers=[
             "images",
             "Dockerfile",
+            "charts_py/commands/images.py",
+            "charts_py/commands/images_engine.py",
             "pyproject.toml",
             "charts_py/pyproject.toml",
             "dwcp_runtime/pyproject.toml",
