@@ -57,6 +57,7 @@ nav:
           - guides/shared-clusters.md
           - guides/remove-objects.md
           - guides/manage-regions.md
+          - guides/load-balancers.md
           - guides/add-ons.md
       - Reference:
           - reference/fleet-file.md

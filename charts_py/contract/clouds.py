@@ -159,6 +159,8 @@ class Cloud:
     """Istio's platform name for the provider, if Istio needs one."""
     cni_directory: str = ""
     """The nodes' directory of network plugins, if it is not the standard one."""
+    load_balancer_class: str | None = None
+    """The class that the provider's controller assigns only to a Service created as a LoadBalancer."""
     load_balancer_annotations: Mapping[str, str] = field(default_factory=dict)
     """Service annotations for a TCP passthrough load balancer that keeps idle connections open."""
     load_balancer_scope_annotations: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
@@ -190,6 +192,7 @@ KARPENTER_SPOT: Final = NodeLabel("karpenter.sh/capacity-type", "spot")
 # balancers without any pods, and its `system` pool can add arm64 nodes (set-builtin-node-pools.adoc).
 EKS_AUTO_NODES: Final = NodeLabel("eks.amazonaws.com/compute-type", "auto")
 EKS_AUTO_CSI_DRIVER: Final = "ebs.csi.eks.amazonaws.com"
+EKS_AUTO_LOAD_BALANCER_CLASS: Final = "eks.amazonaws.com/nlb"
 
 # The allocatable part of a 20 GiB disk: terraform-aws-modules/terraform-aws-eks#1845, and the instance type
 # reference of aws/karpenter-provider-aws.
@@ -201,6 +204,19 @@ GKE_HYPERDISK_MACHINES: Final = ("n4-", "c4-", "c4a-")
 GKE_HYPERDISK: Final = "hyperdisk-balanced"
 
 _AWS_LOAD_BALANCER: Final = "service.beta.kubernetes.io/aws-load-balancer"
+AWS_SCHEME: Final = f"{_AWS_LOAD_BALANCER}-scheme"
+LOAD_BALANCER_GUIDE: Final = "docs/guides/load-balancers.md"
+
+
+def bypasses_legacy_aws_controller(annotations: Mapping[str, object]) -> bool:
+    """Return whether kubernetes/cloud-provider-aws ignores a Service without a class (`isLBExternal`)."""
+    return annotations.get(f"{_AWS_LOAD_BALANCER}-type") in ("external", "nlb-ip")
+
+
+def is_public_under_legacy_aws_controller(annotations: Mapping[str, object]) -> bool:
+    """Return the choice of `EnsureLoadBalancer` in cloud-provider-aws, which never reads `AWS_SCHEME`."""
+    return annotations.get(f"{_AWS_LOAD_BALANCER}-internal") in (None, "", "false")
+
 
 CLOUDS: Final[Mapping[str, Cloud]] = {
     "aws": Cloud(
@@ -227,10 +243,12 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
             ),
         },
         load_balancer_scope_annotations={
-            "public": {f"{_AWS_LOAD_BALANCER}-scheme": "internet-facing"},
-            "private": {f"{_AWS_LOAD_BALANCER}-scheme": "internal"},
+            "public": {AWS_SCHEME: "internet-facing"},
+            "private": {AWS_SCHEME: "internal"},
         },
         load_balancer_is_sticky=True,
+        # webhooks/core/service_mutator.go in kubernetes-sigs/aws-load-balancer-controller.
+        load_balancer_class="service.k8s.aws/nlb",
     ),
     "gcp": Cloud(
         object_store=GOOGLE_STORAGE,

@@ -161,6 +161,12 @@ class RiskRule(Enum):
     )
     LESS_MEMORY = "less-memory", WARNING, "A memory limit is lowered."
     LESS_TIME_TO_END = "less-time-to-end", WARNING, "The termination grace period of pods is shortened."
+    LOAD_BALANCER_REPLACED = (
+        "load-balancer-replaced",
+        DANGER,
+        "A load balancer changes between public and private, and gets another address. This is a warning, "
+        "except for the DWCP gateway.",
+    )
     MAJOR_VERSION = "major-version", WARNING, "A container image or Helm chart moves to a new major version."
     MANIFESTS_OUTDATED = "manifests-outdated", DANGER, "The generated manifests do not match their sources."
     MONITORING_REMOVED = "monitoring-removed", WARNING, "Alert rules or scrape targets are removed."
@@ -278,6 +284,12 @@ class RiskRule(Enum):
         "service-open-to-all",
         DANGER,
         "A load balancer or Ingress becomes internet-facing or stops restricting who can connect.",
+    )
+    SETTING_NOT_APPLIED = (
+        "setting-not-applied",
+        DANGER,
+        "A setting takes effect only when a Service, volume, database or pod is created. This is a warning, "
+        "unless a load balancer can be missing, refused, or public by mistake.",
     )
     SIDECARS_OUTDATED = "sidecars-outdated", NOTICE, "Istio changes its version, and pods keep the old proxy."
     SNAPSHOT_WITHOUT_HOOK = (

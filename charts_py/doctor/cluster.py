@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object
 from charts_py.doctor import (
     backup_probe,
+    load_balancers,
     network_probe,
     ownership,
     placement,
@@ -48,7 +49,7 @@ _PATHS: Final = (
 
 def check_cluster(root: Path, region: Region, kubectl: Kubectl, *, probe: bool) -> Iterator[Prerequisite]:
     """Yield the rows of the report. Only `probe` allows temporary objects in the cluster."""
-    responses = read_paths(kubectl, sorted({*required_paths(region), *_PATHS}))
+    responses = read_paths(kubectl, sorted({*required_paths(region), *load_balancers.paths(region), *_PATHS}))
     yield from check_prerequisites(region, responses, installed_add_ons(region))
     try:
         manifests = list(read_region_manifests(root, region.path).values())
@@ -70,6 +71,7 @@ def _check_manifests(
     workloads = region_workloads(region, [*manifests, *_federated_api(region)], priority_classes)
     yield from placement.check_placement(region, manifests, workloads, responses)
     yield from storage.check_storage(manifests, workloads, responses)
+    yield from load_balancers.check_load_balancers(region, manifests, responses)
 
     kinds = ServedKinds(kubectl, manifests)
     live_metadata, unreadable = _live_metadata(kubectl, kinds, manifests)

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
+from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
 from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
 from charts_py.contract.settings.checks import CHECKS, chart_names
@@ -124,6 +125,26 @@ def _full_copies(file: FleetSource, regions: Sequence[Region], hours: int) -> Pr
         "store.volume.storageClass, or set fileSystem to ext4 and size the volume for full copies"
     )
     return _at_setting(file, regions[0], ("store", "fileSystem"), message)
+
+
+def private_balancer_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield one warning for each file with a load balancer that is private only if it started that way."""
+    for file in sources:
+        regions = [region for region in file.environment.regions if _may_be_public(region)]
+        if regions:
+            message = (
+                f"the load balancer in {_names(regions)} is public or missing if dwcpEndpoint was added to a "
+                "running region. Check it with `novacron doctor --cluster`, and then set "
+                f"network.dwcpBalancerClass as {LOAD_BALANCER_GUIDE} describes"
+            )
+            yield _at_setting(file, regions[0], ("network", "dwcpBalancer"), message)
+
+
+def _may_be_public(region: Region) -> bool:
+    network = region.network
+    if not region.dwcp.enabled or network.dwcp_endpoint is None or region.cloud.load_balancer_class is None:
+        return False
+    return network.dwcp_balancer == "private" and network.dwcp_balancer_class is None
 
 
 def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:

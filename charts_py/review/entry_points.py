@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from charts_py.contract import clouds, names
 from charts_py.contract.accessors import mapping, mappings, string_set, text
 from charts_py.contract.grouping import group_by
 from charts_py.review.helm_values import VALUES_PATH
@@ -22,7 +23,7 @@ _CHARTS_WITH_LOAD_BALANCER: Final = frozenset({"contour", "gateway", "ingress-ng
 
 _BETA: Final = "service.beta.kubernetes.io"
 _INTERNAL_VALUES: Final = {
-    f"{_BETA}/aws-load-balancer-scheme": "internal",
+    clouds.AWS_SCHEME: "internal",
     f"{_BETA}/aws-load-balancer-internal": r"true|0\.0\.0\.0/0",
     f"{_BETA}/azure-load-balancer-internal": "true",
     "networking.gke.io/load-balancer-type": "internal",
@@ -61,6 +62,7 @@ _RELEVANT_KEYS: Final = frozenset(
         "serviceType",
         "enabled",
         "externalIPs",
+        "loadBalancerClass",
         "parentRefs",
         FUNNEL,
         *_INTERNAL_VALUES,
@@ -85,6 +87,9 @@ class EntryPoint:
     has_internal_class: bool = False
     """Whether its ingress class, its gateway class or all of its Gateways are internal."""
     has_funnel: bool = False
+    load_balancer_class: str = ""
+    needs_aws_class: bool = False
+    """Whether its AWS scheme takes effect only if a class selects the controller."""
     source_ranges: set[str] = field(default_factory=set)
     external_ips: set[str] = field(default_factory=set)
 
@@ -129,6 +134,10 @@ class EntryPointChange(NamedTuple):
         if not self.old.type:
             return not self.new.type or self.new.is_external
         return self.old.is_external and self.new.is_external
+
+
+def is_dwcp_gateway(review: ObjectReview) -> bool:
+    return review.built_in and review.object.name == names.DWCP_GATEWAY
 
 
 def entry_point_changes(review: ObjectReview) -> Iterator[EntryPointChange]:
@@ -179,6 +188,10 @@ def _read_fields(fields: Mapping[str, Any], point: EntryPoint) -> None:
     is_internal = _is_internal_load_balancer(fields)
     if is_internal is not None and point.is_internal is not False:
         point.is_internal = is_internal
+
+    point.load_balancer_class = text(fields, "loadBalancerClass") or point.load_balancer_class
+    if clouds.AWS_SCHEME in fields and not clouds.bypasses_legacy_aws_controller(fields):
+        point.needs_aws_class = clouds.is_public_under_legacy_aws_controller(fields)
 
     _read_class(fields, point)
     point.has_funnel |= str(fields.get(FUNNEL)).lower() == "true"

@@ -145,6 +145,8 @@ def _immutable_fields(review: ObjectReview) -> _Refusal | None:
         return _Refusal(
             cause, f"{remedy}, or add Force=true: Replace=true alone does not recreate the object"
         )
+    if paths == "spec.loadBalancerClass":
+        remedy += " to keep the load balancer and its address"
     if review.is_a("Job.batch"):
         remedy += ", make the Job an Argo CD hook"
     return _Refusal(cause, f"{remedy}, or delete the object first: {_delete_command(review)}")

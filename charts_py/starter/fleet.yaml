@@ -49,7 +49,9 @@ defaults:
     # The number of etcd members per region. Use 3 to survive the loss of one member.
     acp: {nodes: 1}
   # If you enable the mesh, it gets a load balancer only when api.host is set.
-  serviceMesh: {loadBalancer: withHost}
+  serviceMesh: {loadBalancer: withHost, loadBalancerClass: auto}
+  # On AWS, a load balancer that you add later needs its class.
+  network: {dwcpBalancerClass: auto}
   security:
     certificates: self-signed
 

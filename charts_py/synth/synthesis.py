@@ -243,6 +243,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         return tree.units.get(f"{GENERATED}/{region.path}", {})
 
     problems = [
+        *fleet_warnings.private_balancer_warnings(sources),
         *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),
         *fleet_warnings.unpinned_warnings(sources, lambda region: find_images(files(region).values())),
         *fleet_warnings.trust_warnings(sources, lambda region: has_self_signed_agents(files(region))),

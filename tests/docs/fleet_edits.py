@@ -22,7 +22,7 @@ environment: production
 version: {VERSION}
 images: {{registry: {REGISTRY}}}
 argocd: {{mode: hub, repoURL: "{ORIGIN}"}}
-defaults: {{provider: aws, kubernetes: "1.36"}}
+defaults: {{provider: aws, kubernetes: "1.36", network: {{dwcpBalancerClass: auto}}}}
 regions: [{{name: us-east-1}}]
 """
 _HAS_SHOP: Final = "defaults: {existing: {Namespace shop: the shop team}}"
@@ -135,6 +135,12 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
     return {
         "add-region": Procedure(page=page, states=[plain, two]),
         "add-public-region": Procedure(page=page, states=[plain, public], waivers="service-exposed"),
+        "add-load-balancer": follow("guides/load-balancers", plain, "dwcpBalancerClass"),
+        "private-load-balancer": Procedure(
+            page="guides/load-balancers",
+            states=[two, edited(two, "network: {dwcpBalancer: private}")],
+            waivers="load-balancer-replaced",
+        ),
         "rename-region": Procedure(page=page, states=[old_name, new_name], waivers="new prefix"),
         "remove-region": Procedure(
             page=page,

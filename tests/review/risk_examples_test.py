@@ -102,6 +102,21 @@ def patch_a_built_in_object(_):
     return {f"{risk.severity.name.lower()} {risk.rule.id}" for risk in service.risks}
 
 
+def change_the_storage_class_of_prometheus(_):
+    def add_on(storage_class):
+        storage = {"volumeClaimTemplate": {"spec": {"storageClassName": storage_class}}}
+        helm = {"valuesObject": {"prometheus": {"prometheusSpec": {"storageSpec": storage}}}}
+        return manifest("Application.argoproj.io", "prometheus", {"spec": {"source": {"helm": helm}}})
+
+    return ratings([add_on("slow")], [add_on("fast")])
+
+
+def join_the_mesh(_):
+    old, new = workload("novacron-api"), workload("novacron-api")
+    new["spec"]["template"]["metadata"]["labels"]["sidecar.istio.io/inject"] = "true"
+    return ratings({"lab/one/core": [old]}, {"lab/one/core": [new]})
+
+
 FLEET_EXAMPLES = {
     "application-changed": move_to_another_layer,
     "data-deleted": read_api_tokens_from_a_store,
@@ -112,6 +127,8 @@ FLEET_EXAMPLES = {
     "object-refused": patch_a_built_in_object,
     "record-dropped": narrow_a_generated_project,
     "region-overridden": lambda root: risks(hold_a_region(root)),
+    "setting-not-applied": change_the_storage_class_of_prometheus,
+    "setting-not-applied.mesh": join_the_mesh,
     "rollout-weakened": lambda root: risks(remove_the_soak(root)),
 }
 
@@ -119,11 +136,11 @@ FLEET_EXAMPLES = {
 @pytest.mark.slow
 @pytest.mark.parametrize("rule", FLEET_EXAMPLES)
 def test_fleet_example_triggers_its_risk(rule, tmp_path):
-    assert rule in {rating.split()[1] for rating in FLEET_EXAMPLES[rule](tmp_path)}
+    assert risk_id(rule) in {rating.split()[1] for rating in FLEET_EXAMPLES[rule](tmp_path)}
 
 
 def test_every_risk_id_has_an_example():
-    covered = {*CASES, *map(risk_id, EXAMPLES), *FLEET_EXAMPLES, *(rule for rule, *_ in RISKY)}
+    covered = {*CASES, *map(risk_id, EXAMPLES), *map(risk_id, FLEET_EXAMPLES), *(rule for rule, *_ in RISKY)}
     assert covered == {rule.id for rule in RiskRule}
 
 

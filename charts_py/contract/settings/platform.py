@@ -105,6 +105,11 @@ class ServiceMesh:
         "`always`",
         implied="always",
     )
+    load_balancer_class: Literal["auto", "none"] | None = optional(
+        "Like `network.dwcpBalancerClass`, for the ingress gateway of the Istio add-on.",
+        "`none`",
+        implied="none",
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -272,6 +277,13 @@ class Network:
         "Whether the cloud load balancer of `dwcpEndpoint` is reachable from the internet (`public`) or "
         "only from connected networks (`private`). Changing it gives the load balancer a new address.",
         default="public",
+    )
+    dwcp_balancer_class: Literal["auto", "none"] | None = optional(
+        "Whether the Service of `dwcpEndpoint` names its load balancer controller. On AWS, `auto` selects "
+        "the AWS Load Balancer Controller, or EKS Auto Mode if `disks.driver` does. A running region needs "
+        "it to get a load balancer. `none` leaves the choice to the cluster. It cannot change while the load "
+        "balancer exists.",
+        "`none`, with a warning for a private load balancer on AWS",
     )
 
 

@@ -28,6 +28,7 @@ from charts_py.resources.dwcp import agent_pod, host_network, peers
 from charts_py.resources.dwcp import store as dwcp_store
 from charts_py.resources.monitoring import traces
 from charts_py.resources.network import dns
+from charts_py.resources.network.load_balancers import load_balancer_class
 from charts_py.resources.nodes.spot import excluding_nodes
 from charts_py.resources.objects import manifest
 from charts_py.resources.volumes import pvc_spec
@@ -213,6 +214,8 @@ def _gateway(region: Region) -> Manifest:
         number = port.number
     else:
         spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
+        if class_name := load_balancer_class(region, region.network.dwcp_balancer_class):
+            spec["loadBalancerClass"] = class_name
         senders = peers.sender_cidrs(region)
         if senders:
             spec["loadBalancerSourceRanges"] = senders

@@ -13,6 +13,7 @@ from charts_py.contract.region import Region
 from charts_py.resources import workload_identity
 from charts_py.resources.api import api
 from charts_py.resources.monitoring import gateway_metrics
+from charts_py.resources.network.load_balancers import load_balancer_class
 from charts_py.resources.nodes.spot import excluding_nodes
 
 Values = Mapping[str, Any]
@@ -121,6 +122,10 @@ def gateway(region: Region) -> Values:
         values["service"] = {"annotations": public}
     if region.api.host is None and region.service_mesh.load_balancer == "withHost":
         values["service"] = {"type": "ClusterIP"}
+    class_name = load_balancer_class(region, region.service_mesh.load_balancer_class)
+    service = {**mapping(values, "service"), **mapping(_user_gateway_values(region), "service")}
+    if class_name and service.get("type", "LoadBalancer") == "LoadBalancer":
+        values.setdefault("service", {})["loadBalancerClass"] = class_name
     if gateway_metrics.is_scraped(region):
         values["podAnnotations"] = gateway_metrics.pod_annotations()
     if region.backup.recovering:
@@ -144,13 +149,17 @@ def _gateway_shutdown(region: Region) -> Values:
     }
 
 
+def _user_gateway_values(region: Region) -> Values:
+    return dict(mapping(region.add_ons.istio.values, "gateway")) if region.add_ons else {}
+
+
 def _sets_load_balancer_scheme(region: Region) -> bool:
     """Return whether the fleet file already decides who can reach the gateway.
 
     NovaCron's annotation would take precedence over the older `-internal` annotation and over the chart's
     top-level `annotations`, and so would expose a gateway that was made internal on purpose.
     """
-    values = region.add_ons.istio.values.get("gateway", {}) if region.add_ons else {}
+    values = _user_gateway_values(region)
     keys = (*mapping(values, "annotations"), *mapping(values, "service", "annotations"))
     suffixes = ("/aws-load-balancer-internal", "/aws-load-balancer-scheme")
     return any(str(key).endswith(suffixes) for key in keys)

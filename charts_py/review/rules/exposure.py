@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from charts_py.contract import names
 from charts_py.contract.accessors import mapping, value_at
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
@@ -17,11 +16,13 @@ from charts_py.review.entry_points import (
     EntryPointChange,
     entry_point_changes,
     entry_points,
+    is_dwcp_gateway,
 )
 from charts_py.review.model import ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply
 
 _ROUTE_VALUES: Final = re.compile(r"\.(ingress|httproute|route(\.main)?)$", re.IGNORECASE)
+_SENDER_SETTINGS: Final = "network.dwcpCIDRs in every other region and the cidrs of every host"
 
 AUTHENTICATE_ADVICE: Final = "make sure that the backend authenticates its clients"
 
@@ -35,7 +36,7 @@ def entry_point_exposed(review: ObjectReview, cluster: ClusterChange) -> Iterato
     for change in entry_point_changes(review):
         yield from _new_exposure(review, cluster, change)
         if review.updated and change.may_stay_external:
-            yield from _lifted_restrictions(change.old, change.new, change.where)
+            yield from _lifted_restrictions(review, change)
 
 
 def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPointChange) -> Iterator[Risk]:
@@ -46,8 +47,8 @@ def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPoi
     if new.is_external and old.type not in (new.type, "LoadBalancer"):
         consequence = f"a Service of type {new.type}{where} is reachable from outside the cluster"
         setting = "loadBalancerSourceRanges"
-        if review.built_in and review.object.name == names.DWCP_GATEWAY:
-            setting = "network.dwcpCIDRs in every other region and the cidrs of every host"
+        if is_dwcp_gateway(review):
+            setting = f"{_SENDER_SETTINGS}, or with network.dwcpBalancer: private"
         findings.append((consequence, f"restrict the clients, for example with {setting}"))
     if new.is_enabled and not old.is_enabled and _ROUTE_VALUES.search(path):
         findings.append((f"the chart accepts requests from outside the cluster{where}", AUTHENTICATE_ADVICE))
@@ -84,10 +85,18 @@ def _service_key(service: Manifest | None) -> str:
     return repr((metadata.get("namespace"), metadata.get("annotations"), value_at(service, "spec")))
 
 
-def _lifted_restrictions(old: EntryPoint, new: EntryPoint, where: str) -> Iterator[Risk]:
+def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iterator[Risk]:
+    _, old, new = change
+    where = change.where
+
+    keep_internal, keep_ranges = "set the annotation that makes it internal", "keep the source ranges"
+    if is_dwcp_gateway(review):
+        keep_internal = "set network.dwcpBalancer: private"
+        keep_ranges = f"set {_SENDER_SETTINGS}; if no sender remains, remove network.dwcpEndpoint"
+
     if (old.is_internal and not new.is_internal) or (old.is_internal is None and new.is_internal is False):
         consequence = f"the internal load balancer{where} becomes internet-facing"
-        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "set the annotation that makes it internal")
+        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, keep_internal)
     if old.has_internal_class and not new.has_internal_class:
         consequence = f"it leaves an internal ingress class, gateway class or Gateway{where}"
         yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, consequence, "make sure that the new one is internal too")
@@ -97,9 +106,7 @@ def _lifted_restrictions(old: EntryPoint, new: EntryPoint, where: str) -> Iterat
     if not old.is_restricted:
         return
     if not new.is_restricted:
-        yield Risk(
-            RiskRule.SERVICE_OPEN_TO_ALL, f"every address can connect{where}", "keep the source ranges"
-        )
+        yield Risk(RiskRule.SERVICE_OPEN_TO_ALL, f"every address can connect{where}", keep_ranges)
         return
     added = sorted(new.ranges_outside(old))
     if added:

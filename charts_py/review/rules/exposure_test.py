@@ -92,7 +92,6 @@ NOT_WIDER = [
     (BALANCER, {"type": "ClusterIP"}),
     (BALANCER, {"type": "NodePort"}),
     (balancer(INTERNAL[0]), {"type": "ClusterIP"}),
-    (balancer(PUBLIC), balancer(INTERNAL[0])),
     (balancer(INTERNAL[1]), balancer(INTERNAL[0])),
     ({"type": "ClusterIP"}, {"type": "ClusterIP", "annotations": PUBLIC}),
     (BALANCER, ranges("10.0.0.0/8")),
@@ -114,9 +113,29 @@ def test_equal_or_narrower_exposure_has_no_risk(form):
     assert [pair for pair in NOT_WIDER if ratings([form(pair[0])], [form(pair[1])])] == []
 
 
+@pytest.mark.parametrize("form", FORMS)
+def test_making_a_load_balancer_internal_warns_only_of_its_replacement(form):
+    public, internal = form(balancer(PUBLIC)), form(balancer(INTERNAL[0]))
+    assert ratings([public], [internal]) == {"warning load-balancer-replaced"}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_internal_aws_load_balancer_added_later_must_select_its_controller(form):
+    def added(settings):
+        return ratings([form({"type": "ClusterIP"})], [form(settings)]) - {"warning service-exposed"}
+
+    assert added(balancer(INTERNAL[0])) == {"danger setting-not-applied"}
+    assert not added(balancer(INTERNAL[0]) | {"loadBalancerClass": "service.k8s.aws/nlb"})
+    assert not added(balancer(INTERNAL[0] | {f"{AWS}-type": "external"}))
+    assert not added(balancer(INTERNAL[0] | INTERNAL[1]))
+
+
 def test_gateway_that_gains_its_first_values_with_a_public_scheme_is_a_danger():
     public = application({"valuesObject": {"service": {"annotations": PUBLIC}}}, "gateway")
-    assert ratings([application({}, "gateway")], [public]) == {"danger service-open-to-all"}
+    assert ratings([application({}, "gateway")], [public]) == {
+        "danger service-open-to-all",
+        "warning load-balancer-replaced",
+    }
 
 
 @pytest.mark.parametrize("settings", [{"type": "ClusterIP"}, balancer(INTERNAL[0])])

@@ -32,7 +32,7 @@ def generated(settings, position=0):
     ("old", "new", "expected"),
     [
         ("17.6", "17.7", set()),
-        ("17.6", "17.6, rebuilds: 1", set()),
+        ("17.6", "17.6, rebuilds: 1", {"warning setting-not-applied"}),
         ("17.6", "18.1", {"danger archive-reused", "warning major-version"}),
         ("17.6", UPGRADED, {"warning major-version"}),
         ("17.6", f"{UPGRADED}, rebuilds: 1", {"danger upgrade-unsupported"}),

@@ -788,6 +788,12 @@ spec:
                     - always
                     - withHost
                     description: When the ingress gateway of the Istio add-on gets a load balancer. With `withHost`, it has one only while `api.host` is set, so choose `always` if your own apps use the gateway.
+                  loadBalancerClass:
+                    type: string
+                    enum:
+                    - auto
+                    - none
+                    description: Like `network.dwcpBalancerClass`, for the ingress gateway of the Istio add-on.
                 default:
                   enabled: false
                   gateway: ingressgateway
@@ -950,6 +956,12 @@ spec:
                     - private
                     description: Whether the cloud load balancer of `dwcpEndpoint` is reachable from the internet (`public`) or only from connected networks (`private`). Changing it gives the load balancer a new address.
                     default: public
+                  dwcpBalancerClass:
+                    type: string
+                    enum:
+                    - auto
+                    - none
+                    description: Whether the Service of `dwcpEndpoint` names its load balancer controller. On AWS, `auto` selects the AWS Load Balancer Controller, or EKS Auto Mode if `disks.driver` does. A running region needs it to get a load balancer. `none` leaves the choice to the cluster. It cannot change while the load balancer exists.
                 default:
                   kubeApiCIDRs:
                   - 0.0.0.0/0
