@@ -29,7 +29,7 @@ RUN if [ -n "$REVISION" ]; then echo "$REVISION" >charts_py/contract/commit.txt;
     && install -D --mode 755 images/health-check.sh /out/health-check.sh
 
 # Go cross-compiles, which is much faster than running the compiler under emulation.
-FROM --platform=${BUILDPLATFORM:-linux} ${BASE} AS build-etcd
+FROM --platform=${BUILDPLATFORM} ${BASE} AS build-etcd
 USER 0:0
 WORKDIR /src
 COPY . .

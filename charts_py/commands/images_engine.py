@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
@@ -43,7 +44,7 @@ class Engine:
         """Build all images into the engine's storage."""
         revision = (commit_record() or "").partition(" ")[0]
         options = [f"--platform=linux/{architecture}", f"--build-arg=REVISION={revision}"]
-        # Docker's legacy builder does not derive this argument from --platform.
+        # The stage that cross-compiles etcd has its own platform, so do not let the engine derive this.
         options.append(f"--build-arg=TARGETARCH={architecture}")
         if base:
             options.append(f"--build-arg=BASE={base}")
@@ -86,7 +87,10 @@ class Engine:
         return match[1]
 
     def _succeeds(self, *arguments: str) -> bool:
-        return subprocess.run([self.program, *arguments], stdout=_STDERR, check=False).returncode == 0
+        # The Dockerfile needs BuildKit, which Docker before version 23 uses only on request.
+        environment = {**os.environ, "DOCKER_BUILDKIT": "1"}
+        result = subprocess.run([self.program, *arguments], env=environment, stdout=_STDERR, check=False)
+        return result.returncode == 0
 
 
 def find_engine(programs: Sequence[str]) -> Engine:
