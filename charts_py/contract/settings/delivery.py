@@ -140,7 +140,7 @@ class ArgoCd:
         choices=("3.2", "3.3"),
     )
     context: str | None = optional(
-        "Kubeconfig context of the hub's cluster, for commands such as `novacron connect`.",
+        "Kubeconfig context of the hub's cluster, for commands such as `novacron status`.",
         "the value of another environment, the `context` of a region with `cluster: in-cluster`, or the "
         "current context",
         pattern=KUBE_CONTEXT,
