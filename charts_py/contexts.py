@@ -50,12 +50,15 @@ def for_region(root: Path, region: Region, option: str | None, *, or_current: bo
     )
 
 
-def for_hub(root: Path, instance: str, option: str | None) -> Kubectl:
-    """Like `for_region`, for the Argo CD `instance`, which is `HUB` or `ENVIRONMENT/REGION`."""
+def for_hub(root: Path, instance: str, option: str | None, fleet: Sequence[Environment] = ()) -> Kubectl:
+    """Like `for_region`, for the Argo CD `instance`, which is `HUB` or `ENVIRONMENT/REGION`.
+
+    Pass `fleet` if it has already been read.
+    """
     if option:
         return Kubectl(root, option)
 
-    name = hub_context(read_fleet(root / FLEET_DIR), instance)
+    name = hub_context(fleet or read_fleet(root / FLEET_DIR), instance)
     kubectl = Kubectl(root, name)
     if name is not None and not kubectl.has_context():
         raise _missing_context(name, instance or "the hub")

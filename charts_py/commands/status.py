@@ -62,9 +62,9 @@ def run(arguments: argparse.Namespace) -> int:
         checkout = Checkout(arguments.root)
         goal = Goal(checkout.head, checkout.is_contained_in)
 
-    kubectl = contexts.for_hub(arguments.root, files.instance, arguments.context)
+    kubectl = contexts.for_hub(arguments.root, files.instance, arguments.context, files.fleet)
     login_started = time.monotonic()
-    with open_hub(kubectl, files.namespace) as hub, closing(Inspector(kubectl, files.contexts)) as inspector:
+    with open_hub(kubectl, files.namespace) as hub, closing(Inspector(kubectl, files.fleet)) as inspector:
         login_seconds = time.monotonic() - login_started
         read_all = partial(_read_rollouts, files, hub, OverrideHistory(arguments.root, files), goal)
         rollouts = read_all()

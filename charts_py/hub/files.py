@@ -35,8 +35,7 @@ class HubFiles:
     """Every Application, including those that Argo CD creates."""
     paths: Mapping[str, str]
     """The file that defines each Application, by the Application's name."""
-    contexts: Mapping[str, str]
-    """The kubeconfig context of each region, by `ENVIRONMENT/REGION`."""
+    fleet: Sequence[Environment]
 
     @property
     def has_mutating_policies(self) -> bool:
@@ -78,9 +77,6 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         raise UserError(f"{root / ARGOCD} is incomplete; run `novacron synth`")
 
     fleet = read_fleet(root / "fleet")
-    contexts = {}
-    for environment in fleet:
-        contexts.update({each.path: each.kube_context for each in environment.regions})
     return HubFiles(
         instance=instance,
         namespace=namespace,
@@ -90,7 +86,7 @@ def read_hub_files(root: Path, region: str = "") -> HubFiles:
         roots=roots,
         applications=applications,
         paths=paths,
-        contexts=contexts,
+        fleet=fleet,
     )
 
 

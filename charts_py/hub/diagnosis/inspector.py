@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import IN_CLUSTER
+from charts_py.contract.settings.environment import Environment
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.diagnosis.connection import Connection
 from charts_py.hub.diagnosis.read import diagnose, inspected_resources, undiagnosed
@@ -61,9 +62,9 @@ class _Inspection:
 class Inspector:
     """Adds a diagnosis to each obstacle that is inside a region. The caller must close it."""
 
-    def __init__(self, hub: Kubectl, contexts: Mapping[str, str]) -> None:
+    def __init__(self, hub: Kubectl, fleet: Sequence[Environment]) -> None:
         self._hub = hub
-        self._contexts = contexts
+        self._fleet = fleet
         self._pool = ThreadPoolExecutor(_MAX_INSPECTIONS)
         self._connections: dict[str, Connection] = {}
         self._inspections: dict[str, _Inspection] = {}
@@ -72,9 +73,8 @@ class Inspector:
         """Start the inspections that are due, and return the rollouts with the results so far."""
         inspections = {}
         for application in filter(None, map(_blocking_region, rollouts)):
-            # The hub can also serve another fleet, whose contexts are unknown.
-            if _region_path(application) in self._contexts:
-                inspections[application.name] = self._inspect(application)
+            if context := context_of(application, self._fleet, self._hub.context):
+                inspections[application.name] = self._inspect(application, context)
         self._inspections = inspections
         return [self._with_result(rollout, is_final=False) for rollout in rollouts]
 
@@ -91,14 +91,13 @@ class Inspector:
         for connection in self._connections.values():
             connection.close()
 
-    def _inspect(self, application: LiveApplication) -> _Inspection:
+    def _inspect(self, application: LiveApplication, context: str) -> _Inspection:
         last = self._inspections.get(application.name)
         if last and last.application.compared != application.compared:
             last = None  # The causes of one commit must not be blamed on the next.
         if last and (last.age < REFRESH_SECONDS or not last.task.done()):
             return last
 
-        context = self._context_of(application)
         if context not in self._connections:
             self._connections[context] = Connection(self._hub.program, context)
         inspection = _Inspection(
@@ -106,11 +105,6 @@ class Inspector:
         )
         inspection.task = self._pool.submit(inspection.run, self._connections[context])
         return inspection
-
-    def _context_of(self, application: LiveApplication) -> str:
-        if application.destination == IN_CLUSTER:
-            return self._hub.context
-        return self._contexts[_region_path(application)]
 
     def _with_result(self, rollout: Rollout, *, is_final: bool) -> Rollout:
         obstacle = rollout.obstacle
@@ -129,8 +123,16 @@ def inspection_deadline(*, started: float, now: float, login_seconds: float) -> 
     return max(started + _COMMAND_SECONDS, now + allowance)
 
 
-def _region_path(application: LiveApplication) -> str:
-    return f"{application.label(labels.ENVIRONMENT)}/{application.region}"
+def context_of(application: LiveApplication, fleet: Sequence[Environment], hub_context: str) -> str | None:
+    """Return the context of an Application's cluster, which is unknown for Karmada and for other fleets."""
+    if application.destination == IN_CLUSTER:
+        return hub_context
+    path = f"{application.label(labels.ENVIRONMENT)}/{application.region}"
+    for environment in fleet:
+        for region in environment.regions:
+            if region.path == path and region.cluster_of(application.label(labels.PART)) == region.cluster:
+                return region.kube_context
+    return None
 
 
 def _blocking_region(rollout: Rollout) -> LiveApplication | None:
