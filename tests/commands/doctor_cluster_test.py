@@ -84,6 +84,8 @@ class FakeCluster(ThreadingHTTPServer):
             if fragment in path:
                 return failure(*error)
         ready = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
+        if "/namespaces/novacron/novacronregions" in path:
+            ready |= {"metadata": {"name": "eu-west-1"}, "spec": {"cluster": "production"}}
         is_list = "?" in path or path == REGIONS_PATH
         return 200, {"kind": "List", "apiVersion": "v1", "items": [ready]} if is_list else {"kind": "Any"}
 

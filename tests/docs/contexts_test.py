@@ -18,6 +18,7 @@ OPTIONS = {
 }
 READ_ONLY = re.compile(
     r"kubectl (get|describe|logs|top|wait|config|rollout status) "
+    r"|kubectl create .* --dry-run=client "
     r"|helm (template|repo|registry) "
     r"|velero \w+ (get|describe|logs) "
 )
@@ -49,7 +50,10 @@ def can_change_a_cluster(command):
 
 
 def problems(page):
+    records_context = re.search(r"^novacron init .*--context ", page, re.MULTILINE)
     for command in commands(page):
+        if records_context and command == "novacron connect":
+            continue
         option = OPTIONS[command.split()[0]]
         context = re.search(rf" {option}([ =]\S+)", command.partition(" -- ")[0])
         if context is None:
