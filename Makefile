@@ -174,6 +174,7 @@ ifdef KUBECONFIG
 	$(BIN)/python tools/build.py delivery
 else
 	$(BIN)/python -m tests.pods.prerequisites
+	$(BIN)/python -m tests.platform.images
 	$(SUITES) --build-tools pods
 	$(BIN)/python -m images build
 endif

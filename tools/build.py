@@ -224,6 +224,11 @@ GROUPS = {
         *("kube-router", "helm", "versitygw", "cloudnative-pg", "cert-manager", "barman-cloud"),
         *("velero", "velero-plugin-for-aws", "velero-restore-helper"),
     ),
+    "journey": (
+        *("helm", "kwok", "cert-manager"),
+        *("prometheus-kubernetes", "prometheus-operator", "prometheus-config-reloader"),
+        *("velero", "velero-plugin-for-aws", "velero-restore-helper", "versitygw"),
+    ),
     "production": (
         *("kube-router", "helm", "cert-manager", "pilot-discovery", "pilot-agent", "istio-cni", "porcupine"),
         *("prometheus-kubernetes", "prometheus-operator", "prometheus-config-reloader"),

@@ -10,7 +10,7 @@ PAGES: Final = tuple(
 )
 
 RUN_BY: Final = {
-    "argocd/install/": "tests/e2e/argo_scenario.py",
+    "-f argocd/install/": "tests/e2e/argo_scenario.py",
     "argocd app sync": "tests/e2e/argo_scenario.py",
     "argocd app get": "tests/e2e/history/team_fleets.py",
     "--field-manager=handover": "tests/e2e/history/administrator.py",
@@ -39,14 +39,16 @@ RUN_BY: Final = {
     "--use-volume $VOLUME": "tests/recovery/scenario.py",
     "--into": "tests/recovery/scenario.py",
     "--after namespace --replace-keys\n": "tests/recovery/scenario.py",
+    "delete applicationset": "tests/pods/journey/uninstall.py",
+    "delete -R -f": "tests/pods/journey/uninstall.py",
+    "argocd app delete": "tests/pods/journey/uninstall.py",
+    "delete appproject": "tests/pods/journey/uninstall.py",
 }
 """The file that contains and runs each example, by a substring of the example."""
 
 NEEDS_A_CLOUD: Final = {
     "--name NAME": "the name of a kubeconfig context",
     "install novacron chart": "a cluster; tests/e2e/helm_scenario.py installs the chart of another fleet",
-    "delete applicationset": ("running pods; tests/pods/tutorial_scenario.py runs it"),
-    "delete -R -f": "running pods; tests/pods/tutorial_scenario.py runs it",
 }
 """What each untested example requires, by a substring of the example."""
 

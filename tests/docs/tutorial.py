@@ -22,6 +22,7 @@ REGISTRY: Final = "registry.example.com/team"
 WAIVER_EXPIRY: Final = "2999-01-01"
 """The manual tells readers to choose their own date."""
 FIRST_PAGE: Final = "docs/getting-started/first-deployment.md"
+CHECKLIST: Final = "docs/getting-started/production-checklist.md"
 SECOND_PAGE: Final = "docs/getting-started/next-steps.md"
 
 
@@ -45,6 +46,12 @@ def blocks(page: str) -> list[Block]:
                 last = result.pop()
                 result.append(Block(step=last.step, language=last.language, text=last.text, shown=text))
     return result
+
+
+def block_with(page: str, substring: str) -> Block:
+    matches = [block for block in blocks(page) if substring in block.text]
+    assert len(matches) == 1, f"{page} has {len(matches)} blocks with {substring!r}"
+    return matches[0]
 
 
 @dataclass(kw_only=True)
@@ -101,9 +108,10 @@ class TutorialUser:
         """Merge a YAML block into the fleet file."""
         file = self.directory / FLEET_FILE
         changes = yaml.safe_load(block.text.replace(ORIGIN, self.origin))
-        for waiver in changes.get("waivers", ()):
-            waiver["expires"] = WAIVER_EXPIRY
-        file.write_text(yaml.safe_dump(merged(yaml.safe_load(file.read_text()), changes), sort_keys=False))
+        fleet = yaml.safe_load(file.read_text())
+        for waiver in changes.pop("waivers", ()):
+            fleet.setdefault("waivers", []).append({**waiver, "expires": WAIVER_EXPIRY})
+        file.write_text(yaml.safe_dump(merged(fleet, changes), sort_keys=False))
 
     def synth_and_push(self, message: str) -> None:
         """Synthesize, commit and push, as the tutorial requires after every change."""

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.docs.tutorial import FIRST_PAGE, SECOND_PAGE, TutorialUser, blocks
+from tests.docs.tutorial import CHECKLIST, FIRST_PAGE, SECOND_PAGE, TutorialUser, blocks
 from tests.repository import git
 
 NUMBERED_STEPS = [block for block in blocks(FIRST_PAGE) if block.step[0].isdigit()]
@@ -31,7 +31,7 @@ def test_second_page_extends_the_first_region_without_recreating_it(tmp_path):
     user.check_output(publish, user.release())
     user.type(push)
 
-    for block in blocks(SECOND_PAGE):
+    for block in [*blocks(CHECKLIST), *blocks(SECOND_PAGE)]:
         if block.language == "yaml":
             user.write(block)
             user.synth_and_push(block.step)

@@ -148,7 +148,7 @@ def _first_push(context: HubContext) -> str:
     cluster.kubectl("delete", "crd", LATE_CRD)
     revision = context.fleet.git.push("first")
     kubectl = context.argo.kubectl
-    kubectl.shell(f"cd {context.fleet.repository.root}\n{example('argocd/install/')}")
+    kubectl.shell(f"cd {context.fleet.repository.root}\n{example('-f argocd/install/')}")
     settings = kubectl.get("configmap", "argocd-cm", "-n", argo.NAMESPACE)["data"]
     if not EXISTING_SETTINGS.items() <= settings.items():
         raise CheckError(f"existing settings were lost; only {sorted(settings)} are left")

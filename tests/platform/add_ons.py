@@ -47,7 +47,7 @@ def install(kubectl: Kubectl, crds: list[Object]) -> None:
 
 def install_cert_manager(kubectl: Kubectl) -> None:
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": _CERT_MANAGER}}
-    kubectl.apply([namespace, *_cert_manager()])
+    kubectl.apply([namespace, *cert_manager_objects()])
     _inject_webhook_ca(kubectl)
 
 
@@ -65,7 +65,7 @@ def module_directory(path: str) -> Path:
     return Path(run([go, "env", "GOMODCACHE"], cwd=Path("/")).strip(), f"{path}@{module['version']}")
 
 
-def _cert_manager() -> list[Object]:
+def cert_manager_objects() -> list[Object]:
     chart = module_directory("github.com/cert-manager/cert-manager") / "deploy/charts/cert-manager"
     overrides = {
         "replicaCount": 1,

@@ -21,6 +21,7 @@ from tests.harness.report import Report
 from tests.harness.runner import run_suite
 from tests.harness.toolchain import CHECKOUT, MissingToolError, find_toolchain
 from tests.platform import held_cluster
+from tests.platform import images as platform_images
 from tests.pods import images, local_cluster, prerequisites, tutorial_lab
 from tests.pods.consensus import run_consensus, run_quorum
 from tests.pods.delivery import deploy_example
@@ -28,7 +29,7 @@ from tests.pods.existing_cluster import SKIPPED_STEPS, use_existing_cluster
 from tests.pods.guide_scenario import run_guide
 from tests.pods.incident_scenario import run_incidents
 from tests.pods.installation import SYSTEM_PATH, installed_novacron
-from tests.pods.journey_scenario import run_journey
+from tests.pods.journey_scenario import CRD_GROUPS, run_journey
 from tests.pods.policy_scenario import run_policies
 from tests.pods.release_scenario import run_release
 from tests.pods.sandbox import run_sandboxed
@@ -100,7 +101,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if previous:
             archives += images.find_archives(previous / STATE_DIR.relative_to(CHECKOUT))
         crds = load_third_party_crds(
-            {"argoproj.io", "cert-manager.io"}, mirror=mirror_directory(options.crds), go=toolchain.go
+            {"argoproj.io", *CRD_GROUPS},
+            mirror=mirror_directory(options.crds),
+            go=toolchain.go,
         )
         if options.attach:
             return run_suite(partial(_run_attached, crds), {}, keep=options.keep)
@@ -165,6 +168,10 @@ def _start_cluster(
 
 def _install_and_run_tutorial(options: argparse.Namespace, crds: CrdSet) -> int:
     versions = find_toolchain("pods", "kube-router", "registry").versions
+    if options.only != TUTORIAL:
+        versions |= find_toolchain("journey").versions
+        if not platform_images.is_downloaded():
+            raise MissingToolError("Velero's base image is missing; run `python -m tests.platform.images`")
     if not shutil.which("skopeo", path=SYSTEM_PATH):
         raise MissingToolError(
             "the tutorial needs skopeo; on Debian and Ubuntu, run `apt-get install skopeo`"

@@ -1,71 +1,72 @@
-"""Continue the tutorial on the region of its first page, and then uninstall NovaCron."""
+"""Continue the tutorial's region through the production checklist and the second page, and uninstall it."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
+from typing import Final
 
-from charts_py.contract import names
-from charts_py.contract.processes.commands import TLS_MOUNT
-from tests.docs.doc_examples import examples
-from tests.docs.tutorial import SECOND_PAGE, blocks
-from tests.harness.apply import apply_crds
-from tests.harness.report import Report, check_equal
-from tests.harness.toolchain import find_toolchain
-from tests.harness.wait import wait_until
-from tests.platform import add_ons
-from tests.platform.images import write_cert_manager
-from tests.pods import images
-from tests.pods.tutorial_lab import TIMEOUT_SECONDS, TutorialLab
+from tests.harness.report import Report
+from tests.pods.journey import chart_mirror, checklist, next_steps, provider, uninstall
+from tests.pods.journey.journey import Journey
+from tests.pods.tutorial_lab import TutorialLab
+
+CRD_GROUPS: Final = chart_mirror.CRD_GROUPS | {provider.SNAPSHOT_GROUP}
+
+SIMULATED: Final = {
+    "Argo CD's add-ons": "small charts from a mirror, with the real Prometheus, Velero and cert-manager",
+    "GitHub": "a hook protects main, and the workflow's scripts run locally before each merge",
+    "Fleet file": "also sets the chart mirror, the buckets' endpoint and a shorter soak",
+    "Volume snapshots": "only their CRDs, so backups omit the replica store; the test sets its claim's class",
+    "Service of type LoadBalancer": "gets an address, as from a cloud controller",
+    "Second region": "a real control plane with KWOK nodes",
+    "ssh": "runs the command locally, from an address in the host's network",
+}
+
+Step = Callable[[Journey], None]
+
+GROWTH: Final[dict[str, Step]] = {
+    "main is protected, and its commits pass the workflow": checklist.protect_main,
+    "status names the unbound claim of the third etcd member": checklist.grow_without_third_volume,
+    "with that volume, etcd has three members": checklist.add_third_volume,
+    "the probes of doctor pass": checklist.probe,
+    "a second person's token works": checklist.add_token,
+    "Prometheus scrapes every pod": next_steps.enable_monitoring,
+    "Argo CD installs Velero": next_steps.enable_backups,
+    "the first backup passes a restore test": next_steps.back_up_and_restore,
+    "the region switches to a common CA": next_steps.switch_ca,
+    "a second region is rolled out": next_steps.add_region,
+    "an alert's command works when pasted": next_steps.paste_alert_command,
+    "a host enrolls through the load balancer": next_steps.enroll_host,
+}
+"""After each of these steps, the region must have its volumes and all keys."""
+
+REMOVAL: Final[dict[str, Step]] = {
+    "Argo CD stops syncing, and the workloads keep running": uninstall.stop_syncing,
+    "both regions are deleted": uninstall.delete_regions,
+    "a new region from the same manifests equals the grown one": uninstall.compare_with_new_region,
+    "the add-ons are deleted": uninstall.delete_add_ons,
+    "Argo CD keeps only its own configuration": uninstall.clean_hub,
+}
 
 
 def run_journey(lab: TutorialLab, report: Report) -> None:
-    installed = "tutorial: cert-manager is installed"
-    switched = "tutorial: the running region switches to a common CA"
-    report.step(installed, partial(_install_cert_manager, lab))
-    report.step(switched, partial(_switch_to_common_ca, lab), needs=installed)
-    report.step("tutorial: the uninstall guide leaves no pod", partial(_uninstall, lab), needs=switched)
+    report.simulated.update(SIMULATED)
+    with ExitStack() as stack:
+        previous = "journey: the region stores its first keys"
+        journey = report.step_with_result(previous, partial(Journey, lab, stack))
+        if journey is None:
+            return
+
+        for description, step in (GROWTH | REMOVAL).items():
+            name = f"journey: {description}"
+            action = partial(_grow, journey, step) if description in GROWTH else partial(step, journey)
+            report.step(name, action, needs=previous)
+            previous = name
 
 
-def _install_cert_manager(lab: TutorialLab) -> None:
-    find_toolchain("cert-manager", "helm")
-    with images.loading(lab.cluster.nodes, write_cert_manager(lab.directory)):
-        apply_crds(lab.cluster.kubectl, lab.crds.in_groups({"cert-manager.io"}))
-    add_ons.install_cert_manager(lab.cluster.kubectl)
-
-
-def _switch_to_common_ca(lab: TutorialLab) -> None:
-    before = _volume_ids(lab)
-    _, push, wait, *later = blocks(SECOND_PAGE)
-    lab.user.write(next(block for block in later if "cert-manager" in block.text))
-    lab.user.type(push)
-    script = "".join(examples("docs/guides/certificates.md", "ca.key"))
-    lab.user.run(f"(cd ../keys\n{script})")
-    lab.user.type(wait)
-
-    for workload in (f"deployment/{names.API}", f"statefulset/{names.CONSENSUS}"):
-        wait_until(
-            f"{workload} has the CA", partial(_has_ca, lab, workload), seconds=TIMEOUT_SECONDS, interval=3
-        )
-    lab.call_api()
-    check_equal("PersistentVolumeClaims", before, _volume_ids(lab))
-
-
-def _uninstall(lab: TutorialLab) -> None:
-    for substring in ("delete applicationset", "delete -R -f"):
-        (script,) = examples("docs/guides/uninstall.md", substring)
-        lab.user.run(script)
-    pods = partial(
-        lab.cluster.kubectl.items, "pods", "-A", "-l", f"app.kubernetes.io/part-of={names.PRODUCT}"
-    )
-    wait_until("no pod is left", lambda: not pods(), seconds=TIMEOUT_SECONDS)
-
-
-def _has_ca(lab: TutorialLab, workload: str) -> bool:
-    ca = (lab.directory / "keys/ca.crt").read_text()
-    return ca in lab.cluster.kubectl(
-        "exec", "-n", names.NAMESPACE, workload, "--", "cat", f"{TLS_MOUNT}/ca.crt"
-    )
-
-
-def _volume_ids(lab: TutorialLab) -> set[str]:
-    return {each["metadata"]["uid"] for each in lab.cluster.kubectl.items("pvc", "-n", names.NAMESPACE)}
+def _grow(journey: Journey, step: Step) -> None:
+    step(journey)
+    journey.data.check()
+    journey.data.add_keys()

@@ -16,7 +16,7 @@ from tests.platform import images
 from tests.platform.cluster import S3_ACCESS_KEY, S3_SECRET_KEY
 from tests.platform.platform import TIMEOUT_SECONDS
 
-_IMAGE: Final = "docker.io/novacron/test-velero:1"
+IMAGE: Final = "docker.io/novacron/test-velero:1"
 """A CLI that was built from source would install the tag `latest`, which nodes always try to pull."""
 
 _PLUGIN: Final = "velero-plugin-for-aws"
@@ -36,7 +36,7 @@ def write_images(directory: Path) -> list[Path]:
     plugin = [debian, images.program_layer(_PLUGIN, _PLUGIN)]
     (plugin_image,) = re.findall(r"--plugins (\S+)", example("velero install"))
     return [
-        images.write_image(directory, _IMAGE, server, user=_USER),
+        images.write_image(directory, IMAGE, server, user=_USER),
         images.write_image(directory, f"docker.io/{plugin_image}", plugin, "cp", f"/{_PLUGIN}", "/target"),
     ]
 
@@ -45,7 +45,7 @@ def install(kubectl: Kubectl, directory: Path) -> None:
     credentials = f"[default]\naws_access_key_id={S3_ACCESS_KEY}\naws_secret_access_key={S3_SECRET_KEY}\n"
     (directory / "credentials").write_text(credentials)
     command = example("velero install").strip()
-    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{command} --image {_IMAGE}")
+    kubectl.shell(f"cd {shlex.quote(str(directory))}\n{command} --image {IMAGE}")
 
 
 def back_up(kubectl: Kubectl, name: str) -> None:

@@ -1,0 +1,60 @@
+"""Follow the production checklist."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from charts_py.contract import labels, names
+from tests.docs.tutorial import CHECKLIST, FIRST_PAGE, block_with, blocks
+from tests.harness.report import check_contains, check_equal
+from tests.platform.platform import wait_for
+from tests.pods.journey import provider
+from tests.pods.journey.journey import Journey
+from tests.pods.tutorial_lab import REGION
+
+_THIRD_CLAIM: Final = f"data-{names.CONSENSUS}-2"
+
+
+def protect_main(journey: Journey) -> None:
+    journey.main.protect()
+    direct_push = "git push origin $(git commit-tree -p HEAD -m Direct HEAD^{tree}):main || true"
+    check_contains("main is protected", journey.user.run(direct_push))
+
+
+def grow_without_third_volume(journey: Journey) -> None:
+    cluster = journey.lab.cluster
+    for node in cluster.nodes:
+        journey.kubectl("label", "node", node.name, f"{labels.ZONE}=zone-{node.number}")
+    provider.delete_spare_volumes(cluster)
+    provider.add_volumes(cluster, 1, "5Gi")
+
+    journey.follow(CHECKLIST, "nodes: 3")
+    journey.merge()
+    wait_for(
+        "the third claim exists", partial(journey.kubectl.find, "pvc", _THIRD_CLAIM, "-n", names.NAMESPACE)
+    )
+
+    wait = block_with(CHECKLIST, "status --wait").text.strip()
+    output = journey.user.run(f'{wait} --timeout 20 || echo "exit code $?"')
+    check_contains("exit code 1", output)
+    check_contains(f"PersistentVolumeClaim {names.NAMESPACE}/{_THIRD_CLAIM}: Pending", output)
+
+
+def add_third_volume(journey: Journey) -> None:
+    provider.add_volumes(journey.lab.cluster, 1, "5Gi")
+    journey.wait_for_rollout()
+    members = journey.kubectl.get("statefulset", names.CONSENSUS, "-n", names.NAMESPACE)
+    check_equal("ready etcd members", 3, members["status"]["readyReplicas"])
+
+
+def probe(journey: Journey) -> None:
+    journey.follow(CHECKLIST, "--probe")
+
+
+def add_token(journey: Journey) -> None:
+    journey.follow(CHECKLIST, "api token bob")
+    call = blocks(FIRST_PAGE)[-1]
+    request = call.text[call.text.index(f"kubectl --context {REGION} exec") :]
+    journey.user.check_output(call, journey.user.run(request.replace("keys/me", "keys/bob")))
+    journey.lab.call_api()
