@@ -142,6 +142,7 @@ NO_VALUE = {
     *("AgentVolume.storageClass", "DatabaseVolume.storageClass", "ProtectedVms.snapshotClass"),
     *("ArgoCd.customHealthCheck", "ArgoCd.project", "ArgoCd.soak", "ArgoCd.version"),
     *("Bucket.endpoint", "FleetFile.version", "LayerSettings.namespaces", "Nodes.role"),
+    *("ArgoCd.context", "FleetRegion.context"),
     *("Postgresql.restoreTo", "SharedName.continent", "Traces.endpoint"),
 }
 """Only the cluster knows these defaults, or no valid value expresses them."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Final
 
+from charts_py import contexts
 from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.grouping import group_by
 from charts_py.contract.manifest import Manifest
@@ -106,6 +107,8 @@ def diagnose(application: LiveApplication, context: str, get: Get) -> Iterator[D
     if not owned and not error and any(each.is_synced for each in resources):
         error = f"context {context} has no objects of this Application; check that it is the region's cluster"
     causes = find_causes(owned, [each for each in objects if each["kind"] == "Event"])
+    # The operator's conditions suggest commands such as `kubectl delete pvc`, and cannot know the context.
+    causes = [replace(cause, message=contexts.in_advice(cause.message, context)) for cause in causes]
 
     diagnosis = undiagnosed(application, context, error)
     if causes and not error:

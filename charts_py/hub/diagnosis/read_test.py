@@ -76,6 +76,11 @@ def test_container_failure_is_named_without_quoting_its_log(containers, status, 
     assert causes(pod, log="password=1") == [f"Pod shop/web: {expected} (container web)"]
 
 
+def test_command_in_a_cause_names_the_region_context():
+    pod = item("Pod", waiting("CreateContainerConfigError", "run `kubectl delete pvc data`"))
+    assert "`kubectl delete pvc data --context west`" in causes(pod)[0]
+
+
 def test_wrong_architecture_is_recognized_in_the_log_or_the_termination_message():
     error = "exec /web: exec format error"
     assert "architecture" in causes(item("Pod", crashed(exitCode=255)), log=error)[0]
