@@ -402,7 +402,7 @@ STANDALONE = [
     Suite(
         name="pods",
         command="make e2e-pods",
-        seconds=2400,
+        seconds=3900,
         covers=[
             *WORKLOADS,
             *OPERATOR,

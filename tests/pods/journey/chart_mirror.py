@@ -72,7 +72,10 @@ class ChartMirror:
 
         crds = self.crds.in_groups({_MONITORING_GROUP})
         used_crds = [crd for crd in crds if crd["spec"]["names"]["kind"] in _MONITORING_KINDS]
-        return [*used_crds, *monitoring_stack.Stack(application).prometheus_objects()]
+        stack = monitoring_stack.Stack(application)
+        # Deleting a namespace takes half of its pods' longest grace period, which would be ten minutes.
+        stack.values["prometheus"]["prometheusSpec"]["terminationGracePeriodSeconds"] = 30
+        return [*used_crds, *stack.prometheus_objects()]
 
 
 def _velero(values: Object, kubeconfig: Path) -> list[Object]:

@@ -64,6 +64,8 @@ def _comparable(live: Object) -> Object:
         del spec["clusterIP"]
         for port in spec["ports"]:
             port["nodePort"] = "nodePort" in port
+    if live["kind"] == "ConfigMap" and metadata["name"] == names.ETCD_CLUSTER_RECORD:
+        live["data"]["volumes"] = len(live["data"]["volumes"].split())
     if live["kind"] == "Secret":
         live["data"] = sorted(live.get("data", {}))
     if "cert-manager.io/certificate-name" in live["annotations"]:

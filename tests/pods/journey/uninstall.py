@@ -61,6 +61,9 @@ def compare_with_new_region(journey: Journey) -> None:
     new_objects = live_objects.read(kubectl, journey.manifests())
     if differences := live_objects.differences(journey.grown_objects, new_objects):
         raise CheckError(differences)
+
+    # The long grace period of the API's pods would delay the deletion of their namespace by minutes.
+    kubectl("delete", "deployment", names.API, "-n", names.NAMESPACE, "--cascade=foreground")
     _delete_region(journey, REGION)
 
 
@@ -88,6 +91,7 @@ def clean_hub(journey: Journey) -> None:
 
     for region, kubectl in journey.clusters.items():
         kinds = kubectl("api-resources", "--verbs=list,delete", "-o", "name").split()
+        kinds.remove("backups.velero.io")  # The guide says that backups remain.
         check_equal(f"objects in {region}", "", kubectl("get", ",".join(kinds), "-A", _OURS, "-o", "name"))
     settings = journey.kubectl.get("configmap", "argocd-cm", "-n", argo.NAMESPACE)["data"]
     check_equal(
