@@ -19,6 +19,7 @@ from typing import Final
 from charts_py.commands import ROOT_OPTION, exit_codes, release
 from charts_py.commands.doctor import package_version
 from charts_py.commands.images_engine import ENGINES, Engine, PushError, find_engine
+from charts_py.commands.images_registry import warn_if_unreachable
 from charts_py.contract.accessors import value_at
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.repository import STATE
@@ -90,6 +91,8 @@ def run(arguments: argparse.Namespace) -> int:
 
     with _checkout() as checkout:
         engine = _select_engine(arguments)
+        if arguments.publish is not None:
+            warn_if_unreachable(arguments.publish)
         print_diagnostic(f"images: building for {architecture} nodes")
         if engine is not None:
             engine.build(checkout, architecture, arguments.base)

@@ -31,7 +31,8 @@ _PUSHED_DIGEST: Final = re.compile(r"(?:\A|: digest: )(sha256:[0-9a-f]{64})")
 class PushError(UserError):
     def __init__(self, program: str, name: str) -> None:
         super().__init__(
-            f"could not push {name}, so no fleet file was changed. To log in, run: "
+            f"could not push {name}, so no fleet file was changed. The layers are cached, so another "
+            "attempt is faster. Check the registry's address and your login. To log in, run: "
             f"{program} login {name.partition('/')[0]}"
         )
 
@@ -101,10 +102,11 @@ def find_engine(programs: Sequence[str]) -> Engine:
         if problem is None:
             return Engine(program)
         problems.append(problem)
-    raise MissingToolError(
-        f"cannot build the images: {', and '.join(problems)}. You need Docker or Podman, or Debian or Ubuntu "
-        "with skopeo (apt-get install skopeo)"
-    )
+
+    advice = "You need Docker or Podman, or Debian or Ubuntu with skopeo (apt-get install skopeo)"
+    if len(programs) < len(ENGINES):
+        advice = "To use another builder that is available, omit --builder"
+    raise MissingToolError(f"cannot build the images: {', and '.join(problems)}. {advice}")
 
 
 def _problem(program: str) -> str | None:

@@ -5,7 +5,7 @@ import shutil
 import pytest
 import yaml
 
-from charts_py.commands import images
+from charts_py.commands import images, images_registry
 from charts_py.contract.program.user_error import MissingToolError
 from charts_py.contract.settings.images import IMAGES
 from charts_py.contract.version import VERSION
@@ -33,6 +33,7 @@ def fleet(tmp_path, monkeypatch):
         return 0
 
     monkeypatch.setattr(images, "_build_from_debian", build)
+    monkeypatch.setattr(images_registry, "_connection_problem", lambda host, port: None)
     return repository
 
 
@@ -82,6 +83,7 @@ def test_publish_uses_the_available_builder_and_pins_the_images(fleet, programs,
     [
         ("skopeo", "copy", 2, "skopeo login registry.example.com\n"),
         ("docker", "push", 2, "docker login registry.example.com\n"),
+        ("docker", "push", 2, "The layers are cached"),
         ("docker", "build", 2, "docker could not build api"),
         ("docker", "info", 3, "podman is not installed, and `docker info` fails"),
     ],
@@ -112,6 +114,24 @@ def test_arm_mac_builds_for_the_nodes(fleet, monkeypatch, recorded, selector, op
     assert calls(fleet).count(f"build --platform=linux/{expected} ") == len(IMAGES)
     assert settings(fleet)["images"]["architecture"] == expected
     assert ("assuming" in result.stderr) == (not recorded and not selector)
+
+
+def test_unreachable_registry_is_reported_before_the_build_and_still_pushed_to(fleet, monkeypatch):
+    monkeypatch.setattr(images_registry, "_connection_problem", lambda host, port: f"{host}:{port} is down")
+    monkeypatch.setenv("no_proxy", "*")
+    install(fleet, "docker")
+    result = novacron(fleet, *PUBLISH)
+    assert result.stderr.index("registry.example.com:443 is down") < result.stderr.index("building api")
+    assert (result.returncode, settings(fleet)["images"]["registry"]) == (0, REGISTRY)
+
+
+def test_stopped_engine_that_was_requested_suggests_omitting_the_option(fleet):
+    install(fleet, "podman")
+    install(fleet, "docker", failing="info")
+    result = novacron(fleet, *PUBLISH, "--builder", "docker")
+    assert result.returncode == 3
+    assert "start Docker" in result.stderr
+    assert "omit --builder" in result.stderr
 
 
 def test_environments_of_two_architectures_never_share_a_build(fleet):
