@@ -10,7 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from charts_py.contract.accessors import mappings, text
+from charts_py.contract import labels
+from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.schema.patterns import GIT_URL, KUBE_CONTEXT, KUBERNETES
@@ -20,7 +21,8 @@ from charts_py.contract.version_order import version_numbers
 from charts_py.hub import controller
 from charts_py.inputs.git import find_git_root, run_git
 from charts_py.kubectl import Kubectl
-from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH
+from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH, platform_selector
+from charts_py.resources.prerequisites.prerequisites import AccessDenied
 from charts_py.starter import cluster_defaults
 from charts_py.starter.branches import Refs, read_refs
 from charts_py.starter.target import Target
@@ -101,6 +103,8 @@ def notes(target: Target | None, arguments: argparse.Namespace) -> list[str]:
     lines = [
         f"Provider {target.provider}, Kubernetes {target.kubernetes}, repository {target.repo_url or 'none'}."
     ]
+    if not arguments.no_runtime:
+        lines += _architecture_notes(target.responses)
     if target.repo_url:
         lines += _branch_notes(target.refs)
     if arguments.context and not target.context:
@@ -117,6 +121,25 @@ def notes(target: Target | None, arguments: argparse.Namespace) -> list[str]:
         lines.append(f"Register the region's cluster in Argo CD: {command}")
         lines.append("Set argocd.context in the fleet file to the kubeconfig context of Argo CD's cluster.")
     return ["\n".join(lines)]
+
+
+def _architecture_notes(responses: Mapping[str, object]) -> list[str]:
+    if not responses:
+        return []
+    architecture = cluster_defaults.image_architecture(responses)
+    if not architecture:
+        return ["The nodes' CPU architecture was not detected. Set images.architecture in the fleet file."]
+
+    lines = [f"Images will be built for {architecture} (images.architecture in the fleet file)."]
+    selector = platform_selector(responses)
+    if labels.ARCHITECTURE in selector:
+        nodes = mappings(responses.get(NODES_PATH), "items")
+        selected = sum(selector.items() <= mapping(node, "metadata", "labels").items() for node in nodes)
+        lines.append(
+            f"The cluster can mix architectures, so pods.nodeSelector limits the region to {architecture} "
+            f"nodes (currently {selected} of {len(nodes)}). To use another architecture, change both keys."
+        )
+    return lines
 
 
 def _branch_notes(refs: Refs) -> list[str]:
@@ -137,9 +160,15 @@ def detect_provider(responses: Mapping[str, object]) -> str:
     schemes = {text(node, "spec", "providerID").partition(":")[0] for node in nodes}
     providers = {_PROVIDER_ID_SCHEMES[scheme] for scheme in schemes if scheme in _PROVIDER_ID_SCHEMES}
     # A guess would select StorageClasses, which cannot be changed later.
-    if not nodes or len(providers) > 1:
-        raise UserError("cannot detect the provider from the cluster's nodes; pass --provider")
-    return providers.pop() if providers else "none"
+    if isinstance(responses.get(NODES_PATH), AccessDenied):
+        reason = "this context has no permission to list nodes"
+    elif not nodes:
+        reason = "the cluster has no nodes"
+    elif len(providers) > 1:
+        reason = f"the cluster has nodes on {' and '.join(sorted(providers))}"
+    else:
+        return providers.pop() if providers else "none"
+    raise UserError(f"cannot detect the provider, because {reason}; pass --provider")
 
 
 def _minor_version(version: str) -> str:

@@ -1,14 +1,16 @@
+from argparse import Namespace
 from dataclasses import replace
 
 import pytest
 
-from charts_py.commands.init_target import detect_provider
+from charts_py.commands.init_target import detect_provider, notes
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.read import read_fleet
 from charts_py.resources.argocd.install import with_shared_settings
 from charts_py.resources.prerequisites.cluster_traits import NODES_PATH, VERSION_PATH
+from charts_py.resources.prerequisites.prerequisites import AccessDenied
 from charts_py.resources.versions import DEFAULT_CHART_VERSIONS, unsupported_charts
 from charts_py.starter.files import starter_files
 from charts_py.starter.target import Target
@@ -56,10 +58,25 @@ def test_context_and_node_architecture_are_recorded(tmp_path, architectures, exp
     (region,) = read_fleet(tmp_path)[0].regions
     assert (region.context, region.images.architecture) == (context, expected)
 
+    is_mixed = len(architectures) > 1
+    (note,) = notes(target, Namespace(context=context, no_runtime=False))
+    assert (f"built for {expected}" if expected else "Set images.architecture") in note
+    assert ("pods.nodeSelector limits the region to amd64 nodes (currently 1 of 2)" in note) == is_mixed
+    assert ("nodeSelector:  # " in files["fleet/lab.yaml"]) == is_mixed
+    assert "architecture" not in notes(target, Namespace(context=context, no_runtime=True))[0]
 
-def test_provider_is_not_guessed_without_nodes():
-    with pytest.raises(UserError, match="--provider"):
-        detect_provider(cluster("v1.35.2"))
+
+@pytest.mark.parametrize(
+    ("responses", "reason"),
+    [
+        (cluster("v1.35.2"), "has no nodes"),
+        (cluster("v1.35.2", "aws:///a", "gce://b"), "nodes on aws and gcp"),
+        ({NODES_PATH: AccessDenied(reason="permission denied")}, "no permission to list nodes"),
+    ],
+)
+def test_provider_is_not_guessed_and_the_error_names_the_cause(responses, reason):
+    with pytest.raises(UserError, match=f"{reason}; pass --provider"):
+        detect_provider(responses)
 
 
 @pytest.mark.parametrize("runtime", [(), ("--no-runtime",)])

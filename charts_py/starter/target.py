@@ -19,6 +19,7 @@ from charts_py.starter.cluster_defaults import cluster_settings, image_architect
 
 SOAK: Final = "10m"
 
+_SELECTOR_COMMENT: Final = "NovaCron's images run only on Linux nodes that match images.architecture."
 _EXAMPLE_REGISTRY: Final = "registry.example.com/team"
 _EXAMPLE_URL: Final = "https://git.example.com/platform/fleet.git"
 
@@ -41,6 +42,7 @@ class Target:
 def template_values(target: Target, *, runtime: bool) -> dict[str, str]:
     settings = _region_settings(target, runtime=runtime)
     lines = textwrap.indent(yaml.safe_dump(settings, sort_keys=False), "    ").rstrip()
+    lines = lines.replace(" nodeSelector:\n", f" nodeSelector:  # {_SELECTOR_COMMENT}\n")
     return {
         "provider": target.provider,
         "kubernetes": target.kubernetes,
