@@ -1,6 +1,7 @@
 """The derived checks. `tests/e2e/clouds` compares them with the real scheduler."""
 
 from collections import defaultdict
+from dataclasses import replace
 
 import pytest
 
@@ -16,7 +17,7 @@ from charts_py.doctor import autoscalers, ownership, placement, storage
 from charts_py.doctor.scheduler import Schedule
 from charts_py.doctor.workloads import region_workloads
 from charts_py.generated_files.region_files import read_region_manifests
-from charts_py.resources import redis, region_layers, volumes
+from charts_py.resources import additions, redis, region_layers, volumes
 from charts_py.resources.consensus import consensus
 from charts_py.resources.dwcp import dwcp
 from charts_py.resources.postgresql import postgresql
@@ -157,9 +158,11 @@ def test_nodes_of_two_architectures_are_a_warning():
     assert (outcome(row), row.found) == ("warning", "linux/amd64, linux/arm64")
 
 
-def architecture_rows(built, contents):
+def architecture_rows(built, contents, selected=None):
     region = lab(images=Images(registry="r.example/team", architecture=built))
-    manifests = dwcp.manifests(region)
+    if selected:
+        region = replace(region, pods=replace(region.pods, node_selector={labels.ARCHITECTURE: selected}))
+    manifests = additions.with_additions(region, dwcp.manifests(region))
     rows = placement.check_placement(
         region, manifests, region_workloads(region, manifests), cluster(contents)
     )
@@ -181,6 +184,29 @@ def test_image_architecture_is_compared_with_the_nodes(built, of_nodes, expected
     assert [outcome(row) for row in rows] == expected
     for row in rows:
         assert f"--publish r.example/team --environment {REGION.environment} --arch {of_nodes}`" in row.advice
+
+
+@pytest.mark.parametrize(
+    ("built", "of_nodes", "expected"),
+    [
+        ("arm64", ["arm64", "amd64"], ["failed: arm64, but pods.nodeSelector selects amd64 nodes"]),
+        ("arm64", ["arm64"], ["failed: arm64, but pods.nodeSelector selects amd64 nodes"]),
+        ("amd64", ["arm64"], ["warning: pods.nodeSelector selects amd64, but the nodes are arm64"]),
+        ("amd64", ["arm64", "amd64"], []),
+    ],
+)
+def test_architecture_mismatch_names_the_node_selector(built, of_nodes, expected):
+    nodes = [node(each, {labels.ARCHITECTURE: each}) for each in of_nodes]
+    rows = architecture_rows(built, {NODES_PATH: nodes}, selected="amd64")
+    assert [f"{outcome(row)}: {row.found}" for row in rows] == expected
+
+
+def test_selected_architecture_that_karpenter_can_add_is_accepted():
+    contents = {
+        NODES_PATH: [node("system", {labels.ARCHITECTURE: "arm64"})],
+        autoscalers.NODE_POOLS_PATH: [named("pool", spec={"template": {"spec": {}}})],
+    }
+    assert architecture_rows("amd64", contents, selected="amd64") == []
 
 
 @pytest.mark.parametrize(("offered", "expected"), [(["amd64"], []), (["amd64", "arm64"], ["warning"])])

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from charts_py.contract import labels
-from charts_py.contract.accessors import mapping, mappings
+from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.node_filters import Node, Pod, eligibility_obstacle
 from charts_py.contract.region import Region
 from charts_py.contract.settings.images import ARCHITECTURES, IMAGES
@@ -23,11 +23,14 @@ def check_platforms(region: Region, schedule: Schedule, scalers: Autoscalers) ->
     images = {region.image(each) for each in IMAGES}
     nodes: list[Node] = []
     future_nodes: list[Node] = []
+    selected: set[str] = set()
     for placement in schedule.placements:
         pod = placement.workload.pod
         if any(container.get("image") in images for container in mappings(pod.spec, "containers")):
             nodes += [node for node in schedule.nodes if not eligibility_obstacle(pod, node)]
             future_nodes += _pool_nodes(pod, scalers)
+            if architecture := text(pod.spec, "nodeSelector", labels.ARCHITECTURE):
+                selected.add(architecture)
 
     built = region.images.architecture
     line = results.fleet_line(
@@ -39,7 +42,15 @@ def check_platforms(region: Region, schedule: Schedule, scalers: Autoscalers) ->
         yield results.warning("node platforms", ", ".join(sorted(platforms)), select_nodes)
 
     present = _architectures(nodes)
-    if built is None:
+    in_cluster = _architectures(list(schedule.nodes))
+    if built is not None and selected - {built}:
+        other = min(selected - {built})
+        advice = f"set {line}, or {_rebuild_advice(region, other)}"
+        yield results.failed(NAME, f"{built}, but pods.nodeSelector selects {other} nodes", advice)
+    elif selected and in_cluster and selected.isdisjoint(in_cluster) and not future_nodes:
+        # The placement check decides whether this is a failure, because an autoscaler may add such nodes.
+        yield _unmatched_selector(region, min(selected), min(in_cluster))
+    elif built is None:
         # Unrecorded images have the architecture of the computer that built them, which is usually amd64.
         if present == {"arm64"}:
             advice = f"unless the images support arm64, {_rebuild_advice(region, 'arm64')}"
@@ -49,6 +60,14 @@ def check_platforms(region: Region, schedule: Schedule, scalers: Autoscalers) ->
         yield results.failed(NAME, found, _rebuild_advice(region, min(present)))
     elif others := _architectures(future_nodes) - {built}:
         yield results.warning(NAME, f"{built}, but Karpenter can add {min(others)} nodes", select_nodes)
+
+
+def _unmatched_selector(region: Region, selected: str, available: str) -> Prerequisite:
+    found = f"pods.nodeSelector selects {selected}, but the nodes are {available}"
+    advice = f"add {selected} nodes"
+    if available in ARCHITECTURES:
+        advice += f", or change the selector to {available} and {_rebuild_advice(region, available)}"
+    return results.warning(NAME, found, advice)
 
 
 def _pool_nodes(pod: Pod, scalers: Autoscalers) -> Iterator[Node]:
