@@ -135,6 +135,9 @@ def test_advice_for_an_open_gateway_removes_the_danger(region_with):
     for remedy in (HOST, PRIVATE):
         after = layers(region_with(ENDPOINT, remedy))
         assert ratings(before, after, kind="Service") == {"warning service-exposed"}
+        (remaining,) = risks(before, after, kind="Service")
+        assert "dwcpBalancer" not in remaining.fix
+        assert ("cidrs of every host" in remaining.fix) == (remedy == PRIVATE)
 
 
 @pytest.mark.slow

@@ -39,6 +39,19 @@ def entry_point_exposed(review: ObjectReview, cluster: ClusterChange) -> Iterato
             yield from _lifted_restrictions(review, change)
 
 
+def _restriction_advice(review: ObjectReview, point: EntryPoint) -> str:
+    """Suggest only the restrictions that the Service does not have yet."""
+    if point.is_restricted:
+        return "make sure that the allowed source ranges contain only your clients"
+
+    setting = "loadBalancerSourceRanges"
+    if is_dwcp_gateway(review):
+        setting = _SENDER_SETTINGS
+        if not point.is_private:
+            setting += ", or with network.dwcpBalancer: private"
+    return f"restrict the clients, for example with {setting}"
+
+
 def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPointChange) -> Iterator[Risk]:
     path, old, new = change
     where = change.where
@@ -46,10 +59,7 @@ def _new_exposure(review: ObjectReview, cluster: ClusterChange, change: EntryPoi
     findings = []
     if new.is_external and old.type not in (new.type, "LoadBalancer"):
         consequence = f"a Service of type {new.type}{where} is reachable from outside the cluster"
-        setting = "loadBalancerSourceRanges"
-        if is_dwcp_gateway(review):
-            setting = f"{_SENDER_SETTINGS}, or with network.dwcpBalancer: private"
-        findings.append((consequence, f"restrict the clients, for example with {setting}"))
+        findings.append((consequence, _restriction_advice(review, new)))
     if new.is_enabled and not old.is_enabled and _ROUTE_VALUES.search(path):
         findings.append((f"the chart accepts requests from outside the cluster{where}", AUTHENTICATE_ADVICE))
     if new.external_ips - old.external_ips:
