@@ -50,7 +50,7 @@ def compare_with_new_region(journey: Journey) -> None:
     """Start the final manifests in the emptied cluster, where the same controllers act on them."""
     kubectl = journey.kubectl
     provider.add_volumes(journey.lab.cluster, 4, "20Gi")
-    journey.follow(FIRST_PAGE, "docker-registry")
+    journey.follow(FIRST_PAGE, "kubernetes.io/dockerconfigjson")
     tokens = journey.lab.directory / "keys/tokens"
     kubectl("create", "secret", "generic", names.API_TOKENS, "-n", names.NAMESPACE, f"--from-file={tokens}")
     apply_tree(kubectl, read_region(journey.manifests()))
