@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from charts_py.contract import names
+from charts_py.contract import labels, names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.program.user_error import UserError
@@ -21,18 +22,28 @@ from charts_py.fleet.find_region import FLEET_DIR
 from charts_py.fleet.read import SUFFIX, read_fleet
 from charts_py.kubectl import Kubectl
 from charts_py.resources.argocd.deployed import HUB
+from charts_py.resources.argocd.projects import applications_path
+from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult
 from charts_py.synth.streams import print_diagnostic
+
+
+@dataclass(frozen=True, kw_only=True)
+class Mismatch:
+    """A sign that a cluster is not the region's."""
+
+    message: str
+    blocks_changes: bool
 
 
 def for_region(root: Path, region: Region, option: str | None, *, or_current: bool = False) -> Kubectl:
     """Return kubectl for a region, without contacting a cluster. `option` is the value of `--context`.
 
-    With `or_current`, a region that sets no `context` uses the current context.
+    With `or_current`, a fleet that records no context at all uses the current context.
 
     Raises:
         UserError: The kubeconfig lacks the context that the fleet names.
     """
-    if option or (or_current and region.context is None):
+    if option or (or_current and region.context is None and not _records_contexts(_fleet_if_valid(root))):
         return Kubectl(root, option)
 
     # For `in-cluster`, the manual of 3.5 told users to give their context that name.
@@ -58,7 +69,12 @@ def for_hub(root: Path, instance: str, option: str | None, fleet: Sequence[Envir
     if option:
         return Kubectl(root, option)
 
-    name = hub_context(fleet or read_fleet(root / FLEET_DIR), instance)
+    fleet = fleet or read_fleet(root / FLEET_DIR)
+    name = hub_context(fleet, instance)
+    regions = _regions_with_argocd(fleet, instance)
+    if name is None and regions and _records_contexts(fleet):
+        return for_region(root, regions[0], None)
+
     kubectl = Kubectl(root, name)
     if name is not None and not kubectl.has_context():
         raise _missing_context(name, instance or "the hub")
@@ -77,22 +93,57 @@ def hub_context(fleet: Sequence[Environment], instance: str = HUB) -> str | None
 def confirm_region(root: Path, region: Region, kubectl: Kubectl) -> None:
     """Name the cluster that a command is about to change, and raise `UserError` if it is another region's."""
     _announce(kubectl, region.path)
-    _refuse_other_region(root, region, kubectl)
+    _confirm(mismatch(root, region, kubectl))
+    _warn_about_other_server(root, region.context, kubectl)
 
 
 def confirm_hub(root: Path, instance: str, kubectl: Kubectl) -> None:
     """Like `confirm_region`, for an Argo CD instance. The caller checks Argo CD's own objects."""
+    fleet = _fleet_if_valid(root)
+    announce_hub(fleet, instance, kubectl)
+    for region in _regions_with_argocd(fleet, instance):
+        _confirm(mismatch(root, region, kubectl))
+    _warn_about_other_server(root, hub_context(fleet, instance), kubectl)
+
+
+def announce_hub(fleet: Sequence[Environment], instance: str, kubectl: Kubectl) -> None:
+    """Name the cluster of an Argo CD instance, and explain how to record its context if the fleet has not."""
     _announce(kubectl, instance or "the hub")
-    for region in _regions_with_argocd(_fleet_if_valid(root), instance):
-        _refuse_other_region(root, region, kubectl)
+    if hub_context(fleet, instance) is None:
+        regions = _regions_with_argocd(fleet, instance)
+        place = f"the region {regions[0].path}" if regions else "`argocd`"
+        print_diagnostic(f"The fleet records no context for this Argo CD. Add `context: NAME` to {place}.")
+
+
+def hub_warnings(
+    root: Path,
+    fleet: Sequence[Environment],
+    instance: str,
+    kubectl: Kubectl,
+    get: Callable[[str], LookupResult],
+) -> list[str]:
+    """Return a warning if the cluster runs another region than the one that hosts the Argo CD instance."""
+    for region in _regions_with_argocd(fleet, instance):
+        if problem := _compare(root, region, kubectl, running_regions(get)):
+            return [problem.message]
+    return []
 
 
 def for_reading(root: Path, region: Region, option: str | None) -> Kubectl:
     """Return kubectl for a command that only reads a region, and warn if the cluster is another region's."""
     kubectl = for_region(root, region, option, or_current=True)
-    if message := mismatch(root, region, kubectl):
-        print_diagnostic(f"warning: {message}")
+    if problem := mismatch(root, region, kubectl):
+        print_diagnostic(f"warning: {problem.message}")
     return kubectl
+
+
+def wrong_cluster_advice(region: Region) -> str:
+    """The fleet file comes last, because the whole team shares it."""
+    return (
+        "check where the context points with `kubectl config get-contexts`, and correct your kubeconfig or "
+        f"pass another --context. Set the region's `context` in {FLEET_DIR}/{region.environment}{SUFFIX} "
+        "only if it is missing or wrong for everyone"
+    )
 
 
 def in_advice(message: str, context: str) -> str:
@@ -106,48 +157,96 @@ def in_advice(message: str, context: str) -> str:
     return re.sub(r"`((?:kubectl (?!config )|velero |novacron restore [\w-]+ )[^`]+)`", add_option, message)
 
 
-def running_regions(kubectl: Kubectl) -> list[str]:
+def running_regions(get: Callable[[str], LookupResult]) -> list[str]:
     """Return `ENVIRONMENT/REGION` for each NovaCronRegion that the user can read in the cluster."""
-    listing = kubectl.get(f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions")
+    listing = get(f"/apis/{names.API_VERSION}/namespaces/{names.NAMESPACE}/novacronregions")
     paths = []
     for live in mappings(listing, "items"):
         paths.append(f"{text(live, 'spec', 'cluster')}/{text(live, 'metadata', 'name')}")
     return paths
 
 
-def mismatch(root: Path, region: Region, kubectl: Kubectl) -> str | None:
-    """Return a message if the cluster shows that it is not the region's."""
-    running = running_regions(kubectl)
-    if not running or region.path in running:
+def mismatch(root: Path, region: Region, kubectl: Kubectl) -> Mismatch | None:
+    """Compare the region with the NovaCronRegions in the cluster."""
+    return _compare(root, region, kubectl, running_regions(kubectl.get))
+
+
+def _compare(root: Path, region: Region, kubectl: Kubectl, running: Sequence[str]) -> Mismatch | None:
+    # A region without the runtime can share a cluster with any runtime, unless the fleet names its neighbor.
+    expected = next((each for each in (region, *region.neighbors) if each.runtime), None)
+    if expected is None or not running or region.path in running or expected.path in running:
         return None
 
-    known: list[str] = []
-    for environment in _fleet_if_valid(root):
-        known += [each.path for each in environment.regions]
-    for other in running:
-        if _excludes(other, region, known):
-            return (
-                f"context {kubectl.context} runs {other}, not {region.path}; correct --context, or the "
-                f"region's `context` in {FLEET_DIR}/{region.environment}{SUFFIX}"
-            )
-    return None
+    fleet = _fleet_if_valid(root)
+    problem = f"context {kubectl.context} runs {' and '.join(running)}, not {region.path}"
+    advice = wrong_cluster_advice(region)
+    has_former_name = all(_may_be_former_name(path, expected, fleet) for path in running)
+    if has_former_name and _may_be_same_cluster(root, fleet, expected, kubectl):
+        message = f"{problem}. Unless you have renamed that region, {advice}"
+        return Mismatch(message=message, blocks_changes=False)
+    return Mismatch(message=f"{problem}; {advice}", blocks_changes=True)
 
 
-def _excludes(running: str, region: Region, known: Collection[str]) -> bool:
-    """Return whether a cluster that runs the region `running` cannot be the cluster of `region`."""
-    environment, _, name = running.partition("/")
-    if not region.runtime:
-        # Such a region can share a cluster with any runtime, unless the fleet names its neighbor.
-        runtimes = [each for each in region.neighbors if each.runtime]
-        return any(each.path != running and _excludes(running, each, known) for each in runtimes)
-    # Until a rename is synced, the cluster has a name that the fleet no longer knows.
-    may_be_renamed = running not in known and (environment == region.environment or name == region.name)
-    return not may_be_renamed
+def _may_be_former_name(path: str, region: Region, fleet: Sequence[Environment]) -> bool:
+    """Until a rename is synced, the cluster has a name that the fleet no longer knows."""
+    for environment in fleet:
+        if any(each.path == path for each in environment.regions):
+            return False
+    environment_name, _, name = path.partition("/")
+    return environment_name == region.environment or name == region.name
 
 
-def _refuse_other_region(root: Path, region: Region, kubectl: Kubectl) -> None:
-    if message := mismatch(root, region, kubectl):
-        raise UserError(message)
+def _may_be_same_cluster(root: Path, fleet: Sequence[Environment], region: Region, kubectl: Kubectl) -> bool:
+    """Return True if the server or Argo CD identifies the region's cluster, or neither can be checked."""
+    server = _server_of(root, region.kube_context if _records_contexts(fleet) else region.context)
+    if server == kubectl.server():
+        return True
+    syncs_fleet = _syncs_this_repository(fleet, region, kubectl)
+    return server is None if syncs_fleet is None else syncs_fleet
+
+
+def _syncs_this_repository(fleet: Sequence[Environment], region: Region, kubectl: Kubectl) -> bool | None:
+    """Return None if the region's Argo CD runs elsewhere, or the user cannot list its Applications."""
+    argocd = next((each.argocd for each in fleet if each.name == region.environment), None)
+    if argocd is None or argocd.mode == "none" or (argocd.mode == "hub" and region.cluster != IN_CLUSTER):
+        return None
+    listing = kubectl.get(f"{applications_path(argocd.namespace)}?labelSelector={labels.PART}")
+    if isinstance(listing, AccessDenied):
+        return None
+    return argocd.repo_url in [text(each, "spec", "source", "repoURL") for each in mappings(listing, "items")]
+
+
+def _server_of(root: Path, context: str | None) -> str | None:
+    """Return the server of a context if the kubeconfig has one, without contacting it."""
+    if context is None:
+        return None
+    try:
+        return Kubectl(root, context).server()
+    except UserError:
+        return None
+
+
+def _warn_about_other_server(root: Path, recorded: str | None, kubectl: Kubectl) -> None:
+    if recorded == kubectl.context:
+        return
+    server = _server_of(root, recorded)
+    if server and server != kubectl.server():
+        print_diagnostic(
+            f"warning: the fleet records the context {recorded}, which has another server ({server}). "
+            "Unless you are replacing that cluster, omit --context"
+        )
+
+
+def _confirm(problem: Mismatch | None) -> None:
+    if problem is None:
+        return
+    if problem.blocks_changes:
+        raise UserError(problem.message)
+    print_diagnostic(f"warning: {problem.message}")
+
+
+def _records_contexts(fleet: Sequence[Environment]) -> bool:
+    return any(each.argocd.context or any(region.context for region in each.regions) for each in fleet)
 
 
 def _announce(kubectl: Kubectl, owner: str) -> None:

@@ -175,7 +175,7 @@ class Kubectl:
         raise self._access_error(result)
 
     def _access_error(self, result: subprocess.CompletedProcess[str]) -> UserError:
-        problem = _error_message(result)
+        problem = _error_message(result).rstrip(".?")
         if re.search(
             r'context was not found|cannot locate context|context ".*" does not exist', result.stderr
         ):

@@ -45,7 +45,7 @@ spec:
     expression: 'object.kind == ''AppProject'' ? object.spec.?sourceRepos.orValue([]).join('' '') : object.spec.?source.repoURL.orValue('''') + '' '' + object.spec.?source.path.orValue('''').split(''argocd/'')[0]'
   validations:
   - expression: variables.before == variables.after
-    messageExpression: '''this Argo CD already manages the fleet in '' + variables.before + ''; another fleet needs its own Argo CD. If the fleet has moved, delete the old object first, which leaves the workloads running: kubectl delete -n argocd '' + object.kind + '' '' + object.metadata.name'
+    messageExpression: '''this Argo CD already manages the fleet in '' + variables.before + ''; another fleet needs its own Argo CD. If the fleet has moved, delete the old object first, which leaves the workloads running: kubectl delete -n argocd '' + object.kind + '' '' + object.metadata.name + '' --context HUB_CONTEXT'''
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -20,7 +20,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.hub import checks
-from charts_py.hub.client import HubClient, applications_path, open_hub
+from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
@@ -28,6 +28,7 @@ from charts_py.hub.report import waiting_lines
 from charts_py.hub.repository_access import MAX_WAIT_SECONDS, MIN_WAIT_SECONDS, find_repository_problem
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.kubectl import Kubectl, RequestFailedError
+from charts_py.resources.argocd.projects import applications_path
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
 
@@ -78,7 +79,7 @@ def run(arguments: argparse.Namespace) -> int:
         live = {each["metadata"]["name"]: each for each in hub.applications()}
         _refuse_other_fleet(files, live, kubectl.context)
         results = checks.check_argocd(files, hub.get)
-        _require(results)
+        _require(results, kubectl.context)
         for unknown in (result for result in results if not result.known):
             print_diagnostic(f"warning: {checks.describe(unknown)}")
         _hand_over_to_helm(files, hub, kubectl)
@@ -91,7 +92,8 @@ def run(arguments: argparse.Namespace) -> int:
             apply(step)
         if installation:
             time.sleep(_POLICY_DELAY_SECONDS)
-            _require(checks.check_hub(files, hub.get))  # Another controller can have reverted the changes.
+            # Another controller can have reverted the changes.
+            _require(checks.check_hub(files, hub.get), kubectl.context)
 
         if names.ADD_ONS in files.roots and any(step.name not in live for step in roots[1:]):
             first = roots.pop(0)
@@ -117,9 +119,10 @@ def run(arguments: argparse.Namespace) -> int:
     return exit_codes.CHECK_FAILED if waiting else exit_codes.OK
 
 
-def _require(results: list[Prerequisite]) -> None:
+def _require(results: list[Prerequisite], context: str) -> None:
     if problems := checks.failed(results):
-        raise UserError("\n  ".join(["cannot connect Argo CD:", *map(checks.describe, problems)]))
+        message = "\n  ".join(["cannot connect Argo CD:", *map(checks.describe, problems)])
+        raise UserError(contexts.in_advice(message, context))
 
 
 def _check_repository(
@@ -205,7 +208,7 @@ def _installation_steps(files: HubFiles, hub: HubClient) -> list[_Step]:
     if not result.ok:
         settings = checks.live_settings(files, hub.get)
         if settings is None or checks.operator_resource(settings) or checks.helm_release(settings):
-            _require([result])
+            _require([result], hub.context)
         advice = f"{checks.CUSTOM_CHECK_ADVICE}. If Helm manages argocd-cm, {checks.HELM_ADVICE}"
         steps.append(
             _Step(name="health checks", objects=[files.settings], options=_SERVER_SIDE, advice=advice)

@@ -27,7 +27,7 @@ from charts_py.resources.prerequisites.network_policy_probe import (
     OPTION,
 )
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
-from charts_py.synth.streams import print_json, print_output
+from charts_py.synth.streams import print_diagnostic, print_json, print_output
 from charts_py.validation.schemas import bundled
 
 HELP = "check the prerequisites on this computer or in a region's cluster, and show how to fix them"
@@ -109,9 +109,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.probe:
         raise UserError(f"{OPTION} requires --cluster REGION")
     if arguments.hub is not None:
-        files = read_hub_files(Path.cwd(), arguments.hub)
-        kubectl = contexts.for_hub(Path.cwd(), files.instance, arguments.context)
-        return _report("Argo CD", kubectl.context, check_hub(files, kubectl.get), as_json=arguments.json)
+        return _check_hub(arguments)
     if arguments.context is not None:
         raise UserError("--context requires --cluster REGION or --hub")
     checks = list(_local_checks(Path.cwd()))
@@ -222,6 +220,17 @@ def _cluster_status(result: Prerequisite) -> str:
     if result.known:
         return "ok" if result.ok else "MISSING"
     return "warning" if result.warning else "unknown"
+
+
+def _check_hub(arguments: argparse.Namespace) -> int:
+    files = read_hub_files(Path.cwd(), arguments.hub)
+    kubectl = contexts.for_hub(Path.cwd(), files.instance, arguments.context, files.fleet)
+    results = check_hub(files, kubectl.get)
+    if not all(result.ok for result in results):
+        contexts.announce_hub(files.fleet, files.instance, kubectl)
+    for warning in contexts.hub_warnings(Path.cwd(), files.fleet, files.instance, kubectl, kubectl.get):
+        print_diagnostic(f"warning: {warning}")
+    return _report("Argo CD", kubectl.context, results, as_json=arguments.json)
 
 
 def _check_cluster(arguments: argparse.Namespace) -> int:

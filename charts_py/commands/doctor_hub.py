@@ -8,10 +8,10 @@ from pathlib import Path
 from charts_py.contract import names
 from charts_py.contract.region import Region
 from charts_py.hub.checks import check_hub
-from charts_py.hub.client import applications_path
 from charts_py.hub.files import find_instances, read_hub_files
 from charts_py.kubectl import Kubectl
 from charts_py.resources.argocd.deployed import HUB
+from charts_py.resources.argocd.projects import applications_path
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 
 

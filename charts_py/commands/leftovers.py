@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
@@ -35,8 +36,8 @@ EXIT_CODES = (exit_codes.failed_if("the cluster has leftover objects, or some ki
 
 _PAGE_SIZE: Final = 500
 _ADVICE: Final = f"""\
-To delete an object:     kubectl delete KIND NAME -n NAMESPACE
-To keep it permanently:  kubectl annotate KIND NAME -n NAMESPACE {labels.TRACKING_ID}-"""
+To delete an object:     {{kubectl}} delete KIND NAME -n NAMESPACE
+To keep it permanently:  {{kubectl}} annotate KIND NAME -n NAMESPACE {labels.TRACKING_ID}-"""
 
 
 class _Resource(NamedTuple):
@@ -80,7 +81,7 @@ def run(arguments: argparse.Namespace) -> int:
         }
         print_json(result)
     else:
-        print_output(_format_text(leftovers, unchecked, f"{region.path} (context {kubectl.context})"))
+        print_output(_format_text(leftovers, unchecked, region.path, kubectl.context))
     return exit_codes.CHECK_FAILED if leftovers or unchecked else exit_codes.OK
 
 
@@ -147,12 +148,13 @@ def _list_tracked(request: RequestSender, resource: _Resource) -> _Listing:
             return _Listing(objects)
 
 
-def _format_text(leftovers: Sequence[Leftover], unchecked: Sequence[str], target: str) -> str:
+def _format_text(leftovers: Sequence[Leftover], unchecked: Sequence[str], region: str, context: str) -> str:
+    target = f"{region} (context {context})"
     lines = []
     for leftover in leftovers:
         lines += [str(leftover.object), f"    synced by {leftover.application}; {leftover.reason}"]
     lines += [f"not checked: {problem}" for problem in unchecked]
     if not all(leftover.prunable for leftover in leftovers):
-        lines.append(_ADVICE)
+        lines.append(_ADVICE.format(kubectl=f"kubectl --context {shlex.quote(context)}"))
     count = "1 object is" if len(leftovers) == 1 else f"{len(leftovers)} objects are"
     return "\n".join([*lines, f"{target}: {count} in the cluster but no longer in Git; nothing changed"])

@@ -71,7 +71,13 @@ def run(arguments: argparse.Namespace) -> int:
         selection.validate(rollouts)
         rollouts = inspector.poll(select(rollouts, selection, goal))
         results = checks.check_hub(files, hub.get)
-        warnings = _warnings(files, results, rollouts)
+        warnings = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
+        for warning in _warnings(files, results, rollouts):
+            warnings.append(contexts.in_advice(warning, kubectl.context))
+        if warnings:
+            # The wrong cluster looks like a hub that was never connected.
+            contexts.announce_hub(files.fleet, files.instance, kubectl)
+            print_diagnostic("Check that this is the right cluster before you follow the advice below.")
         for warning in warnings:
             print_diagnostic(f"warning: {warning}")
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))

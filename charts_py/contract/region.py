@@ -270,8 +270,8 @@ class FleetRegion(FleetSettings):
     )
     context: str | None = optional(
         "Kubeconfig context of the region's cluster, for `novacron` commands and the commands in alerts.",
-        "in alerts and restores, `cluster`, or the region's name if that is `in-cluster`; otherwise the "
-        "current context",
+        "`cluster`, or the region's name if that is `in-cluster`. If the fleet records no context at all, "
+        "commands other than `restore` use the current context",
         pattern=KUBE_CONTEXT,
     )
     version: str | None = optional(

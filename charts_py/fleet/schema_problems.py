@@ -239,6 +239,8 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     ),
     patterns.DURATION: "a whole number with the unit s, m, h or d, as in 10m or 0s",
     patterns.CLUSTER_ADDRESS: "a URL or an ARN, as in https://hub.example.com",
+    patterns.KUBE_CONTEXT: "letters, digits and _@%+=:,./-, starting with a letter, a digit or _. For any "
+    "other name, record an alias that you create with `kubectl config set-context`",
     patterns.GIT_REVISION: "a branch, tag or commit, as in main",
     patterns.AZURE_ACCOUNT: "3 to 24 lower-case letters and digits, as in acmebackups",
     patterns.AWS_ROLE: "the ARN of an IAM role, as in arn:aws:iam::111122223333:role/node-scaler",

@@ -244,7 +244,9 @@ def rollout_order_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
 
 
 def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """Yield a warning for each region whose alerts and restores have to guess its kubeconfig context."""
+    """Yield a warning for each region whose kubeconfig context is a guess, or contradicts another one."""
+    sources = list(sources)
+    yield from _context_conflicts(sources)
     for file in sources:
         for region in file.environment.regions:
             if region.runtime and region.cluster == IN_CLUSTER and region.context is None:
@@ -254,6 +256,32 @@ def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
                     "`kubectl config get-contexts` lists the names"
                 )
                 yield file.problem(("regions", region.position, "cluster"), message)
+
+
+def _context_conflicts(sources: Sequence[FleetSource]) -> Iterator[Problem]:
+    hub = next(filter(None, (file.environment.argocd.context for file in sources)), None)
+    owners: dict[str, Region] = {}
+    for file in sources:
+        for region in file.environment.regions:
+            path = ("regions", region.position)
+            owner = owners.setdefault(region.kube_context, region)
+            if owner.cluster != region.cluster and (owner.context or region.context):
+                message = (
+                    f"{region.path} and {owner.path} are in different clusters, but both have the context "
+                    f"{region.kube_context}, so commands would reach the wrong cluster. Give each its own "
+                    "`context`"
+                )
+                yield file.problem(path, message)
+
+            is_on_hub = file.environment.argocd.mode == "hub" and region.cluster == IN_CLUSTER
+            if is_on_hub and region.context:
+                hub = hub or region.context
+                if region.context != hub:
+                    message = (
+                        f"{region.path} is in the hub's cluster, but its context is {region.context} and "
+                        f"the hub's is {hub}. Use one name in `context` and argocd.context"
+                    )
+                    yield file.problem(path, message)
 
 
 def gitlab_url_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:

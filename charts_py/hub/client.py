@@ -12,7 +12,7 @@ from charts_py.contract.accessors import sequence
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.kubectl import Kubectl, RequestSender
-from charts_py.resources.argocd.projects import API_VERSION
+from charts_py.resources.argocd.projects import applications_path
 from charts_py.resources.prerequisites.prerequisites import AccessDenied, LookupResult
 
 
@@ -47,10 +47,6 @@ class HubClient:
                 f"{self.namespace}; ask an administrator for that permission"
             )
         return sequence(response, "items")
-
-
-def applications_path(namespace: str) -> str:
-    return f"/apis/{API_VERSION}/namespaces/{namespace}/applications"
 
 
 @contextmanager

@@ -16,9 +16,10 @@ from charts_py.contract import labels
 from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
-from charts_py.hub.client import HubClient, applications_path
+from charts_py.hub.client import HubClient
 from charts_py.hub.repository_problems import RepositoryProblem, comparison_problem, timeout_problem
 from charts_py.kubectl import Kubectl, RequestFailedError
+from charts_py.resources.argocd.projects import applications_path
 
 MIN_WAIT_SECONDS: Final = 20
 """`connect --timeout 0` skips the wait for the add-ons, and must still succeed on a healthy hub."""

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from charts_py import contexts
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
 from charts_py.restore import admission, ending, marker, region, steps, temporary
@@ -123,7 +124,8 @@ def _is_within(progress: Progress, parts: Sequence[str]) -> bool:
 def _read_operations(cluster: Cluster, target: Region) -> list[Progress]:
     region.check_access(cluster)
     if region.own_locations(cluster, target) is None:
-        raise UserError(f"context {cluster.context} lacks the manifests of {target.path}; correct --context")
+        advice = contexts.wrong_cluster_advice(target)
+        raise UserError(f"context {cluster.context} lacks the manifests of {target.path}; {advice}")
     return read_operations(cluster)
 
 

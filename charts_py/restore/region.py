@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from charts_py import contexts
 from charts_py.contract import names
 from charts_py.contract.accessors import number, text, value_at
 from charts_py.contract.manifest import Manifest
@@ -38,7 +39,8 @@ def own_locations(cluster: Cluster, region: Region) -> list[Manifest] | None:
             return None
         owner = text(location, "spec", "objectStorage", "prefix")
         if owner != text(expected, "spec", "objectStorage", "prefix"):
-            raise UserError(f"context {cluster.context} runs {owner}, not {region.path}; correct --context")
+            advice = contexts.wrong_cluster_advice(region)
+            raise UserError(f"context {cluster.context} runs {owner}, not {region.path}; {advice}")
         live.append(location)
     return live
 

@@ -14,6 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from charts_py import contexts
 from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
@@ -101,7 +102,8 @@ def delete_volumes(
 
 def _check_context(cluster: Cluster, target: Region) -> None:
     if region.own_locations(cluster, target) is None:
-        raise UserError(f"context {cluster.context} lacks the manifests of {target.path}; correct --context")
+        advice = contexts.wrong_cluster_advice(target)
+        raise UserError(f"context {cluster.context} lacks the manifests of {target.path}; {advice}")
 
 
 def _observe(cluster: Cluster, volumes: Mapping[str, Manifest], chosen: Mapping[str, Manifest]) -> Situation:

@@ -163,7 +163,8 @@ def _delete_command(review: ObjectReview) -> str:
         command += ["-n", identity.namespace]
     if review.is_a(*WORKLOADS):
         command.append("--cascade=orphan")
-    return shlex.join(command)
+    # One change can reach several clusters. A variable could still hold another cluster's name.
+    return shlex.join([*command, "--context", "CONTEXT"])
 
 
 def _conflicts(review: ObjectReview) -> Iterator[_Refusal]:

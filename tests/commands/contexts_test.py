@@ -10,14 +10,15 @@ import yaml
 
 from charts_py import contexts
 from charts_py.contract.program.user_error import UserError
-from charts_py.fleet.read import read_fleet, read_regions
+from charts_py.fleet.read import read_fleet, read_regions, read_sources
+from charts_py.fleet.warnings import context_warnings
 from charts_py.kubectl import Kubectl
 from tests.harness.control_plane import start_control_plane, start_etcd
 from tests.harness.kubectl import run
 from tests.harness.processes import Supervisor
 from tests.harness.toolchain import BINARIES
 from tests.in_process_cli import novacron, novacron_output
-from tests.repository import ROOT, Repository
+from tests.repository import ROOT, Repository, run_program
 
 ARN = "arn:aws:eks:eu-west-1:111122223333:cluster/production"
 IN_CLUSTER = {"cluster": "in-cluster"}
@@ -75,9 +76,9 @@ def deploy(cluster, path):
     cluster.kubectl("create", "-f", "-", stdin=json.dumps(region))
 
 
-def add_alias(name):
+def add_alias(name, mine="mine"):
     (command,) = re.findall(r"```bash\n(.*?)```", (ROOT / "docs/guides/contexts.md").read_text(), re.DOTALL)
-    run(["bash", "-ec", command], environment={"MINE": "mine", "CLUSTER": name})
+    return run_program("bash", "-c", command, MINE=mine, CLUSTER=name)
 
 
 def alert_commands(root):
@@ -117,7 +118,7 @@ def test_per_cluster_argocd_has_the_context_of_its_region(tmp_path):
 @pytest.mark.parametrize("name", ["a b", "$(id)", "{{ x }}", "--all", "a\n"])
 def test_context_that_would_break_a_pasted_command_is_rejected(tmp_path, name):
     write_fleet(tmp_path, {"context": name})
-    with pytest.raises(UserError, match=r"regions\[0\].context"):
+    with pytest.raises(UserError, match=r"(?s)regions\[0\].context.*alias"):
         read_fleet(tmp_path / "fleet")
 
 
@@ -204,7 +205,7 @@ def test_commands_that_change_a_cluster_name_it_and_refuse_another_region(tmp_pa
     [(None, False), ("lab/eu", False), ("lab/old-name", False), ("test/eu", True), ("other/fleet", True)],
 )
 def test_new_renamed_and_shared_clusters_are_accepted(tmp_path, cluster, kubeconfig, running, is_refused):
-    write_fleet(tmp_path, IN_CLUSTER)
+    write_fleet(tmp_path, IN_CLUSTER | {"context": "mine"})
     write_fleet(tmp_path, {}, "test")
     (tmp_path / "fleet/apps.yaml").write_text(
         "environment: apps\nruntime: false\nregions: [{name: shop, cluster: in-cluster}]\n"
@@ -215,4 +216,78 @@ def test_new_renamed_and_shared_clusters_are_accepted(tmp_path, cluster, kubecon
 
     regions = {region.path: region for region in read_regions(tmp_path / "fleet")}
     for path in ("lab/eu", "apps/shop"):
-        assert bool(contexts.mismatch(tmp_path, regions[path], Kubectl(tmp_path, "mine"))) == is_refused
+        problem = contexts.mismatch(tmp_path, regions[path], Kubectl(tmp_path, "mine"))
+        assert bool(problem and problem.blocks_changes) == is_refused
+
+
+def add_other_server(name):
+    """Add a context that the commands only look up."""
+    run(["kubectl", "config", "set-cluster", name, "--server=https://other.invalid"])
+    run(["kubectl", "config", "set-context", name, f"--cluster={name}"])
+
+
+@long
+@pytest.mark.parametrize(
+    ("first", "is_refused"),
+    [({"context": ARN}, True), (IN_CLUSTER, True), ({"context": "mine"}, False), ({}, False)],
+)
+def test_unknown_region_of_the_same_environment_is_reported(tmp_path, cluster, kubeconfig, first, is_refused):
+    write_fleet(tmp_path, first)
+    add_other_server(ARN)
+    deploy(cluster, "lab/unknown")
+    problem = contexts.mismatch(tmp_path, read_regions(tmp_path / "fleet")[0], Kubectl(tmp_path, "mine"))
+    assert "runs lab/unknown, not lab/eu" in problem.message
+    assert problem.blocks_changes == is_refused
+
+
+@long
+def test_empty_cluster_on_another_server_gets_a_warning(tmp_path, kubeconfig, capsys):
+    write_fleet(tmp_path, {"context": ARN})
+    add_other_server(ARN)
+    contexts.confirm_region(tmp_path, read_regions(tmp_path / "fleet")[0], Kubectl(tmp_path, "mine"))
+    assert f"{ARN}, which has another server (https://other.invalid)" in capsys.readouterr().err
+
+
+@long
+@pytest.mark.parametrize(("first", "expected"), [({}, "mine"), ({"context": ARN}, "lab-us")])
+def test_only_a_fleet_without_contexts_uses_the_current_one(tmp_path, kubeconfig, first, expected):
+    write_fleet(tmp_path, first, mode="per-cluster")
+    add_alias("lab-us")
+    run(["kubectl", "config", "use-context", "mine"])
+    assert contexts.for_reading(tmp_path, read_regions(tmp_path / "fleet")[1], None).context == expected
+    assert contexts.for_hub(tmp_path, "lab/us", None).context == expected
+
+
+@long
+@pytest.mark.parametrize("mine", ["typo", ""])
+def test_mistyped_alias_leaves_the_kubeconfig_unchanged(tmp_path, kubeconfig, mine):
+    assert add_alias(ARN).returncode == 0
+    before = (tmp_path / "kubeconfig").read_text()
+    assert add_alias(ARN, mine).returncode != 0
+    assert (tmp_path / "kubeconfig").read_text() == before
+
+
+@pytest.mark.parametrize(
+    ("first", "hub", "expected"),
+    [
+        ({"context": "lab-us"}, "hub", "both have the context lab-us"),
+        (IN_CLUSTER | {"context": ARN}, "other", "the hub's is other"),
+    ],
+)
+def test_contradictory_contexts_get_a_warning(tmp_path, first, hub, expected):
+    write_fleet(tmp_path, first, context=hub)
+    (warning,) = context_warnings(read_sources(tmp_path / "fleet"))
+    assert expected in str(warning)
+
+
+@long
+def test_host_reads_the_recorded_context(tmp_path, kubeconfig):
+    first = {
+        "context": ARN,
+        "network": {"dwcpEndpoint": "dwcp.example.com:8888"},
+        "store": {"hosts": [{"name": "kvm.example.com", "cidrs": ["192.0.2.0/24"]}]},
+    }
+    fleet = write_fleet(tmp_path, first)
+    add_alias(ARN)
+    run(["kubectl", "config", "use-context", "mine"])
+    assert f"context {ARN} does not point to" in novacron(fleet, "host", "kvm.example.com").stderr

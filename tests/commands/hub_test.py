@@ -4,13 +4,16 @@ A thread stands in for the controller, and only answers refreshes. The e2e scena
 """
 
 import json
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
 import pytest
+import yaml
 
 from charts_py.contract import labels
+from charts_py.fleet.read import read_regions
 from charts_py.resources.argocd.health import APPLICATION_KEY
 from charts_py.resources.argocd.install import health_config_map
 from tests.harness.apply import apply_crds
@@ -139,6 +142,45 @@ def test_connect_names_the_recorded_context_and_ignores_the_current_one(hub, fle
     assert names(hub, APPLICATIONS) == ["novacron-add-ons"]
 
 
+def test_override_reads_the_recorded_context(hub, fleet, tmp_path, monkeypatch):
+    (tmp_path / "config").write_text("current-context: other")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"), prepend=":")
+    (region,) = read_regions(fleet.root / "fleet")
+    result = novacron(fleet, "override", "--layer=core", f"--region={region.name}", "--current", "--dry-run")
+    assert f"{region.environment}-{region.name}-core" in result.stderr
+    assert "context other" not in result.stderr
+
+
+@pytest.fixture
+def unknown_region(hub, fleet):
+    (crd,) = (fleet.root / "generated").rglob("CustomResourceDefinition*novacronregions*")
+    apply_crds(hub.kubectl, [yaml.safe_load(crd.read_text())])
+    (file,) = (fleet.root / "generated").rglob("NovaCronRegion*")
+    region = yaml.safe_load(file.read_text())
+    region["metadata"]["name"] = "unknown"
+    hub.kubectl("create", "namespace", "novacron")
+    hub.kubectl("create", "-f", "-", stdin=json.dumps(region))
+    yield f"{region['spec']['cluster']}/unknown"
+    hub.kubectl("delete", "novacronregion", "unknown", "-n", "novacron")
+
+
+def test_unknown_region_is_a_rename_only_if_argocd_syncs_this_repository(
+    hub, fleet, unknown_region, tmp_path, monkeypatch
+):
+    (tmp_path / "config").write_text(hub.kubeconfig.read_text())
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+    subprocess.run(["kubectl", "config", "rename-context", hub.name, "mine"], check=True)
+    for command in ("status", "doctor --hub", "connect --timeout=0"):
+        result = novacron(fleet, *command.split(), "--context=mine")
+        assert f"context mine ({hub.server})" in result.stderr
+        assert f"context mine runs {unknown_region}, not " in result.stderr
+    assert names(hub, POLICIES) == []
+
+    hub.kubectl("apply", "-f", fleet.root / "argocd/novacron-add-ons.yaml")
+    assert "Unless you have renamed" in novacron(fleet, "connect", "--timeout=0", "--context=mine").stderr
+    assert names(hub, POLICIES) != []
+
+
 def test_doctor_and_status_report_a_changed_installation_and_connect_repairs_it(hub, fleet):
     novacron(fleet, "connect", "--timeout=0")
     hub.request(SETTINGS, {"data": {APPLICATION_KEY: None}})
@@ -164,7 +206,7 @@ def test_connect_keeps_the_users_health_check(hub, fleet):
 def test_connect_leaves_argocd_cm_to_the_operator(hub, fleet):
     owner = {"apiVersion": "argoproj.io/v1beta1", "kind": "ArgoCD", "name": "main", "uid": "1"}
     hub.request(SETTINGS, {"metadata": {"ownerReferences": [owner]}})
-    assert "kubectl patch argocd main" in refusal(hub, fleet)
+    assert re.search(f"`kubectl patch argocd main [^`]+ --context {hub.name}`", refusal(hub, fleet))
 
 
 def test_connect_does_not_hide_a_health_check_under_the_older_key(hub, fleet):

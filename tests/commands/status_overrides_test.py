@@ -80,7 +80,8 @@ def test_override_is_shown_from_its_merge_until_the_region_rejoins(tmp_path, mon
     hub = SimpleNamespace(
         applications=lab.live.values, get=lambda _: AccessDenied(reason="permission denied")
     )
-    monkeypatch.setattr(status.contexts, "for_hub", lambda *_: None)
+    kubectl = SimpleNamespace(context="hub", server=lambda: "https://hub.example.com")
+    monkeypatch.setattr(status.contexts, "for_hub", lambda *_: kubectl)
     monkeypatch.setattr(status, "open_hub", lambda *_: nullcontext(hub))
     monkeypatch.setenv("GIT_COMMITTER_DATE", WRITTEN)
     lab.synth()

@@ -105,7 +105,7 @@ def single_fleet_policy(namespace: str, layers: Sequence[str]) -> list[Manifest]
                     "'this Argo CD already manages the fleet in ' + variables.before + '; another fleet "
                     "needs its own Argo CD. If the fleet has moved, delete the old object first, which "
                     f"leaves the workloads running: kubectl delete -n {namespace} ' + object.kind + ' ' + "
-                    "object.metadata.name"
+                    "object.metadata.name + ' --context HUB_CONTEXT'"
                 ),
             }
         ],

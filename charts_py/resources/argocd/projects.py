@@ -221,3 +221,7 @@ def argocd_object(argocd: ArgoCd, kind: str, name: str, spec: dict[str, Any], **
     return manifest(
         API_VERSION, kind, name, component=COMPONENT, namespace=argocd.namespace, spec=spec, **metadata
     )
+
+
+def applications_path(namespace: str) -> str:
+    return f"/apis/{API_VERSION}/namespaces/{namespace}/applications"
