@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import shlex
 import time
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
@@ -22,12 +23,13 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.hub import checks
 from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
+from charts_py.hub.diagnosis.inspector import Inspector
 from charts_py.hub.files import HubFiles, read_hub_files
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.report import waiting_lines
 from charts_py.hub.repository_access import MAX_WAIT_SECONDS, MIN_WAIT_SECONDS, find_repository_problem
 from charts_py.hub.wait import wait_for_rollouts
-from charts_py.kubectl import Kubectl, RequestFailedError
+from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS, Kubectl, RequestFailedError
 from charts_py.resources.argocd.projects import applications_path
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
 from charts_py.synth.streams import print_diagnostic, print_json, print_output
@@ -100,7 +102,7 @@ def run(arguments: argparse.Namespace) -> int:
             apply(first)
             waiting = _check_repository([first], hub, kubectl, checkout, arguments.timeout)
             if not waiting:
-                add_ons = _wait_for_add_ons(files, hub, checkout, arguments.timeout)
+                add_ons = _wait_for_add_ons(files, hub, kubectl, checkout, arguments.timeout)
                 if waiting := waiting_lines(add_ons, full_errors=arguments.json):
                     next_step = "The add-ons are not healthy yet. Run the command again to continue."
         if not waiting:
@@ -230,7 +232,7 @@ def _apply(kubectl: Kubectl, step: _Step, *options: str) -> None:
 
 
 def _wait_for_add_ons(
-    files: HubFiles, hub: HubClient, checkout: Checkout, timeout_seconds: int
+    files: HubFiles, hub: HubClient, kubectl: Kubectl, checkout: Checkout, timeout_seconds: int
 ) -> list[Rollout]:
     """Return the add-ons' rollouts when they are complete, or after the timeout."""
     goal = Goal(checkout.head, checkout.is_contained_in)
@@ -239,4 +241,6 @@ def _wait_for_add_ons(
         rollouts = find_rollouts(files.applications, hub.applications(), datetime.now(UTC), goal)
         return [rollout for rollout in rollouts if rollout.identity.layer == names.ADD_ONS]
 
-    return wait_for_rollouts(read, timeout_seconds)
+    with closing(Inspector(kubectl, files.fleet)) as inspector:
+        rollouts = wait_for_rollouts(lambda: inspector.poll(read()), timeout_seconds)
+        return inspector.finish(rollouts, time.monotonic() + REQUEST_TIMEOUT_SECONDS)

@@ -16,6 +16,7 @@ from charts_py.contract import labels
 from charts_py.fleet.read import read_regions
 from charts_py.resources.argocd.health import APPLICATION_KEY
 from charts_py.resources.argocd.install import health_config_map
+from tests.fakes.region_objects import REFUSED_PULL, Team
 from tests.harness.apply import apply_crds
 from tests.harness.argo import APPLICATIONS, NEWEST, application_crds, patch_application, source_directory
 from tests.harness.control_plane import start_control_plane, start_etcd
@@ -126,6 +127,23 @@ def test_connect_applies_the_layers_only_after_the_add_ons_are_healthy(hub, flee
     novacron_output(fleet, "connect", "--timeout=0")
     assert {"novacron-core", "novacron-dwcp"} < set(names(hub, APPLICATIONS))
     assert novacron(fleet, "status").stderr == ""
+
+
+def test_connect_names_the_pod_that_an_add_on_waits_for(hub, fleet):
+    novacron_output(fleet, "connect", "--timeout=0", code=1)
+    hub.kubectl("apply", "-R", "-f", fleet.root / "argocd/applicationsets/add-ons")
+    for name in names(hub, APPLICATIONS):
+        report_as_healthy(hub, name, git(fleet.root, "rev-parse", "HEAD").strip())
+
+    (region,) = read_regions(fleet.root / "fleet")
+    add_on = Team(hub, "add-on", f"novacron-{region.environment}-{region.name}-metrics-server")
+    add_on.create_namespace()
+    add_on.deployment("webhook", REFUSED_PULL)
+    status = {"health": {"status": "Progressing"}, "resources": add_on.resources}
+    hub.request(f"{APPLICATIONS}/{add_on.application}", {"status": status})
+
+    output = novacron_output(fleet, "connect", "--timeout=0", code=1)
+    assert "Pod add-on/webhook-6d5f7-0: ImagePullBackOff" in output
 
 
 def test_connect_does_not_wait_for_add_ons_from_an_unreadable_repository(hub, fleet, conditions):
