@@ -25,6 +25,7 @@ from charts_py.hub.client import HubClient, open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector
 from charts_py.hub.files import HubFiles, read_hub_files
+from charts_py.hub.identity import find_conflicts
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
 from charts_py.hub.report import waiting_lines
 from charts_py.hub.repository_access import MAX_WAIT_SECONDS, MIN_WAIT_SECONDS, find_repository_problem
@@ -146,27 +147,21 @@ def _check_repository(
 
 def _refuse_other_fleet(files: HubFiles, live: dict[str, Manifest], context: str) -> None:
     """A hub without admission policies would let this fleet replace another one, and prune its objects."""
-    generated = {each["metadata"]["name"]: each for each in files.applications}
-    conflicts = []
+    conflicts = find_conflicts(files, list(live.values()))
     delete = ["kubectl", "--context", context, "-n", files.namespace, "delete"]
-    for layer in files.roots:
-        name = names.argocd_application(layer)
-        if name in live and _location(live[name]) != _location(generated[name]):
-            conflicts.append(name)
-            delete += [f"applications.argoproj.io/{name}", f"appproject/{names.fleet_project(layer)}"]
+    for conflict in conflicts:
+        delete += [
+            f"applications.argoproj.io/{conflict.name}",
+            f"appproject/{names.fleet_project(conflict.layer)}",
+        ]
 
     if conflicts:
         raise UserError(
-            f"the Application {conflicts[0]} already syncs {_location(live[conflicts[0]])}. Another fleet or "
+            f"the Application {conflicts[0].name} already syncs {conflicts[0].live}. Another fleet or "
             "region needs its own Argo CD, so check --context. If this fleet has moved, or you have "
             "corrected its URL, first delete the root Applications and their AppProjects, which leaves the "
             f"workloads running:\n  {shlex.join(delete)}"
         )
-
-
-def _location(application: Manifest) -> str:
-    source = application["spec"].get("source")
-    return f"{text(source, 'path')} of {text(source, 'repoURL')}"
 
 
 def _hand_over_to_helm(files: HubFiles, hub: HubClient, kubectl: Kubectl) -> None:

@@ -19,7 +19,6 @@ from charts_py.contract import distributions
 from charts_py.contract.program.user_error import MissingToolError, UserError
 from charts_py.contract.version_order import version_numbers
 from charts_py.doctor.cluster import check_cluster
-from charts_py.hub.checks import check_hub
 from charts_py.hub.files import read_hub_files
 from charts_py.kubectl import find_program
 from charts_py.resources.prerequisites.network_policy_probe import (
@@ -225,7 +224,7 @@ def _cluster_status(result: Prerequisite) -> str:
 def _check_hub(arguments: argparse.Namespace) -> int:
     files = read_hub_files(Path.cwd(), arguments.hub)
     kubectl = contexts.for_hub(Path.cwd(), files.instance, arguments.context, files.fleet)
-    results = check_hub(files, kubectl.get)
+    results = doctor_hub.check(Path.cwd(), files, kubectl)
     if not all(result.ok for result in results):
         contexts.announce_hub(files.fleet, files.instance, kubectl)
     for warning in contexts.hub_warnings(Path.cwd(), files.fleet, files.instance, kubectl, kubectl.get):

@@ -189,7 +189,10 @@ def _choose(arguments: argparse.Namespace, file: FleetSource, targets: Sequence[
     instance = f"{file.environment.name}/{targets[0].region}" if argocd.mode == "per-cluster" else HUB
     try:
         kubectl = contexts.for_hub(arguments.root, instance, arguments.context)
-        return choose_from_hub(kubectl, argocd.namespace, targets, all_regions, previous=arguments.previous)
+        files = read_hub_files(arguments.root, "" if instance == HUB else instance)
+        return choose_from_hub(
+            kubectl, arguments.root, files, targets, all_regions, previous=arguments.previous
+        )
     except UserError as error:
         lines = [str(error), "Alternatively, find the commit in Git, and pass it with --commit:"]
         lines += [f"  git log --first-parent --oneline -- {target.git.directory}" for target in targets]

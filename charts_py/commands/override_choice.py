@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 from charts_py.contract import labels
 from charts_py.contract.accessors import text
@@ -11,8 +12,11 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.hub import releases
 from charts_py.hub.application import LiveApplication
 from charts_py.hub.client import open_hub
+from charts_py.hub.files import HubFiles
+from charts_py.hub.identity import require_own_hub
 from charts_py.hub.layer_history import LayerHistory
 from charts_py.kubectl import Kubectl
+from charts_py.synth.streams import print_diagnostic
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -37,14 +41,17 @@ class Choice:
 
 def choose_from_hub(
     kubectl: Kubectl,
-    namespace: str,
+    root: Path,
+    files: HubFiles,
     targets: Sequence[Target],
     all_regions: Sequence[Target],
     *,
     previous: bool,
 ) -> list[Choice]:
-    with open_hub(kubectl, namespace) as hub:
+    with open_hub(kubectl, files.namespace) as hub:
         manifests = {text(each, "metadata", "name"): each for each in hub.applications()}
+    if former := require_own_hub(root, files, list(manifests.values()), kubectl.context):
+        print_diagnostic(f"warning: in context {kubectl.context}, {former}")
 
     applications = {}
     for region in all_regions:

@@ -10,13 +10,16 @@ from functools import partial
 
 from charts_py import contexts
 from charts_py.commands import exit_codes, hub_options
+from charts_py.contract.manifest import Manifest
 from charts_py.hub import checks, report
-from charts_py.hub.client import HubClient, open_hub
+from charts_py.hub.client import open_hub
 from charts_py.hub.commits import Checkout
 from charts_py.hub.diagnosis.inspector import Inspector, inspection_deadline
 from charts_py.hub.files import HubFiles, read_hub_files
+from charts_py.hub.identity import require_own_hub
 from charts_py.hub.override_history import OverrideHistory
 from charts_py.hub.progress import Goal, Rollout, find_rollouts
+from charts_py.hub.remedies import outdated_branch
 from charts_py.hub.selection import Selection, select
 from charts_py.hub.wait import wait_for_rollouts
 from charts_py.resources.prerequisites.prerequisites import Prerequisite
@@ -66,12 +69,20 @@ def run(arguments: argparse.Namespace) -> int:
     login_started = time.monotonic()
     with open_hub(kubectl, files.namespace) as hub, closing(Inspector(kubectl, files.fleet)) as inspector:
         login_seconds = time.monotonic() - login_started
-        read_all = partial(_read_rollouts, files, hub, OverrideHistory(arguments.root, files), goal)
-        rollouts = read_all()
+        live = hub.applications()
+        former = require_own_hub(arguments.root, files, live, kubectl.context)
+        read_all = partial(_read_rollouts, files, OverrideHistory(arguments.root, files), goal)
+        rollouts = read_all(live)
+        branch_warnings = _branch_warnings(files, rollouts)
         selection.validate(rollouts)
         rollouts = inspector.poll(select(rollouts, selection, goal))
         results = checks.check_hub(files, hub.get)
         warnings = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
+        if former:
+            warnings.append(str(former))
+            results = former.without_repairs(results)
+        else:
+            warnings += branch_warnings
         for warning in _warnings(files, results, rollouts):
             warnings.append(contexts.in_advice(warning, kubectl.context))
         if warnings:
@@ -83,7 +94,8 @@ def run(arguments: argparse.Namespace) -> int:
         is_reliable = all(problem.name != checks.VALIDATING_POLICIES for problem in checks.failed(results))
         if goal and is_reliable:
             rollouts = wait_for_rollouts(
-                lambda: inspector.poll(select(read_all(), selection, goal)), arguments.timeout
+                lambda: inspector.poll(select(read_all(hub.applications()), selection, goal)),
+                arguments.timeout,
             )
         deadline = inspection_deadline(started=started, now=time.monotonic(), login_seconds=login_seconds)
         rollouts = inspector.finish(rollouts, deadline)
@@ -110,11 +122,11 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _read_rollouts(
-    files: HubFiles, hub: HubClient, history: OverrideHistory, goal: Goal | None
+    files: HubFiles, history: OverrideHistory, goal: Goal | None, live: list[Manifest]
 ) -> list[Rollout]:
     find = partial(
         find_rollouts,
-        live=hub.applications(),
+        live=live,
         now=datetime.now(UTC),
         goal=goal,
         has_mutating_policies=files.has_mutating_policies,
@@ -137,6 +149,13 @@ def _warnings(files: HubFiles, results: list[Prerequisite], rollouts: list[Rollo
         if root and not root.exists:
             warnings.append(f"the root Application {root.name} is missing; run `{files.command('connect')}`")
     return warnings
+
+
+def _branch_warnings(files: HubFiles, rollouts: list[Rollout]) -> list[str]:
+    for rollout in rollouts:
+        if rollout.parent and (problem := outdated_branch(rollout.parent)):
+            return [f"{problem}; if your checkout is up to date, run `{files.command('connect')}`"]
+    return []
 
 
 def _summary(

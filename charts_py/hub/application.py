@@ -24,6 +24,8 @@ class Obstacle:
     """An RFC 3339 time, or None if Argo CD does not record one."""
     diagnosis: Diagnosis | None = None
     """The causes inside the region, if it was inspected."""
+    advice: str | None = None
+    """The next step if Argo CD cannot read the repository or reach the cluster."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)

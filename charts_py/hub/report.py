@@ -137,6 +137,8 @@ def waiting_lines(rollouts: Sequence[Rollout], *, full_errors: bool = False) -> 
             reason = obstacle.reason if full_errors else _short_reason(obstacle)
             heading = f"{name} waits for {obstacle.application}{since}: {reason}"
             details = _diagnosis_lines(obstacle.diagnosis) if obstacle.diagnosis else []
+            if obstacle.advice:
+                details.append(obstacle.advice)
             lines.append("\n  ".join([heading, *details]))
             for override in rollout.overrides:
                 if step := override.manual_step:
@@ -160,4 +162,4 @@ def _short_reason(obstacle: Obstacle) -> str:
     """Argo CD puts the cause of a failed connection at the end of several hundred characters."""
     if cause := connection_error(obstacle.reason):
         return f"Argo CD could not reach the cluster: {cause}"
-    return obstacle.reason
+    return obstacle.reason.removesuffix(":")

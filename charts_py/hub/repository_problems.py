@@ -11,7 +11,7 @@ from charts_py.contract.accessors import mapping, mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.hub.commits import COMMIT
 
-_SOURCE_ERROR: Final = "Failed to load target state: "
+SOURCE_ERROR: Final = "Failed to load target state: "
 
 _ADVICE: Final = {
     "app path does not exist": (
@@ -35,10 +35,10 @@ _ADVICE: Final = {
     ),
     # Git hosts report a private repository as missing.
     "repository not found|does not appear to be a git repository": (
-        "Check argocd.repoURL in the fleet file. If it is correct, give Argo CD access: {add_credentials}"
+        "Check argocd.repoURL in the fleet file. If it is correct, {add_credentials}"
     ),
     "authenticat|authorization failed|SSH agent|could not read Username|publickey": (
-        "Argo CD has no valid credentials for the repository. Add or replace them: {add_credentials}"
+        "Argo CD has no valid credentials for the repository. To restore access, {add_credentials}"
     ),
     "dial tcp|deadline ?exceeded|timeout": (
         "Check argocd.repoURL in the fleet file, and that argocd-repo-server is running and can reach the "
@@ -88,8 +88,8 @@ def _comparison_error(application: Manifest) -> str:
         if condition.get("type") in ("InvalidSpecError", "UnknownError"):
             return text(condition, "message")
     for condition in conditions:
-        if condition.get("type") == "ComparisonError" and _SOURCE_ERROR in text(condition, "message"):
-            return " ".join(text(condition, "message").removeprefix(_SOURCE_ERROR).split())
+        if condition.get("type") == "ComparisonError" and SOURCE_ERROR in text(condition, "message"):
+            return " ".join(text(condition, "message").removeprefix(SOURCE_ERROR).split()).removesuffix(":")
 
     source = mapping(application, "spec", "source")
     compared = mapping(application, "status", "sync", "comparedTo", "source")
@@ -105,15 +105,20 @@ def _advice_values(application: Manifest, context: str) -> dict[str, str]:
     url = _without_password(text(source, "repoURL"))
     revision = text(source, "targetRevision")
     namespace = text(application, "metadata", "namespace")
-    login = "--username USER" if url.startswith("https://") else "--ssh-private-key-path FILE"
+    keys = "username and password" if url.startswith("http") else "sshPrivateKey"
+    kubectl = shlex.join(["kubectl", "--context", context, "-n", namespace])
     return {
         "name": text(application, "metadata", "name"),
         "url": url,
         "revision": revision,
         "refspec": shlex.quote(revision),
         "path": text(source, "path"),
-        "kubectl": shlex.join(["kubectl", "--context", context, "-n", namespace]),
-        "add_credentials": f"argocd repo add {shlex.quote(url)} --upsert {login}",
+        "kubectl": kubectl,
+        "add_credentials": (
+            f"create or replace the repository Secret with a valid {keys}, as described under "
+            '"If your repository is private" in docs/getting-started/first-deployment.md. To find an '
+            f"existing Secret, run: {kubectl} get secrets -L argocd.argoproj.io/secret-type"
+        ),
     }
 
 

@@ -17,7 +17,7 @@ def problem(*, source=SOURCE, revision="a" * 40, **errors):
 @pytest.mark.parametrize(
     ("error", "advice"),
     [
-        ("error creating SSH agent: SSH_AUTH_SOCK not-specified", "--ssh-private-key-path"),
+        ("error creating SSH agent: SSH_AUTH_SOCK not-specified", "Secret with a valid sshPrivateKey"),
         ("ssh: handshake failed: knownhosts: key is unknown", "cert add-ssh"),
         ("x509: certificate signed by unknown authority", "cert add-tls"),
         ('Get "https://git.example.com/authentication.git": dial tcp: no such host', "can reach"),

@@ -284,6 +284,43 @@ def test_connect_does_not_replace_another_fleet(hub, fleet):
     assert "file:///other" in refusal(hub, fleet)
 
 
+def change_root(hub, fleet, **source):
+    hub.kubectl("apply", "-f", fleet.root / "argocd/novacron-core.yaml")
+    hub.request(f"{APPLICATIONS}/novacron-core", {"spec": {"source": source}})
+
+
+@pytest.mark.parametrize("source", [{"repoURL": "file:///other"}, {"path": "other"}])
+def test_root_of_another_fleet_is_not_reported_as_ours(hub, fleet, source):
+    change_root(hub, fleet, **source)
+    (region,) = read_regions(fleet.root / "fleet")
+    override = f"override --layer=core --region={region.name} --current"
+    for command, code in (("status", 2), ("doctor --hub", 1), (override, 2)):
+        result = novacron(fleet, *command.split())
+        assert result.returncode == code
+        assert "another fleet" in result.stdout + result.stderr
+        assert "delete" not in result.stdout + result.stderr
+
+
+def test_root_of_this_fleet_with_another_url_spelling_and_branch_needs_connect(hub, fleet):
+    url = git(fleet.root, "remote", "get-url", "origin").strip()
+    change_root(hub, fleet, repoURL=f"{url}/", targetRevision="nope")
+    warnings = novacron(fleet, "status", "--layer=core").stderr
+    assert re.search(r"tracks nope, .* run `novacron connect`", warnings)
+
+
+def test_root_of_a_moving_fleet_is_reported_with_a_warning(hub, fleet, tmp_path):
+    change_root(hub, fleet)
+    git(tmp_path, "clone", "--quiet", fleet.root, ".")
+    file = tmp_path / "argocd/novacron-core.yaml"
+    file.write_text(re.sub(r"repoURL: .*", "repoURL: file:///moved", file.read_text()))
+    git(tmp_path, "commit", "--quiet", "-am", "Move")
+
+    result = novacron(Repository(root=tmp_path), "status")
+    assert result.returncode == 0
+    assert "unless this fleet has moved" in result.stderr
+    assert "delete" not in result.stderr
+
+
 def test_old_version_and_short_wave_delay_are_found_in_argo_cds_own_manifest(hub, fleet, tmp_path):
     source = source_directory(NEWEST, find_toolchain().go)
     file = source / "manifests/base/application-controller/argocd-application-controller-statefulset.yaml"

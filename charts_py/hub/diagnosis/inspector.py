@@ -11,11 +11,12 @@ from typing import Final
 from charts_py.contract import labels
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.settings.environment import Environment
-from charts_py.hub.application import LiveApplication
+from charts_py.hub.application import LiveApplication, Obstacle
 from charts_py.hub.diagnosis.connection import Connection
 from charts_py.hub.diagnosis.read import diagnose, inspected_resources, undiagnosed
 from charts_py.hub.diagnosis.result import Diagnosis
 from charts_py.hub.progress import Rollout
+from charts_py.hub.remedies import find_remedy
 from charts_py.kubectl import REQUEST_TIMEOUT_SECONDS, Kubectl
 
 REFRESH_SECONDS: Final = 10
@@ -108,10 +109,21 @@ class Inspector:
 
     def _with_result(self, rollout: Rollout, *, is_final: bool) -> Rollout:
         obstacle = rollout.obstacle
-        if obstacle is None or obstacle.application not in self._inspections:
+        if obstacle is None:
             return rollout
+        if obstacle.application not in self._inspections:
+            return replace(rollout, obstacle=replace(obstacle, advice=self._remedy(rollout, obstacle)))
         diagnosis = self._inspections[obstacle.application].result(is_final=is_final)
         return replace(rollout, obstacle=replace(obstacle, diagnosis=diagnosis))
+
+    def _remedy(self, rollout: Rollout, obstacle: Obstacle) -> str | None:
+        for application in (rollout.parent, *rollout.regions):
+            if application and application.name == obstacle.application:
+                context = context_of(application, self._fleet, self._hub.context)
+                return find_remedy(
+                    application, obstacle.reason, hub_context=self._hub.context, context=context
+                )
+        return None
 
 
 def inspection_deadline(*, started: float, now: float, login_seconds: float) -> float:
