@@ -146,6 +146,7 @@ SAMPLES: dict[type[Any], list[dict[str, Any]]] = {
         {"soak": "10m", "admissionPolicies": False},
         {"waveSizes": [1, 4], "regionByRegion": False},
         {"mode": "per-cluster", "hubServer": "https://hub.novacron.example"},
+        {"mode": "per-cluster", "context": "hub"},
     ],
     DWCPFederationSpec: [
         {"peers": _PEERS},
