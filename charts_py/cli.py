@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import atexit
+import gc
 import importlib
 import sys
 from collections.abc import Sequence
@@ -32,6 +34,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     # With --json, errors are reported as JSON too. Parsing the arguments replaces this first guess.
     arguments = argparse.Namespace(json="--json" in args)
     streams.prepare()
+    if argv is None:  # Otherwise, the process belongs to the caller.
+        _collect_garbage_rarely()
     try:
         with interrupts.graceful_shutdown():
             return _run(args, arguments)
@@ -40,6 +44,12 @@ def main(argv: Sequence[str] | None = None) -> int:
         sys.unraisablehook = lambda _: None
         code = getattr(interrupt, "code", exit_codes.INTERRUPTED)
         return _fail(Failure(code, interrupts.MESSAGE), as_json=arguments.json)
+
+
+def _collect_garbage_rarely() -> None:
+    """Modules and manifests live until the command ends, so searching them for garbage only takes time."""
+    gc.set_threshold(500_000)
+    atexit.register(gc.freeze)
 
 
 def _run(args: Sequence[str], arguments: argparse.Namespace) -> int:

@@ -223,13 +223,17 @@ class Kubectl:
 
         The proxy listens on a Unix socket that no other user of this computer can open.
         """
-        self.get(VERSION_PATH)  # fail early, with the clearest error, if the cluster is unreachable
         with tempfile.TemporaryDirectory(prefix="novacron-") as directory:
             socket_path = f"{directory}/api"
             command = [self._program, "--context", self.context, "proxy", f"--unix-socket={socket_path}"]
-            process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            try:
+                process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            except OSError as error:
+                raise self._cannot_run(error) from error
             assert process.stdout is not None and process.stderr is not None
             try:
+                # While the proxy starts, fail with the clearest error if the cluster is unreachable.
+                self.get(VERSION_PATH)
                 if not process.stdout.readline():  # kubectl prints a line once it is listening
                     raise UserError(f"kubectl proxy exited immediately: {process.stderr.read().strip()}")
                 yield partial(send_request, socket_path)
@@ -258,7 +262,10 @@ class Kubectl:
                 command, 1, "", f"no response within {3 * REQUEST_TIMEOUT_SECONDS} s"
             )
         except OSError as error:
-            raise MissingToolError(f"cannot run {self._program}: {error.strerror}; reinstall it") from error
+            raise self._cannot_run(error) from error
+
+    def _cannot_run(self, error: OSError) -> MissingToolError:
+        return MissingToolError(f"cannot run {self._program}: {error.strerror}; reinstall it")
 
 
 def _error_message(result: subprocess.CompletedProcess[str]) -> str:

@@ -76,6 +76,7 @@ def run(arguments: argparse.Namespace) -> int:
         branch_warnings = _branch_warnings(files, rollouts)
         selection.validate(rollouts)
         rollouts = inspector.poll(select(rollouts, selection, goal))
+        polled = time.monotonic()
         results = checks.check_hub(files, hub.get)
         warnings = contexts.hub_warnings(arguments.root, files.fleet, files.instance, kubectl, hub.get)
         if former:
@@ -97,7 +98,8 @@ def run(arguments: argparse.Namespace) -> int:
                 lambda: inspector.poll(select(read_all(hub.applications()), selection, goal)),
                 arguments.timeout,
             )
-        deadline = inspection_deadline(started=started, now=time.monotonic(), login_seconds=login_seconds)
+            polled = time.monotonic()
+        deadline = inspection_deadline(started=started, now=polled, login_seconds=login_seconds)
         rollouts = inspector.finish(rollouts, deadline)
 
     now = datetime.now(UTC)
