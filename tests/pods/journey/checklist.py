@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-from typing import Final
-
 from charts_py.contract import labels, names
 from tests.docs.tutorial import CHECKLIST, FIRST_PAGE, block_with, blocks
 from tests.harness.report import check_contains, check_equal
@@ -12,8 +9,6 @@ from tests.platform.platform import wait_for
 from tests.pods.journey import provider
 from tests.pods.journey.journey import Journey
 from tests.pods.tutorial_lab import REGION
-
-_THIRD_CLAIM: Final = f"data-{names.CONSENSUS}-2"
 
 
 def protect_main(journey: Journey) -> None:
@@ -31,14 +26,21 @@ def grow_without_third_volume(journey: Journey) -> None:
 
     journey.follow(CHECKLIST, "nodes: 3")
     journey.merge()
-    wait_for(
-        "the third claim exists", partial(journey.kubectl.find, "pvc", _THIRD_CLAIM, "-n", names.NAMESPACE)
-    )
+    # Both new members start at once, so either of them can get the volume.
+    wait_for("two of the members' claims are bound", lambda: len(_member_claims(journey, "Bound")) == 2)
+    wait_for("the third claim exists", lambda: _member_claims(journey, "Pending"))
+    (unbound,) = _member_claims(journey, "Pending")
 
     wait = block_with(CHECKLIST, "status --wait").text.strip()
     output = journey.user.run(f'{wait} --timeout 20 || echo "exit code $?"')
     check_contains("exit code 1", output)
-    check_contains(f"PersistentVolumeClaim {names.NAMESPACE}/{_THIRD_CLAIM}: Pending", output)
+    check_contains(f"PersistentVolumeClaim {names.NAMESPACE}/{unbound}: Pending", output)
+
+
+def _member_claims(journey: Journey, phase: str) -> list[str]:
+    claims = journey.kubectl.items("pvc", "-n", names.NAMESPACE)
+    in_phase = [each["metadata"]["name"] for each in claims if each["status"]["phase"] == phase]
+    return [name for name in in_phase if name.startswith(f"data-{names.CONSENSUS}-")]
 
 
 def add_third_volume(journey: Journey) -> None:
