@@ -220,7 +220,8 @@ def _signal_group(process: Process, signum: int) -> None:
 
 
 def _start_janitor(directory: Path) -> subprocess.Popen[bytes]:
-    script = 'cat >/dev/null; until rm -rf -- "$1"; do sleep 0.2; done'
+    # It gives up after about a minute, so that an undeletable file cannot make a finished suite hang.
+    script = 'cat >/dev/null; for _ in $(seq 300); do rm -rf -- "$1" && break; sleep 0.2; done'
     return subprocess.Popen(
         ["sh", "-c", script, "janitor", str(directory)],
         stdin=subprocess.PIPE,

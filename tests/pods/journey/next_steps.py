@@ -135,7 +135,7 @@ def enroll_host(journey: Journey) -> None:
 
     lab = journey.lab
     endpoint = journey.first_region()["network"]["dwcpEndpoint"]
-    provider.connect_host(lab.cluster, endpoint.partition(":")[0])
+    provider.connect_host(lab.cluster, endpoint.partition(":")[0], journey.stack)
     certificates = shlex.quote(str(lab.directory / "host-tls"))
     write_program(lab.directory / "bin/ssh", f'shift\nexec "$@" --tls {certificates}')
     check_contains("dwcp protect", journey.user.type(block_with(SECOND_PAGE, "dwcp join")))

@@ -80,7 +80,7 @@ def bucket_endpoints() -> Object:
     return {"bucket": server, "crossRegion": server}
 
 
-def connect_host(cluster: Cluster, dns_name: str) -> None:
+def connect_host(cluster: Cluster, dns_name: str, stack: ExitStack) -> None:
     """Make `dns_name` resolve to the gateway's load balancer, and reach it from the host's network."""
     gateway = cluster.kubectl.get("service", names.DWCP_GATEWAY, "-n", names.NAMESPACE)
     address = gateway["status"]["loadBalancer"]["ingress"][0]["ip"]
@@ -93,6 +93,8 @@ def connect_host(cluster: Cluster, dns_name: str) -> None:
     hosts.write_text(f"{Path('/etc/hosts').read_text()}\n{address} {dns_name}\n")
     # The run has its own mount namespace, so other processes still see the original file.
     run(["mount", "--bind", hosts, "/etc/hosts"])
+    # The lab's own hosts file is now a mount point, which would prevent the removal of its directory.
+    stack.callback(run, ["umount", "--lazy", "/etc/hosts"])
 
 
 def start_simulated_cluster(name: str, crds: list[Object], stack: ExitStack) -> ControlPlane:
