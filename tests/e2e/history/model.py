@@ -133,7 +133,10 @@ class Fleet:
         return order[: max(start for start in wave_starts if start <= order.index(cluster))]
 
     def layer_of(self, owner: str) -> str:
-        return f"app/{owner.partition('/')[2]}" if SEPARATE in self.features else "app"
+        source, _, name = owner.partition("/")
+        if SEPARATE in self.features:
+            return f"app/{name}"
+        return "core" if source == "manifests" else "app"
 
     def items_of(self, layer: str) -> list[Item]:
         return [item for item in self.items if self.layer_of(item.owner) == layer]
