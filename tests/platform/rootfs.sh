@@ -44,7 +44,9 @@ mv tmp/packages/bin "$out/barman/usr/local/bin"
 sed -i '1s|.*|#!/usr/bin/python3|' "$out"/barman/usr/local/bin/*
 find tmp/packages/botocore/data -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts -exec rm -r {} +
 # The pod's root file system is read-only, so without bytecode every WAL file would recompile boto3.
-compile=(chroot . python3 -m compileall -q --invalidation-mode unchecked-hash)
+# With -I, Python ignores the Makefile's PYTHONPYCACHEPREFIX, which would put the bytecode where no pod reads it.
+compile=(chroot . python3 -I -m compileall -q --invalidation-mode unchecked-hash)
 "${compile[@]}" /usr/lib/python3.13
 "${compile[@]}" -s /tmp/packages -p "/$packages" /tmp/packages
+[ -d tmp/packages/boto3/__pycache__ ] || { echo "error: boto3 has no bytecode next to its source" >&2; exit 1; }
 mv tmp/packages "$out/barman/$packages"
