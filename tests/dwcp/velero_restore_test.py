@@ -58,7 +58,7 @@ class Bucket:
 
     def restore(self, snapshot, volume):
         """Restore with the options of the Restore that `novacron restore run` creates."""
-        options = volumes_restore("backup")["spec"]["uploaderConfig"]
+        options = volumes_restore("backup", ["novacron"])["spec"]["uploaderConfig"]
         self._run("restore", volume, snapshot, json.dumps(options))
 
     def _run(self, action, *arguments):
