@@ -11,6 +11,9 @@ from typing import Final
 SO_MAX_PACING_RATE: Final = 47
 """From Linux's asm-generic/socket.h. Python's `socket` module does not define it."""
 
+TCP_NOTSENT_LOWAT: Final = 25
+"""From Linux's linux/tcp.h. Some builds of Python, such as conda-forge's, do not define it."""
+
 _UNLIMITED_RATE: Final = (1 << 64) - 1
 """The pacing rate that the kernel treats as no limit."""
 
@@ -61,7 +64,7 @@ def apply(sock: socket.socket, options: SocketOptions) -> None:
     """
     _try_set(sock, socket.IPPROTO_TCP, socket.TCP_NODELAY, int(options.nodelay))
     if hasattr(socket, "TCP_CONGESTION"):
-        _try_set(sock, socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
+        _try_set(sock, socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
         _try_set(sock, socket.IPPROTO_TCP, socket.TCP_CONGESTION, options.congestion.encode())
     if options.send_buffer is not None:
         _try_set(sock, socket.SOL_SOCKET, socket.SO_SNDBUF, options.send_buffer)

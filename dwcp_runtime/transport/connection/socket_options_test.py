@@ -25,7 +25,13 @@ def test_apply_sets_the_requested_options(sock):
     assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
     assert socket_options.congestion_control(sock) == "reno"
     assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF) >= 100_000
-    assert sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT) == socket_options.MAX_UNSENT_BYTES
+
+
+def test_unsent_bytes_are_limited_even_if_python_does_not_define_the_option(sock, monkeypatch):
+    option = getattr(socket, "TCP_NOTSENT_LOWAT", socket_options.TCP_NOTSENT_LOWAT)
+    monkeypatch.delattr(socket, "TCP_NOTSENT_LOWAT", raising=False)
+    socket_options.apply(sock, SocketOptions())
+    assert sock.getsockopt(socket.IPPROTO_TCP, option) == socket_options.MAX_UNSENT_BYTES
 
 
 @pytest.mark.parametrize("name", ["nosuch", "x" * 100])

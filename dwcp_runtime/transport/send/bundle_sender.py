@@ -11,6 +11,7 @@ from typing import Final
 
 from blake3 import blake3
 
+from dwcp_runtime.process.memory_file import create_memory_file
 from dwcp_runtime.transport import bundle
 from dwcp_runtime.transport.bundle import NO_FLAGS, BundleFlags, ContentMode, Entry
 from dwcp_runtime.transport.connection.dial import Dial
@@ -213,7 +214,7 @@ class BundleSender:
 @contextmanager
 def _bundle_file(items: Sequence[tuple[Entry, bytes]], flags: BundleFlags) -> Iterator[Path]:
     """Write these entries and their contents to an in-memory bundle, and yield its path."""
-    descriptor = os.memfd_create("bundle", os.MFD_CLOEXEC)
+    descriptor = create_memory_file("bundle")
     with os.fdopen(descriptor, "wb", buffering=1 << 20) as file:
         file.write(bundle.pack_header(flags, entries=len(items)))
         for entry, content in items:

@@ -16,6 +16,7 @@ from enum import StrEnum
 from typing import Final
 
 from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.process.memory_file import create_memory_file
 from dwcp_runtime.vms.protect.host_resources import run_if_killed
 from dwcp_runtime.vms.start.start_script import MISSING_HEADER
 
@@ -60,7 +61,7 @@ async def run(commands: str, *, lock: int | None = None, until: Stage) -> Script
     has exited, even if this process is killed.
     """
     # The script contains a scoped token, which must not appear in a file or in the process list.
-    script = os.memfd_create("start")
+    script = create_memory_file("start")
     try:
         os.write(script, commands.encode())
         process = await asyncio.create_subprocess_exec(
