@@ -1,4 +1,4 @@
-"""Bits that flip in transit on connections without TLS are detected by checksums, reported and sent again."""
+"""Bits that flip in transit are detected by checksums or TLS, reported and sent again."""
 
 import random
 
@@ -43,7 +43,28 @@ async def test_flipped_bits_are_detected_and_the_file_arrives_intact(tmp_path, i
             "failed while reading",
             "failed while sending",
         )
-        assert all(any(message in line for message in known_messages) for line in receiver.error_lines)
+        for line in receiver.error_lines:
+            assert any(message in line for message in known_messages), line
         assert any("checksum mismatch" in line for line in receiver.error_lines)
         assert not any("Traceback" in line for line in receiver.error_lines)
     assert (tmp_path / "there" / "disk.img").read_bytes() == source.read_bytes()
+
+
+@pytest.mark.slow
+async def test_flipped_bit_in_a_tls_record_is_reported_as_corruption(proxy, image, sender_tls):
+    flipped = []
+
+    def corrupt(connection, offset, data):
+        if offset < 1 << 20 or flipped:
+            return data
+        flipped.append(connection)
+        return data[:-1] + bytes([data[-1] ^ 1])
+
+    source = image(24)
+    proxy.transform = corrupt
+    result = await send(source, proxy.port, "disk.img", "--streams", "4", tls=sender_tls)
+
+    assert result.code == 0, result.stderr
+    assert (proxy.receiver.directory / "disk.img").read_bytes() == source.read_bytes()
+    await until(lambda: proxy.receiver.error_lines, "the receiver's report")
+    assert "modified in transit" in proxy.receiver.error_lines[0]

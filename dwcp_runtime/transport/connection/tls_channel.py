@@ -115,7 +115,7 @@ class TlsChannel(Channel):
         except ssl.SSLWantReadError:
             return None
         except ssl.SSLError as error:
-            raise from_ssl_error(error, self.peer) from error
+            raise from_ssl_error(error, self.peer, after_handshake=True) from error
 
     def _min_expected_bytes(self, view: memoryview) -> int:
         """Return how many more bytes are certain to arrive.
@@ -148,7 +148,7 @@ class TlsChannel(Channel):
                     view = view[self._tls.write(view) :]
                 return memoryview(self._outgoing.read())
         except ssl.SSLError as error:
-            raise from_ssl_error(error, self.peer) from error
+            raise from_ssl_error(error, self.peer, after_handshake=True) from error
 
     def _feed_ciphertext(self, scratch: memoryview, count: int) -> None:
         if not count:

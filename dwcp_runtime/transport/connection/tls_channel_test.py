@@ -119,6 +119,20 @@ async def test_modified_record_is_corrupt_and_also_fails_later_sends(pair):
         await right.send(b"?")
 
 
+@pytest.mark.parametrize("offset", [0, 1, 500], ids=["type", "version", "content"])
+async def test_modified_record_is_retryable_on_both_sides(pair, offset):
+    left, right = pair
+    left._tls.write(bytes(1000))
+    record = bytearray(left._outgoing.read())
+    record[offset] ^= 1
+    left.sock.sendall(record)
+    for channel in (right, left):
+        with pytest.raises(DwcpError) as raised:
+            await channel.read_into(memoryview(bytearray(1000)))
+        await channel.close_gracefully(linger=0.01)
+        assert raised.value.retryable, raised.value
+
+
 async def test_channels_sharing_a_scratch_buffer_do_not_mix_their_data(tls_dir):
     pairs = [await connect_pair(tls_dir(LOCAL_NAME), tls_dir(REMOTE_NAME)) for _ in range(4)]
     data = [os.urandom(700_000) for _ in pairs]

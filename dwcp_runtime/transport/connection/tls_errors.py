@@ -47,8 +47,13 @@ _NO_TLS_REASONS: Final = (
 )
 _CORRUPT_REASONS: Final = ("DECRYPTION_FAILED_OR_BAD_RECORD_MAC", "ALERT_BAD_RECORD_MAC", "BAD_RECORD_TYPE")
 
+_CORRUPT_AFTER_HANDSHAKE: Final = (*_CORRUPT_REASONS, *_NO_TLS_REASONS, *_VERSION_REASONS, "LENGTH_TOO_LONG")
+"""The handshake proves that the peer uses TLS 1.3, so only a damaged record can have these reasons later.
+OpenSSL 3.5 reports RECORD_LAYER_FAILURE both for a damaged record and for a peer without TLS.
+"""
 
-def from_ssl_error(error: ssl.SSLError, peer: str) -> DwcpError:
+
+def from_ssl_error(error: ssl.SSLError, peer: str, *, after_handshake: bool = False) -> DwcpError:
     if isinstance(error, ssl.SSLCertVerificationError):
         problem, advice = _VERIFY_ERRORS.get(
             error.verify_code, (f"is not acceptable ({error.verify_message})", "reissue it")
@@ -64,14 +69,15 @@ def from_ssl_error(error: ssl.SSLError, peer: str) -> DwcpError:
             return _unauthorised(
                 f"{peer} rejected this side's certificate {problem}".rstrip() + f": {advice}"
             )
+    corrupt_reasons = _CORRUPT_AFTER_HANDSHAKE if after_handshake else _CORRUPT_REASONS
+    if any(marker in name for marker in corrupt_reasons):
+        return DwcpError(ErrorCode.CORRUPT, f"a TLS record from or to {peer} was modified in transit")
     if any(marker in name for marker in _VERSION_REASONS):
         return DwcpError(ErrorCode.VERSION, f"{peer} does not support TLS 1.3: upgrade it")
     if any(marker in name for marker in _NO_TLS_REASONS):
         return DwcpError(
             ErrorCode.NOT_DWCP, f"{peer} does not use TLS: use certificates on both sides or on neither"
         )
-    if any(marker in name for marker in _CORRUPT_REASONS):
-        return DwcpError(ErrorCode.CORRUPT, f"a TLS record from or to {peer} was modified in transit")
     return closed_error(
         peer, f"failed with a TLS error: {name.lower().replace('_', ' ') or 'unknown reason'}"
     )

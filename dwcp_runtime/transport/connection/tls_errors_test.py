@@ -6,10 +6,10 @@ from dwcp_runtime.transport.connection.tls_errors import from_ssl_error
 from dwcp_runtime.transport.wire.errors import ErrorCode
 
 
-def translate(reason):
+def translate(reason, **options):
     error = ssl.SSLError(1, f"[SSL: {reason}] text")
     error.reason = reason
-    return from_ssl_error(error, "10.0.0.1:9")
+    return from_ssl_error(error, "10.0.0.1:9", **options)
 
 
 @pytest.mark.parametrize(
@@ -35,6 +35,19 @@ def test_openssl_reason_maps_to_an_error_code_and_names_the_peer(reason, code):
     error = translate(reason)
     assert error.code is code
     assert "10.0.0.1:9" in error.message
+
+
+@pytest.mark.parametrize(
+    ("reason", "during_handshake"),
+    [
+        ("RECORD_LAYER_FAILURE", ErrorCode.NOT_DWCP),
+        ("TLSV1_ALERT_PROTOCOL_VERSION", ErrorCode.VERSION),
+        ("ENCRYPTED_LENGTH_TOO_LONG", ErrorCode.CLOSED),
+    ],
+)
+def test_invalid_record_is_corrupt_only_after_the_handshake(reason, during_handshake):
+    assert translate(reason).code is during_handshake
+    assert translate(reason, after_handshake=True).code is ErrorCode.CORRUPT
 
 
 @pytest.mark.parametrize(
