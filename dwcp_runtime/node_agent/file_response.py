@@ -22,6 +22,7 @@ from aiohttp import web
 
 from dwcp_runtime.process.http_error import HttpError
 from dwcp_runtime.process.sendfile_socket import SEND_TIMEOUT_SECONDS, duplicate_socket
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.vms.integrity.salvage import read_with_zeros
 from dwcp_runtime.vms.recovery_points.thin_disk import RawExtent, ThinDisk
@@ -123,7 +124,7 @@ async def _send(
     sending = in_thread(threads, _send_parts, file, sock, parts)
     try:
         # Shielded from cancellation, because the thread must run to close its descriptors.
-        await asyncio.shield(sending)
+        await shield(sending)
     except BaseException:
         # The promised Content-Length can no longer be met. Closing the connection also stops the thread.
         transport.abort()

@@ -16,6 +16,7 @@ from dwcp_runtime.api.region.status_collector import COMPONENT_TIMEOUT_SECONDS
 from dwcp_runtime.api.replication.job_state import JobRecord, describe_failures
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError
+from dwcp_runtime.process.shield import shield
 
 CACHE_TTL_SECONDS: Final = 2.0
 """How long a response is reused. Each process of each pod queries the components itself, and only on
@@ -57,7 +58,7 @@ class RegionStatusCache:
         if self._refresh_task is None:
             self._refresh_task = asyncio.create_task(self._refresh())
         # A cancelled request must not cancel the refresh for the others.
-        return await asyncio.shield(self._refresh_task)
+        return await shield(self._refresh_task)
 
     async def _refresh(self) -> Representations:
         try:

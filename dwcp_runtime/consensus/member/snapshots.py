@@ -18,6 +18,7 @@ from dwcp_runtime.consensus.etcd.tools import EtcdutlError, database_revision
 from dwcp_runtime.consensus.member import snapshot_files
 from dwcp_runtime.consensus.member.snapshot_files import StoredSnapshot
 from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.process.synced_file import sync_directory
 
 DIGEST_BYTES: Final = 32
@@ -95,7 +96,7 @@ class SnapshotManager:
         if self._running is None or self._running.done():
             self._running = asyncio.create_task(self._take(member, epoch, mark))
         # Cancelling one caller must not cancel the snapshot for the others.
-        taken = await asyncio.shield(self._running)
+        taken = await shield(self._running)
         return taken.status
 
     async def close(self) -> None:

@@ -20,6 +20,7 @@ from concurrent.futures import Executor
 from typing import Any, Final, TypeVar
 
 from dwcp_runtime.encoding.block_digest import Bytes
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
 
@@ -194,7 +195,7 @@ class Channel(ABC):
         self._borrower = running
         running.add_done_callback(self._on_thread_done)
         try:
-            return await asyncio.shield(running)
+            return await shield(running)
         except asyncio.CancelledError:
             self.close()
             raise

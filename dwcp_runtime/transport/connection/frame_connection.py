@@ -7,6 +7,7 @@ from collections.abc import Awaitable
 from typing import Final, TypeVar
 
 from dwcp_runtime.encoding.block_digest import Bytes
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.in_thread import discard_exception
@@ -71,7 +72,7 @@ class FrameConnection:
                 await self._send_lock.acquire()
                 writing = self._loop.create_task(self.channel.send(*buffers))
                 writing.add_done_callback(self._on_written)
-                await asyncio.shield(writing)
+                await shield(writing)
         except TimeoutError as error:
             raise DwcpError(
                 ErrorCode.TIMEOUT, f"{self.channel.peer} has not read any data for {IDLE_TIMEOUT_SECONDS:g} s"

@@ -18,6 +18,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection
 from dwcp_runtime.transport.file_version import Origin, Version
 from dwcp_runtime.transport.lifetime import Lifetime
@@ -179,7 +180,7 @@ class IncomingTransfer:
         thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="open")
         self._opening = self._loop.run_in_executor(thread, self._open_stage_blocking)
         thread.shutdown(wait=False)
-        return await self._connection.with_pings(asyncio.shield(self._opening))
+        return await self._connection.with_pings(shield(self._opening))
 
     def _open_stage_blocking(self) -> Staging:
         staging = Staging.open(

@@ -7,6 +7,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Executor
 from typing import Any, TypeVar
 
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection.in_thread import discard_exception, in_thread
 from dwcp_runtime.transport.wire.errors import DwcpError
 
@@ -32,7 +33,7 @@ class StageWork:
             running = in_thread(threads, work, *arguments)
         self._running.add(running)
         running.add_done_callback(self._on_done)
-        return await asyncio.shield(running)
+        return await shield(running)
 
     def _on_done(self, running: asyncio.Future[Any]) -> None:
         self._running.discard(running)
@@ -67,4 +68,4 @@ class StageWork:
 
     async def wait_stopped(self) -> None:
         """Wait until `stop` is called, and raise its error."""
-        await asyncio.shield(self._stop)
+        await shield(self._stop)

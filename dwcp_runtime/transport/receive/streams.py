@@ -17,6 +17,7 @@ from functools import partial
 from typing import Final
 
 from dwcp_runtime.process import processors
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.buffer_pool import BufferPool
 from dwcp_runtime.transport.connection import socket_options, tcp_info
 from dwcp_runtime.transport.connection.channel import WAKE_BYTES
@@ -148,7 +149,7 @@ class BlockReader:
         running = self._intake.work.start_task(self._lend_connection(buffer))
         self._buffer = None
         try:
-            event, self._buffer = await asyncio.shield(running)
+            event, self._buffer = await shield(running)
         except asyncio.CancelledError:
             # This stops the thread, after which the buffer is released.
             self._connection.channel.close()

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from typing import Final
 
+from dwcp_runtime.process.shield import shield
 from dwcp_runtime.transport.connection import tcp_info
 from dwcp_runtime.transport.connection.frame_connection import HANDSHAKE_TIMEOUT_SECONDS, FrameConnection
 from dwcp_runtime.transport.connection.in_thread import discard_exception
@@ -139,7 +140,7 @@ class SendStream:
                 channel.lend_to_thread(feed.threads, self.send_now, buffer, sent)
             )
             try:
-                failure = await asyncio.shield(thread_work)
+                failure = await shield(thread_work)
             except asyncio.CancelledError:
                 # Stop the thread and wait for it, because its blocks must be recorded before the stream is
                 # abandoned.
