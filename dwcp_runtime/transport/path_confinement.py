@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.target_name import RECEIVER_DIR, RECOVERY_POINTS_DIR
 
 Place = tuple[str, ...]
@@ -56,7 +57,11 @@ def check_open(root: Path, file: int, path: str) -> None:
 
 def check_keeps_backup(root: Path, place: Place) -> None:
     """Raise PathRefusedError if a new file at this resolved path could exclude VMs from the backup."""
-    if len(place) == 1 and place[0] in BACKUP_CONTROL_FILES and (root / RECOVERY_POINTS_DIR).is_dir():
+    if (
+        len(place) == 1
+        and place[0] in BACKUP_CONTROL_FILES
+        and path_checks.is_dir(root / RECOVERY_POINTS_DIR)
+    ):
         raise PathRefusedError(
             f"{place[0]} in the top directory could exclude the receiver's VM recovery points from its "
             "backup; send the file to a subdirectory"

@@ -27,6 +27,7 @@ from dwcp_runtime.cli.shared import (
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
 from dwcp_runtime.cli.shared.quantities import format_size
 from dwcp_runtime.cli.shared.target import parse_source
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.channel import describe_os_error
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.request import GetRequest
@@ -157,21 +158,21 @@ def _resolve_destination(text: str, name: str) -> Path:
         ValueError: The path cannot be resolved, has no parent directory, or is not a regular file.
     """
     path = Path(text)
-    if text.endswith("/") or path.is_dir():
+    if text.endswith("/") or path_checks.is_dir(path):
         path /= name.rpartition("/")[2]
     loop_error = ValueError(f"cannot resolve {path}: too many levels of symbolic links")
     try:
         resolved = path.resolve()
     except (OSError, RuntimeError) as error:
         raise loop_error from error
-    if resolved.is_symlink():
+    if path_checks.is_symlink(resolved):
         # Since Python 3.13, `resolve` returns a symlink loop unchanged instead of raising.
         raise loop_error
-    if not resolved.parent.is_dir():
+    if not path_checks.is_dir(resolved.parent):
         raise ValueError(
             f"cannot store {path}: {resolved.parent} is not a directory; create it or choose another PATH"
         )
-    if resolved.exists() and not resolved.is_file():
+    if path_checks.exists(resolved) and not path_checks.is_file(resolved):
         raise ValueError(f"cannot store {path}: it exists and is not a regular file")
     return resolved
 

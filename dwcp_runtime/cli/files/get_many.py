@@ -16,6 +16,7 @@ from typing import Any
 from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, target, transfer_options, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration, format_size
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.bundle import Entry
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.get.downloader import DirectoryDownloader, Downloader
@@ -34,7 +35,7 @@ def destination(path: str, name: str, *, is_directory: bool, several: bool) -> P
     """
     if is_directory and name.endswith("/"):
         return Path(path)
-    if is_directory or several or path.endswith("/") or Path(path).is_dir():
+    if is_directory or several or path.endswith("/") or path_checks.is_dir(Path(path)):
         return Path(path, PurePath(name).name)
     return Path(path)
 
@@ -148,7 +149,7 @@ class _GetMany:
             options["deletes"] = max_deletes
         with ExitStack() as stack:
             into = local_path
-            if arguments.dry_run and not local_path.is_dir():
+            if arguments.dry_run and not path_checks.is_dir(local_path):
                 into = Path(stack.enter_context(tempfile.TemporaryDirectory()))
             else:
                 await asyncio.to_thread(local_path.mkdir, parents=True, exist_ok=True)

@@ -23,6 +23,7 @@ from dwcp_runtime.cli.shared import (
 )
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, run_async, user_errors
 from dwcp_runtime.cli.shared.target import map_remote_names, parse_target
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.progress import Progress, State
 from dwcp_runtime.transport.send.request import SendRequest
@@ -154,7 +155,7 @@ def _choose_transfer(
         return partial(_send_one, arguments, stream_request(arguments, request), dial)
     if arguments.command is not None or arguments.size is not None:
         raise ValueError("--command and --size require - as PATH")
-    has_many_files = len(arguments.paths) > 1 or Path(arguments.paths[0]).is_dir()
+    has_many_files = len(arguments.paths) > 1 or path_checks.is_dir(Path(arguments.paths[0]))
     if has_many_files or transfer_options.has_multi_file_option(arguments):
         return partial(_send_many, arguments, _many_sender_factory(arguments, request, dial))
     return partial(_send_one, arguments, request, dial)

@@ -17,6 +17,7 @@ from charts_py.contract.program.command_line import CommandParser
 from dwcp_runtime.cli.shared import quantities
 from dwcp_runtime.cli.shared.program import add_aliases, add_options, user_errors
 from dwcp_runtime.cli.vms import drill_exit_codes
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.options import is_loopback
 from dwcp_runtime.vms.recover import point_in_time
 
@@ -176,6 +177,6 @@ def check_expected_text(text: str) -> str:
 
 
 def resolve_directory(path: Path, option: str) -> Path:
-    if not path.is_dir():
+    if not path_checks.is_dir(path):
         raise ValueError(f"{option} {path} is not a directory")
     return path.resolve()

@@ -17,7 +17,7 @@ from charts_py.contract.processes import commands
 from charts_py.contract.processes.host_enrollment import EnrollmentBundle
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.shared import console, exit_codes
-from dwcp_runtime.process import tls_context, tls_files
+from dwcp_runtime.process import path_checks, tls_context, tls_files
 from dwcp_runtime.process.certificate_names import leaf_certificate, subject_alt_names
 from dwcp_runtime.process.options import Address
 from dwcp_runtime.process.tls_files import TlsFiles
@@ -43,7 +43,7 @@ def install_certificate(files: TlsFiles, directory: Path, *, replace: bool) -> N
             used or written. Nothing was changed.
     """
     try:
-        has_files = any((directory / name).exists() for name in names.TLS_FILES)
+        has_files = any(path_checks.exists(directory / name) for name in names.TLS_FILES)
         existing = tls_files.read(directory)
         if has_files and not replace and (existing is None or not has_same_identity(existing, files)):
             raise UserError(

@@ -23,6 +23,7 @@ from charts_py.contract.program.terminal import escape_line
 from dwcp_runtime.cli.shared import console, exit_codes, watched_transfer
 from dwcp_runtime.cli.shared.quantities import format_duration
 from dwcp_runtime.cli.vms import move_exit_codes
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.http_client import child_path
 from dwcp_runtime.vms.errors import PermanentError, TokenRejectedError, VmError
 from dwcp_runtime.vms.move.decision import (
@@ -178,7 +179,7 @@ class _Migration:
             )
         else:
             self._report_success(self._target)
-        files = [file for file in exclusive_disks(definition) if Path(file).is_file()]
+        files = [file for file in exclusive_disks(definition) if path_checks.is_file(Path(file))]
         remove = remove_command(options.vm, files)
         self._report(f"the old disks remain on this host. When you no longer need them, run: {remove}")
         self._print_json(runs=options.target_host, point=point)

@@ -21,6 +21,7 @@ from typing import Any, Final
 
 from dwcp_runtime.encoding.inventory import DEFAULT_MAX_PAGES, Inventory
 from dwcp_runtime.encoding.pages import PAGE
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.connection.channel import Channel
 from dwcp_runtime.transport.connection.dial import Dial
 from dwcp_runtime.transport.connection.frame_connection import FrameConnection, dial_and_negotiate
@@ -244,7 +245,7 @@ class Downloader(BaseDownloader):
             )
             await self._download(receiver)
         finally:
-            if not self._stage.with_suffix(".part").exists():
+            if not path_checks.exists(self._stage.with_suffix(".part")):
                 shutil.rmtree(self._indexes, ignore_errors=True)
             clean_up(self._directory, [request.path.name] if self._is_done else [])
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import owners
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place, is_reserved
 from dwcp_runtime.transport.receive import journal, remover
@@ -192,7 +193,7 @@ def _remove_stage(stage: Path) -> bool:
     Raises:
         PathRefusedError: The transfer is still running.
     """
-    if not stage.with_suffix(".journal").exists():
+    if not path_checks.exists(stage.with_suffix(".journal")):
         return False
     try:
         remove_stage(stage)

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.path_confinement import PathRefusedError, Place
 from dwcp_runtime.transport.receive.file_system import mount_id, open_directory
@@ -60,7 +61,7 @@ class BundlePaths:
         return path_confinement.resolve_within(self._directory, parts)
 
     def _is_link(self, parts: Place) -> bool:
-        return self._directory.joinpath(*parts).is_symlink()
+        return path_checks.is_symlink(self._directory.joinpath(*parts))
 
     def parent(self, parts: Place) -> int:
         """Return a descriptor of the parent directory, creating it if needed.

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from dwcp_runtime.encoding.digest_table import DigestTable
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import path_confinement
 from dwcp_runtime.transport.file_version import Origin
 from dwcp_runtime.transport.receive.file_system import (
@@ -148,9 +149,9 @@ class TargetFile:
     def check_mount(self, stage_dir: Path) -> None:
         """Refuse a destination on another mount before data is sent, because a rename cannot cross it."""
         parent = self.path.parent
-        while not parent.exists():
+        while not path_checks.exists(parent):
             parent = parent.parent
-        if not parent.is_dir():
+        if not path_checks.is_dir(parent):
             raise self._bad_name_error("a parent in the path is a file instead of a directory")
         if mount_id(parent) != mount_id(stage_dir):
             raise self._bad_name_error(
@@ -175,7 +176,7 @@ class TargetFile:
         """Open the file that receives the blocks: a device, the destination, or the stage's partial file."""
         if self.is_device:
             return open_device(self.path, stage)
-        if not self.in_place and not self.path.exists():
+        if not self.in_place and not path_checks.exists(self.path):
             return open_part(stage)
 
         with self._parent_directory(create=False) as dir_fd:

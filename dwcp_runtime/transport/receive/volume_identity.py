@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.receive.file_system import mount_id
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -21,12 +22,14 @@ class VolumeIdentity:
         self._mount: tuple[int, int] | None = None
         self._inodes: tuple[int, int] | None = None
         with suppress(OSError):
-            if directory.is_dir():
+            if path_checks.is_dir(directory):
                 self.check()
 
     def check(self) -> None:
         """Raise DwcpError if the directory is on another volume now. Blocks, and may raise OSError."""
-        existing = next(path for path in (self._directory, *self._directory.parents) if path.exists())
+        existing = next(
+            path for path in (self._directory, *self._directory.parents) if path_checks.exists(path)
+        )
         mount, inodes = (mount_id(existing), existing.stat().st_dev), self._read_inodes()
         # A volume that was mounted again, as an automounter does, has a new mount ID but the same inodes.
         is_remounted = inodes is not None and inodes == self._inodes

@@ -21,6 +21,7 @@ from blake3 import blake3
 from dwcp_runtime.encoding.block_digest import digest
 from dwcp_runtime.encoding.digest_table import DigestTable
 from dwcp_runtime.encoding.file_blocks import holes, next_data_offset, read_into, stored_bytes
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport.path_confinement import PathRefusedError, check_open
 from dwcp_runtime.transport.send.block_source import BlockSource
 from dwcp_runtime.transport.wire.errors import DwcpError, ErrorCode
@@ -237,7 +238,7 @@ def _sectors_written(device: int) -> tuple[int, ...]:
     """
     directory = (_SYS_DEV_BLOCK / _major_minor(device)).resolve()
     counters = _read_counters(directory)
-    if not (directory / "partition").exists():
+    if not path_checks.exists(directory / "partition"):
         return counters
     disk = _read_counters(directory.parent)
     parts = [_read_counters(part.parent) for part in directory.parent.glob("*/partition")]

@@ -15,7 +15,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.wire.runs import Run, merge_runs
 from dwcp_runtime.vms.integrity.block_check import Window, describe_mismatch
@@ -94,7 +94,7 @@ def mark_bad_blocks(
     The `checked` recovery points are skipped. No recovery point is completed meanwhile. One that is completed
     later finds its base marked, and is verified before it is accepted. Raises OSError.
     """
-    if not vm_directory(store_dir, vm).is_dir():
+    if not path_checks.is_dir(vm_directory(store_dir, vm)):
         return
     with lock_vm(store_dir, vm):
         remaining = {}

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.errors import FinalPointCurrentError, NoPointDueError
 from dwcp_runtime.vms.protect.state_directory import companion_file, migration_state_file, moved_marker
@@ -51,9 +52,9 @@ class FinalPoint:
 
     def check_not_migrated(self, uuid: str) -> None:
         """Disks that a migration left behind must not replace the recovery points of the running VM."""
-        if migration_state_file(self._directory, uuid).exists():
+        if path_checks.exists(migration_state_file(self._directory, uuid)):
             raise NoPointDueError("the VM is not running, and `dwcp move` is migrating it")
-        if moved_marker(self._directory, uuid).exists():
+        if path_checks.exists(moved_marker(self._directory, uuid)):
             raise NoPointDueError("the VM is not running here, because it has migrated to another host")
 
     @contextmanager

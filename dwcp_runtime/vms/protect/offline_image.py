@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.protect.host_resources import runtime_dir
 from dwcp_runtime.vms.protect.nbd import (
     ALLOCATION,
@@ -68,7 +69,7 @@ def backing_chain(declared: Sequence[Image], *, is_complete: bool) -> list[Image
     for depth, image in enumerate(chain, start=1):
         if image.format not in ("raw", "qcow2"):
             raise UnreadableImageError(f"the format of {image.path} is neither raw nor qcow2")
-        if not (image.path.is_file() or image.path.is_block_device()):
+        if not (path_checks.is_file(image.path) or path_checks.is_block_device(image.path)):
             raise UnreadableImageError(f"{image.path} is not a file or block device on this host")
         if depth > _MAX_CHAIN_LENGTH:
             raise UnreadableImageError(f"it has more than {_MAX_CHAIN_LENGTH} backing files")
@@ -148,7 +149,7 @@ async def exported(chain: Sequence[Image], bitmap: str | None) -> AsyncIterator[
 
 def _block_options(chain: Sequence[Image]) -> dict[str, Any]:
     image, *backing = chain
-    driver = "host_device" if image.path.is_block_device() else "file"
+    driver = "host_device" if path_checks.is_block_device(image.path) else "file"
     file = {"driver": driver, "filename": str(image.path), "locking": "off"}
     options: dict[str, Any] = {"driver": image.format, "file": file}
     if image.format == "qcow2":

@@ -18,6 +18,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Final
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms import qemu_options
 from dwcp_runtime.vms.errors import PermanentError, RetryableError, VmBusyError, VmUnavailableError
 from dwcp_runtime.vms.protect.point_in_time import PointInTimeView
@@ -37,7 +38,7 @@ LOCK_POLL_INTERVAL_SECONDS: Final = 0.5
 
 
 def is_proxmox_host() -> bool:
-    return (ROOT / "etc/pve").is_dir()
+    return path_checks.is_dir(ROOT / "etc/pve")
 
 
 class ProxmoxVm:
@@ -99,7 +100,7 @@ def list_vms() -> Iterator[tuple[str, str, bool]]:
 
 def _is_running(vmid: str) -> bool:
     try:
-        return (Path("/proc") / (ROOT / _RUN_DIR / f"{vmid}.pid").read_text().strip()).exists()
+        return path_checks.exists(Path("/proc") / (ROOT / _RUN_DIR / f"{vmid}.pid").read_text().strip())
     except OSError:
         return False
 

@@ -20,6 +20,7 @@ from xml.etree.ElementTree import Element
 
 from blake3 import blake3
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.errors import RetryableError, ShutOffError, UnreadableWhileOffError, VmUnavailableError
 from dwcp_runtime.vms.protect import domain as domains
 from dwcp_runtime.vms.protect import offline_image
@@ -78,7 +79,7 @@ class DomainWithFinalPoint:
         for disk in vm.domain.disks:
             chain = vm.chains[disk.name]
             with _reading(disk.name):
-                if vm.reason == "unknown" and chain[0].path.is_block_device():
+                if vm.reason == "unknown" and path_checks.is_block_device(chain[0].path):
                     raise UnreadableImageError(
                         "another host may be writing to this block device, and libvirt has no record of "
                         "the VM shutting down on this host"

@@ -15,7 +15,7 @@ import msgspec
 
 from dwcp_runtime.encoding.block_digest import DIGEST_BYTES
 from dwcp_runtime.encoding.digest_table import UNKNOWN, DigestTable
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.transport.query.sync_report import SyncReport
 from dwcp_runtime.transport.receive.journal import Journal, StageIdentity
@@ -127,7 +127,7 @@ class RecoveryPointHandler:
         if self.owner is None:
             return shared_stage
         host_stage = stage_path(directory, f"{name}@{self.owner.name}")
-        if not host_stage.with_suffix(".journal").exists():
+        if not path_checks.exists(host_stage.with_suffix(".journal")):
             # Earlier releases had one stage for all hosts. Adopt it so that the transfer resumes.
             for suffix in (".part", ".journal"):
                 with suppress(FileNotFoundError):

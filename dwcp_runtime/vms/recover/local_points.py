@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from dwcp_runtime.encoding.file_blocks import read_blocks
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.errors import DamagedPointError, RetryableError
 from dwcp_runtime.vms.recover import point_in_time
 from dwcp_runtime.vms.recover.point_in_time import PointInTime
@@ -63,7 +64,7 @@ def _require_readable(vm_dir: Path, *, after: str, limit: PointInTime | None) ->
     for path in sorted(vm_dir.glob("????????T??????.???Z"), reverse=True):
         with suppress(ValueError):
             is_candidate = path.name > after and point_in_time.allows_name(limit, path.name)
-            if is_candidate and read_point(path) is None and path.exists():
+            if is_candidate and read_point(path) is None and path_checks.exists(path):
                 raise DamagedPointError(path.name, f"cannot read the metadata in {path}")
 
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.errors import RetryableError
 from dwcp_runtime.vms.hardware import DefinitionError
 from dwcp_runtime.vms.recover import script_runner
@@ -123,7 +124,7 @@ async def _requirements(region: RegionClient, options: FailoverOptions, selectio
                     work_dir / f"{thin_file(disk.name)}.{thin_disk_etag(disk)}.part",
                 )
             ]
-            downloaded = sum(each.stat().st_size for each in files if each.exists())
+            downloaded = sum(each.stat().st_size for each in files if path_checks.exists(each))
             missing = await _missing_prerequisites(region, options, vm.name, vm.point, directory, lock)
             return Requirements(missing=missing, memory=memory, disk_space=max(0, size - downloaded))
     except (*FAILOVER_ERRORS, DefinitionError) as error:
@@ -134,7 +135,7 @@ async def _missing_prerequisites(
     region: RegionClient, options: FailoverOptions, vm: str, point: str, directory: Path, lock: int
 ) -> tuple[str, ...]:
     """Run only the checks of the region's start script, and return what they miss. No files remain."""
-    existed = directory.exists()
+    existed = path_checks.exists(directory)
     script = await region.get_start_script(vm, point, {**options.overrides, "folder": str(directory)})
     try:
         result = await script_runner.run(script.commands, lock=lock, until=script_runner.Stage.CHECKED)

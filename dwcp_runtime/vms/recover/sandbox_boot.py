@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from charts_py.contract.program.terminal import escape_line
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.parent_death import die_with_parent
 from dwcp_runtime.vms.errors import PermanentError, StartFailedError
 from dwcp_runtime.vms.hardware import NVRAM_FILE, DefinitionError, Hardware, StartOverrides
@@ -128,13 +129,13 @@ def check_prerequisites(record: Record, *, with_tpm: bool = False) -> None:
     missing = [
         f"{record.vm} needs {file} to boot: copy that file to this host"
         for file in needed_files(record)
-        if not Path(file).is_file()
+        if not path_checks.is_file(Path(file))
     ]
     boot = _hardware(record).boot
     missing += [
         f"{record.vm} boots from {file}, which is not a readable kernel or initramfs"
         for file in (boot.files if boot else ())
-        if Path(file).is_file() and not is_boot_image(Path(file))
+        if path_checks.is_file(Path(file)) and not is_boot_image(Path(file))
     ]
     programs = {f"qemu-system-{_hardware(record).architecture}": "qemu-system"}
     if with_tpm and any(each.name == TPM for each in record.state):
@@ -173,7 +174,7 @@ async def _machine_types(vm_hardware: Hardware) -> list[str]:
 @asynccontextmanager
 async def _tpm_emulator(directory: Path) -> AsyncIterator[bool]:
     """Run swtpm in the VM's directory, and yield whether it is running. Most VMs also boot without it."""
-    if not (directory / TPM_FILE).exists() or not shutil.which(_TPM_PROGRAM):
+    if not path_checks.exists(directory / TPM_FILE) or not shutil.which(_TPM_PROGRAM):
         yield False
         return
     process = await asyncio.create_subprocess_exec(
@@ -187,7 +188,7 @@ async def _tpm_emulator(directory: Path) -> AsyncIterator[bool]:
     )
     try:
         deadline = time.monotonic() + _TPM_START_TIMEOUT_SECONDS
-        while process.returncode is None and not (directory / TPM_SOCKET).exists():
+        while process.returncode is None and not path_checks.exists(directory / TPM_SOCKET):
             if time.monotonic() > deadline:
                 raise StartFailedError(
                     f"the TPM emulator did not start. Check that {_TPM_PROGRAM} works on this host"

@@ -16,7 +16,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import Final
 
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.transport.path_confinement import BACKUP_CONTROL_FILES
 from dwcp_runtime.transport.target_name import RECEIVER_DIR
@@ -44,7 +44,7 @@ def update(store_dir: Path, vm: str) -> None:
     try:
         for name in BACKUP_CONTROL_FILES:
             # The receiver accepts such a file until it has its first VM.
-            if (store_dir / name).is_file():
+            if path_checks.is_file(store_dir / name):
                 _log_exclusion_once(store_dir / name)
         for path, content in outdated_files(store_dir, vm).items():
             write_synced(path, content)
@@ -64,7 +64,7 @@ def outdated_files(store_dir: Path, vm: str) -> dict[Path, bytes]:
     outdated = {}
     for directory, patterns in ((vm_dir, vm_patterns), (store_dir / RECEIVER_DIR, _RECEIVER_PATTERNS)):
         path, content = directory / IGNORE_FILE, "\n".join([_HEADER, *patterns, ""]).encode()
-        if directory.is_dir() and not (path.exists() and path.read_bytes() == content):
+        if path_checks.is_dir(directory) and not (path_checks.exists(path) and path.read_bytes() == content):
             outdated[path] = content
     return outdated
 

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from charts_py.contract.settings.dwcp import History
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import write_synced
 from dwcp_runtime.vms.recovery_points.point_times import confirmed_interval
 from dwcp_runtime.vms.recovery_points.reflink import supports_reflinks
@@ -203,15 +203,15 @@ def _default_keep_daily(store_dir: Path, policy: History) -> int:
     if store_dir not in _default_keep_daily_by_store:
         marker = store_dir / POINTS_DIR / DAILY_MARKER
         try:
-            if has_reflinks(store_dir) and not marker.exists():
+            if has_reflinks(store_dir) and not path_checks.exists(marker):
                 write_synced(marker, b"")
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
             # The volume is too full even for the probe. Pruning must still work, so assume the longer policy.
             return DEFAULT_KEEP_DAILY
-        _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if marker.exists() else 0
-        if marker.exists() and not has_reflinks(store_dir):
+        _default_keep_daily_by_store[store_dir] = DEFAULT_KEEP_DAILY if path_checks.exists(marker) else 0
+        if path_checks.exists(marker) and not has_reflinks(store_dir):
             logs.event(
                 _log,
                 "history-without-reflinks",
@@ -221,7 +221,7 @@ def _default_keep_daily(store_dir: Path, policy: History) -> int:
                 "its earlier file system, but each one now takes its full size. To change that, set "
                 "`store.history.keepDaily` in the fleet file or use `dwcp receive --keep-daily`",
             )
-        if not marker.exists() and policy == History():
+        if not path_checks.exists(marker) and policy == History():
             logs.event(
                 _log,
                 "no-history",

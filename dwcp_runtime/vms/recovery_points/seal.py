@@ -20,7 +20,7 @@ from uuid import uuid4
 
 from dwcp_runtime.encoding.block_digest import Bytes
 from dwcp_runtime.encoding.file_blocks import file_digests
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.vms.recovery_points import backup_scope, failover_state
 from dwcp_runtime.vms.recovery_points import record as records
@@ -221,7 +221,7 @@ def _find_already_sealed(vm_dir: Path, record: Record) -> Path | None:
         existing = read_point(point_dir)
         if existing is not None and records.write(existing.record) == records.write(record):
             return point_dir
-        if point_dir.exists():
+        if path_checks.exists(point_dir):
             raise PointsError(
                 f"{record.vm!r} already has a different recovery point {record.point_name}, so this one was "
                 f"discarded. Either the clock of {record.host} was set back, or two VMs have this name"

@@ -42,6 +42,7 @@ from typing import Final
 from urllib.parse import quote, unquote
 
 from dwcp_runtime.encoding.digest_table import DigestTable
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.transport import target_name
 from dwcp_runtime.vms.recovery_points import record
 from dwcp_runtime.vms.recovery_points.point_times import PointTimes
@@ -263,7 +264,7 @@ def vm_directory(store_dir: Path, vm: str) -> Path:
 def list_handles(store_dir: Path) -> list[str]:
     """Return the handles of all VMs in the replica store, sorted."""
     with suppress(FileNotFoundError):
-        names = [path.name for path in (store_dir / POINTS_DIR).iterdir() if path.is_dir()]
+        names = [path.name for path in (store_dir / POINTS_DIR).iterdir() if path_checks.is_dir(path)]
         return sorted(vm for name in names if (vm := decode_vm_name(name)) is not None)
     return []
 
@@ -350,7 +351,7 @@ def unreadable_points(
                     PointSeal.read((path / SEAL_FILE).read_bytes())
                 except (OSError, ValueError) as error:
                     # Retention may have removed it since the listing.
-                    if path.exists():
+                    if path_checks.exists(path):
                         yield path, getattr(error, "strerror", None) or str(error)
 
 

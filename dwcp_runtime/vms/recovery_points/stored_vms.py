@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.vms.recovery_points import (
     backup_scope,
     failed_attempt,
@@ -89,7 +90,7 @@ class StoredVm:
 def find_vm(store_dir: Path, vm: str) -> StoredVm | None:
     """Return the VM with this handle, or None if the replica store does not have it."""
     with suppress(PointsError):
-        if vm_directory(store_dir, vm).is_dir():
+        if path_checks.is_dir(vm_directory(store_dir, vm)):
             state = failover_state.read(vm_directory(store_dir, vm))
             return StoredVm(
                 vm=vm,

@@ -15,7 +15,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.vms.recovery_points import checked_json
 from dwcp_runtime.vms.recovery_points.identity import (
@@ -192,7 +192,7 @@ def _create_vm(store_dir: Path, incoming: IncomingVm) -> str:
 
 def _is_free(store_dir: Path, handle: str) -> bool:
     try:
-        return not vm_directory(store_dir, handle).exists()
+        return not path_checks.exists(vm_directory(store_dir, handle))
     except PointsError:
         # The handle is too long.
         return False
