@@ -1,3 +1,4 @@
+import io
 import os
 import random
 import threading
@@ -17,7 +18,7 @@ from dwcp_runtime.encoding.encoded import CorruptDataError
 from dwcp_runtime.encoding.inventory import Inventory
 from dwcp_runtime.encoding.pages import PAGE, fingerprints
 
-_FIXED_OVERHEAD_BYTES = 64 << 10
+_FIXED_OVERHEAD_BYTES = (56 << 10) + io.DEFAULT_BUFFER_SIZE
 """Allowance for memory that does not grow with the page count, which matters in small tests."""
 
 
