@@ -35,7 +35,7 @@ from dwcp_runtime.node_agent.transfer_engine import TransferEngine, TransferNotA
 from dwcp_runtime.node_agent.transfer_request import parse_request
 from dwcp_runtime.node_agent.transfer_stats import TransferStats
 from dwcp_runtime.node_agent.transfers import DuplicateTransferError, TransferManager
-from dwcp_runtime.process import fqdn, logs
+from dwcp_runtime.process import fqdn, logs, path_checks
 from dwcp_runtime.process.http_error import HttpError
 from dwcp_runtime.process.metrics import AppCollector, MetricSamples, registry
 from dwcp_runtime.process.options import Address
@@ -201,7 +201,7 @@ class Agent:
                 peers=sorted(self.peers.by_region),
                 data=str(self.options.data),
             )
-            if not self.options.data.is_dir():
+            if not path_checks.is_dir(self.options.data):
                 # Keep running: probes and metrics are still useful, and the volume may be mounted later.
                 logs.event(
                     _log,

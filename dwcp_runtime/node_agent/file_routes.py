@@ -22,7 +22,7 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.node_agent import file_response
 from dwcp_runtime.node_agent.data_directory import DataDirectory
 from dwcp_runtime.node_agent.file_checksums import FileChecksums
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.http_error import HttpError, bad_request, conflict
 from dwcp_runtime.transport.file_version import tag
 from dwcp_runtime.transport.receive.file_system import open_directory
@@ -250,9 +250,13 @@ class FileRoutes:
 
         Raises HttpError if a precondition fails (RFC 9110, section 13).
         """
-        if self._data_dir.destination(target) is None or target.is_symlink() or target.is_dir():
+        if (
+            self._data_dir.destination(target) is None
+            or path_checks.is_symlink(target)
+            or path_checks.is_dir(target)
+        ):
             raise conflict(*_INVALID_DESTINATION)
-        current = tag(target.lstat()) if target.exists() else None
+        current = tag(target.lstat()) if path_checks.exists(target) else None
         if current is not None and request.headers.get("If-None-Match", "").strip() == "*":
             message = "a disk image with this name already exists"
             raise HttpError(

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.file_stamp import Stamp, stamp
 
 CERTIFICATE, KEY, CA_BUNDLE = names.TLS_FILES
@@ -89,7 +90,7 @@ def load(directory: Path, ca_file: Path | None = None) -> TlsContexts:
     Raises:
         TlsFilesError: A file is unusable. The message names it.
     """
-    trusted = ca_file if ca_file is not None and ca_file.is_file() else directory / CA_BUNDLE
+    trusted = ca_file if ca_file is not None and path_checks.is_file(ca_file) else directory / CA_BUNDLE
     return TlsContexts(
         client=_context(ssl.PROTOCOL_TLS_CLIENT, directory, trusted),
         server=_context(ssl.PROTOCOL_TLS_SERVER, directory, trusted),

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
-from dwcp_runtime.process import tls_context
+from dwcp_runtime.process import path_checks, tls_context
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 from dwcp_runtime.process.tls_check import certificates
 from dwcp_runtime.process.tls_context import TlsFilesError
@@ -55,7 +55,7 @@ def read(directory: Path, file_names: Mapping[str, str] | None = None) -> TlsFil
         OSError: A file exists but cannot be read.
     """
     current = directory / _CURRENT_LINK
-    source = current.resolve() if current.is_symlink() else directory
+    source = current.resolve() if path_checks.is_symlink(current) else directory
     try:
         return TlsFiles(
             *((source / (file_names or {}).get(name, name)).read_bytes() for name in names.TLS_FILES)
@@ -76,7 +76,7 @@ def write(directory: Path, files: TlsFiles) -> None:
         new = _write_version(directory, dict(zip(names.TLS_FILES, _contents(files), strict=True)))
         try:
             _check(new)
-            if not (directory / _CURRENT_LINK).is_symlink():
+            if not path_checks.is_symlink(directory / _CURRENT_LINK):
                 _adopt_plain_files(directory)
             for name in names.TLS_FILES:
                 _replace_with_symlink(directory / name, f"{_CURRENT_LINK}/{name}")
@@ -141,7 +141,7 @@ def _copy_permissions(new: Path, old: Path, mode: int) -> None:
 
 def _replace_with_symlink(path: Path, target: str) -> None:
     """Atomically make `path` a symlink to `target`, replacing whatever is there."""
-    if path.is_symlink() and str(path.readlink()) == target:
+    if path_checks.is_symlink(path) and str(path.readlink()) == target:
         return
     new = path.with_name(f".{path.name}.new")
     new.unlink(missing_ok=True)

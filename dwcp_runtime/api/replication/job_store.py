@@ -29,6 +29,7 @@ from dwcp_runtime.consensus_client import (
     Put,
     UnknownOutcomeError,
 )
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_error import HttpError, conflict
 from dwcp_runtime.process.options import Address
@@ -77,7 +78,7 @@ class JobStore:
     def client(self) -> ConsensusClient:
         """Return the consensus client, or raise NotDoneError if the certificate is not available yet."""
         if self._client is None:
-            tls = self._tls if self._tls.is_dir() else None
+            tls = self._tls if path_checks.is_dir(self._tls) else None
             scheme = "http" if tls is None else "https"
             try:
                 self._client = ConsensusClient(

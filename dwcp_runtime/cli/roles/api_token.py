@@ -15,6 +15,7 @@ from charts_py.contract.program.command_line import CommandParser
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.shared import console
+from dwcp_runtime.process import path_checks
 
 _COMMAND: Final = f"{RUNTIME} api token"
 _ROLES: Final = ("reader", "admin")
@@ -105,7 +106,7 @@ def _run(arguments: argparse.Namespace) -> int:
 
 def check_directory(directory: Path) -> None:
     """Raise UserError for a file. It is an easy mistake to pass one token's file instead of the directory."""
-    if directory.is_file():
+    if path_checks.is_file(directory):
         raise UserError(f"{directory} is a file; expected a directory with one file per token")
 
 

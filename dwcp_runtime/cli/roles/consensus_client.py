@@ -23,7 +23,7 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError, UnreachableError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import user_errors
-from dwcp_runtime.process import tls_context
+from dwcp_runtime.process import path_checks, tls_context
 
 AGENT_URL: Final = f"http://127.0.0.1:{ports.CONSENSUS_HTTP.number}"
 
@@ -134,7 +134,7 @@ def _request(agent: str, tls: Path, method: str, path: str, timeout: float) -> d
     try:
         return _send_request(agent, None, method, path, timeout)
     except _CertificateRequiredError:
-        if not (tls / tls_context.CERTIFICATE).exists():
+        if not path_checks.exists(tls / tls_context.CERTIFICATE):
             raise
     return _send_request(agent.replace("http", "https", 1), _client_context(tls), method, path, timeout)
 

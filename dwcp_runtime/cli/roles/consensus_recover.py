@@ -17,6 +17,7 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import user_errors
+from dwcp_runtime.process import path_checks
 
 if TYPE_CHECKING:
     from dwcp_runtime.consensus.member.options import MemberOptions
@@ -66,7 +67,7 @@ async def _create_plan(
     from dwcp_runtime.consensus.recovery import pending_recovery
     from dwcp_runtime.consensus.recovery.survivors import find_survivors
 
-    if (options.data / pending_recovery.PLAN_FILE).exists():
+    if path_checks.exists(options.data / pending_recovery.PLAN_FILE):
         reason = (
             "this member's agent is already executing a recovery; run `consensus status` to see its progress"
         )
@@ -117,7 +118,7 @@ def _submit_plan(path: Path, options: MemberOptions, *, as_json: bool) -> int:
         raise UserError(f"{path}: {error}") from error
     if plan.source.kind == "data-dir" and plan.source.name != name:
         raise RefusedError(f"the plan's source is on {plan.source.name}; run this command on that member")
-    if plan.source.kind == "snapshot" and not Path(plan.source.path).is_file():
+    if plan.source.kind == "snapshot" and not path_checks.is_file(Path(plan.source.path)):
         raise RefusedError(
             f"{plan.source.path} does not exist here; run this command on the member that has the snapshot"
         )
@@ -127,7 +128,7 @@ def _submit_plan(path: Path, options: MemberOptions, *, as_json: bool) -> int:
         # one.
         with user_errors(GrantError):
             asyncio.run(grants.record(holder=f"before-epoch-{plan.epoch}", epoch=plan.epoch - 1))
-    if grant.epoch >= plan.epoch and not (data.root / pending_recovery.PLAN_FILE).exists():
+    if grant.epoch >= plan.epoch and not path_checks.exists(data.root / pending_recovery.PLAN_FILE):
         raise RefusedError(
             f"the plan is for epoch {plan.epoch}, but the grant is already at epoch {grant.epoch}: another "
             "recovery has run since the plan was created. If the recovered cluster is also lost, create a "

@@ -20,6 +20,7 @@ from dwcp_runtime.cli.roles import runtime_exit_codes as exit_codes
 from dwcp_runtime.cli.roles.runtime_exit_codes import RefusedError
 from dwcp_runtime.cli.shared import console
 from dwcp_runtime.cli.shared.program import add_options, user_errors
+from dwcp_runtime.process import path_checks
 
 _STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
@@ -65,7 +66,7 @@ def save(arguments: argparse.Namespace) -> int:
             f"{commands.POD_NAMESPACE_VARIABLE}"
         )
     directory = Path(arguments.to)
-    if not directory.is_dir():
+    if not path_checks.is_dir(directory):
         raise UserError(f"--to {directory} is not a directory; create it or choose another one")
     peers = peer_map.parse(arguments.peers) if arguments.peers else peer_map.in_namespace(namespace or "")
     etcdutl = find_tools(Path(arguments.tools) if arguments.tools else None).etcdutl
@@ -105,7 +106,7 @@ def rehearse(arguments: argparse.Namespace) -> int:
     from dwcp_runtime.consensus.recovery.rehearse import rehearse as rehearse_restore
 
     directory = Path(arguments.folder)
-    if not directory.is_dir():
+    if not path_checks.is_dir(directory):
         raise UserError(
             f"--from {directory} is not a directory; pass the directory that `consensus save` wrote"
         )

@@ -29,6 +29,7 @@ import msgspec
 from charts_py.contract.program.user_error import UserError
 from dwcp_runtime.consensus.decisions.bootstrap import Disk, DiskState
 from dwcp_runtime.consensus.etcd import files
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 ETCD: Final = "etcd"
@@ -184,7 +185,7 @@ class DataDir:
         """
         destination: Path | None = None
         try:
-            if self.etcd.exists():
+            if path_checks.exists(self.etcd):
                 directory = self.root / _SET_ASIDE_DIR
                 # If etcd exited before it created a log, its files must not displace older set-aside data.
                 mark = self.state().mark

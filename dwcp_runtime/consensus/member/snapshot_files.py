@@ -17,6 +17,7 @@ from typing import Any, Final
 import msgspec
 
 from dwcp_runtime.consensus_client.status import SnapshotStatus, Timestamp
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import write_synced
 
 MAX_SNAPSHOTS: Final = 24
@@ -70,7 +71,7 @@ def list_snapshots(directory: Path) -> tuple[StoredSnapshot, ...]:
             )
         except (OSError, ValueError, TypeError, KeyError):
             continue
-        if snapshot.path.is_file():
+        if path_checks.is_file(snapshot.path):
             snapshots.append(snapshot)
     return oldest_first(snapshots)
 
@@ -120,7 +121,7 @@ def unfinished(directory: Path) -> tuple[Path, ...]:
     candidates = (each for each in directory.glob("*.db") if _NAME_PATTERN.search(each.name))
     return (
         *directory.glob(".*.new"),
-        *(each for each in candidates if not each.with_suffix(".json").exists()),
+        *(each for each in candidates if not path_checks.exists(each.with_suffix(".json"))),
     )
 
 

@@ -26,7 +26,7 @@ from dwcp_runtime.consensus.member.bootstrap_lock import GrantError
 from dwcp_runtime.consensus.member.data_dir import DataDir
 from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.options import MemberOptions
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.tls_context import CA_BUNDLE, CERTIFICATE, KEY
 
 COMPACTION_RETENTION: Final = "1h"
@@ -252,7 +252,7 @@ def etcd_command(
         flags["listen-client-http-urls"] = flags["listen-client-urls"]
         flags["listen-client-urls"] = f"unix://{data.grpc.name}"
         tls_dir = options.tls.absolute()
-        trusted = data.trusted if data.trusted.is_file() else tls_dir / CA_BUNDLE
+        trusted = data.trusted if path_checks.is_file(data.trusted) else tls_dir / CA_BUNDLE
         for prefix in ("", "peer-"):
             flags[f"{prefix}cert-file"] = tls_dir / CERTIFICATE
             flags[f"{prefix}key-file"] = tls_dir / KEY

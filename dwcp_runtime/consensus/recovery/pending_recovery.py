@@ -14,6 +14,7 @@ from dwcp_runtime.consensus.decisions import recovery_plan
 from dwcp_runtime.consensus.decisions.recovery_plan import RecoveryPlan
 from dwcp_runtime.consensus.etcd import files
 from dwcp_runtime.consensus.member.data_dir import DataDir
+from dwcp_runtime.process import path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 PLAN_FILE: Final = "recover.json"
@@ -126,13 +127,13 @@ def unmet_precondition(data: DataDir, plan: RecoveryPlan) -> str | None:
         DataDirError: The data directory cannot be read.
     """
     from_disk = plan.source.kind == "data-dir"
-    if not data.root.is_dir():
+    if not path_checks.is_dir(data.root):
         reason = f"--data {data.root} does not exist; specify this member's data directory"
         return reason if from_disk else f"{reason}, or create it if the disk is new (mkdir -p {data.root})"
     if (mismatch := cluster_mismatch(plan, data.state().mark)) is not None:
         return mismatch
     source_dir = data.resolve_source(Path(plan.source.path))
-    has_started = any((data.root / name).exists() for name in (PLAN_FILE, RECOVERED_SNAPSHOT_FILE))
+    has_started = any(path_checks.exists(data.root / name) for name in (PLAN_FILE, RECOVERED_SNAPSHOT_FILE))
     if from_disk and not has_started and not has_data(source_dir):
         return (
             f"{source_dir} contains no data, but the plan recovers from it. Specify this member's data "
@@ -142,4 +143,4 @@ def unmet_precondition(data: DataDir, plan: RecoveryPlan) -> str | None:
 
 
 def has_data(etcd_dir: Path) -> bool:
-    return files.has_log(etcd_dir) or files.database_path(etcd_dir).is_file()
+    return files.has_log(etcd_dir) or path_checks.is_file(files.database_path(etcd_dir))

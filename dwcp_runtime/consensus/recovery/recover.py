@@ -35,7 +35,7 @@ from dwcp_runtime.consensus.recovery.pending_recovery import (
     PendingRecovery,
     RecoveryError,
 )
-from dwcp_runtime.process import logs
+from dwcp_runtime.process import logs, path_checks
 from dwcp_runtime.process.synced_file import sync_directory, write_synced
 
 QUORUM_RESTORED: Final = (
@@ -153,7 +153,7 @@ class Recovery:
             if plan.source.name != name:
                 raise RecoveryError(f"the plan's source is on {plan.source.name}; run the plan there")
             source = await self._snapshot_data_dir(data.resolve_source(source))
-        if not source.is_file():
+        if not path_checks.is_file(source):
             raise RecoveryError(f"{source} does not exist; run the plan on the host that has this file")
         instance = state.instance or data.assign_disk_id()
         # Keep the cluster's mark, so that its old members rejoin. If no mark is known, as for a snapshot on
@@ -192,7 +192,7 @@ class Recovery:
         copy, path = DataDir(self._data.root / "etcd.copy"), self._data.root / RECOVERED_SNAPSHOT_FILE
         shutil.rmtree(copy.root, ignore_errors=True)
         if not pending_recovery.has_data(etcd_dir):
-            if path.is_file():
+            if path_checks.is_file(path):
                 # An earlier attempt took the snapshot and then moved the old data aside.
                 return path
             raise RecoveryError(f"{etcd_dir} contains no data")
@@ -205,7 +205,7 @@ class Recovery:
             return path
         try:
             await asyncio.to_thread(shutil.copytree, etcd_dir, copy.etcd)
-            if self._data.trusted.is_file():
+            if path_checks.is_file(self._data.trusted):
                 shutil.copyfile(self._data.trusted, copy.trusted)
         except OSError as error:
             # The incomplete copy may be what filled the disk.

@@ -50,6 +50,7 @@ from dwcp_runtime.consensus.member.local_member import LocalMember
 from dwcp_runtime.consensus.member.stored_data import StoredData
 from dwcp_runtime.consensus.observe import fetch_agent_status
 from dwcp_runtime.consensus_client.status import ClusterStatus
+from dwcp_runtime.process import path_checks
 
 RESPONSE_TIMEOUT_SECONDS: Final = 3.0
 """How long a member or its agent may take to respond."""
@@ -120,7 +121,7 @@ async def find_survivors(member: LocalMember, snapshots: Iterable[Path] = ()) ->
             reports.append(report)
 
     # Read the local member's files if its etcd gave no report.
-    if not data.root.is_dir():
+    if not path_checks.is_dir(data.root):
         problems.append(f"--data {data.root} does not exist, so the disk of {me} was not read")
     if all(report.survivor.name != me for report in reports):
         state = data.state()
