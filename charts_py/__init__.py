@@ -118,14 +118,14 @@ _HOMES = {
 }
 """The module of each public name. It is imported on first use."""
 
-if not TYPE_CHECKING:  # Type checkers take the public names from the imports above.
+# Type checkers take the public names from the imports above. With `__getattr__`, they would accept any name.
+if not TYPE_CHECKING:
     __all__ = list(_HOMES)
 
-
-def __getattr__(name: str) -> Any:
-    if name not in _HOMES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(importlib.import_module(_HOMES[name]), name)
+    def __getattr__(name: str) -> Any:
+        if name not in _HOMES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(_HOMES[name]), name)
 
 
 def __dir__() -> list[str]:

@@ -1,6 +1,6 @@
 """The differences between cloud providers: object storage, identities, disks, nodes and load balancers.
 
-To support another provider, add an entry to `CLOUDS`. These facts were not observed on a cloud, so comments
+To add a provider, extend `Provider` and `CLOUDS`. These facts were not observed on a cloud, so comments
 name their sources. "EKS guide" is the GitHub repository awsdocs/amazon-eks-user-guide, "AKS docs" is
 MicrosoftDocs/azure-aks-docs, and "GKE docs" is cloud.google.com/kubernetes-engine/docs.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from charts_py.contract.schema.patterns import AWS_ROLE, UUID
 
@@ -220,6 +220,8 @@ def is_public_under_legacy_aws_controller(annotations: Mapping[str, object]) -> 
     """Return the choice of `EnsureLoadBalancer` in cloud-provider-aws, which never reads `AWS_SCHEME`."""
     return annotations.get(f"{_AWS_LOAD_BALANCER}-internal") in (None, "", "false")
 
+
+Provider = Literal["aws", "gcp", "azure", "none"]
 
 CLOUDS: Final[Mapping[str, Cloud]] = {
     "aws": Cloud(

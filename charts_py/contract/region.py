@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Final
 
 from charts_py.contract import names
 from charts_py.contract.argocd.application import IN_CLUSTER
-from charts_py.contract.clouds import CLOUDS, S3, Cloud
+from charts_py.contract.clouds import CLOUDS, S3, Cloud, Provider
 from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.schema.patterns import (
     DNS_LABEL,
@@ -22,7 +22,7 @@ from charts_py.contract.schema.patterns import (
     REGION_NAME,
     SEMVER,
 )
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.additions import Additions
 from charts_py.contract.settings.checks import Checks
@@ -123,11 +123,10 @@ class RegionSettings:
         default=DEFAULT_KUBERNETES,
         pattern=KUBERNETES,
     )
-    provider: str = setting(
+    provider: Provider = setting(
         "Cloud provider of the cluster, or `none` for on-premises clusters. It determines the "
         "StorageClasses, load balancer annotations and object storage plugins.",
         default="none",
-        choices=tuple(CLOUDS),
     )
     api: Api = setting(
         "Regional API: autoscaling, resources, public host name and rollout strategy.",
@@ -285,7 +284,7 @@ class FleetRegion(FleetSettings):
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Region(FleetSettings):
     """The settings of one region, with defaults and overrides merged. Every component takes one.
 

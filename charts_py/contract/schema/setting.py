@@ -12,10 +12,12 @@ import re
 from collections.abc import Mapping
 from dataclasses import MISSING, dataclass, field
 from functools import cache
-from typing import Any
+from typing import Any, TypeVar, dataclass_transform
 
 _METADATA_KEY = "novacron"
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
+
+_Settings = TypeVar("_Settings")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,6 +64,15 @@ def setting(doc: str, *, default: Any = MISSING, default_factory: Any = MISSING,
 def optional(doc: str, default_text: str | None = None, **info: Any) -> Any:
     """Declare a setting that defaults to None. `default_text` says what None means, unless it is obvious."""
     return setting(doc, default=None, default_text=default_text, **info)
+
+
+@dataclass_transform(kw_only_default=True, frozen_default=True, field_specifiers=(setting,))
+def settings_class(cls: type[_Settings]) -> type[_Settings]:
+    """Create a frozen, keyword-only dataclass. Use this for a public class that has a required setting.
+
+    Under a plain `@dataclass`, type checkers take every call of `setting` for a default value.
+    """
+    return dataclass(frozen=True, kw_only=True)(cls)
 
 
 def setting_info(declared: dataclasses.Field[Any]) -> SettingInfo:

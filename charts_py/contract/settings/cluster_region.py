@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import ClassVar, Final
 
 from charts_py.contract.schema.patterns import REGION_NAME
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.compute import Resources
 from charts_py.contract.settings.dwcp import Acp
 
@@ -16,7 +15,7 @@ advance, and it rejects NovaCron's CRDs if they have no limit or a limit of 700.
 """
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class ClusterRegion:
     """A region of a NovaCronCluster."""
 

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 from charts_py.contract.schema.patterns import QUANTITY
 from charts_py.contract.schema.quantity import canonical
-from charts_py.contract.schema.setting import optional, setting
+from charts_py.contract.schema.setting import optional, setting, settings_class
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Compute:
     """CPU in cores, memory in bytes, as Kubernetes quantities."""
 
@@ -30,7 +30,7 @@ class Limits:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Resources:
     """Requests and limits of one container."""
 

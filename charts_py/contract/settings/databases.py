@@ -8,7 +8,7 @@ from typing import ClassVar
 
 from charts_py.contract import third_party
 from charts_py.contract.schema.patterns import DNS_NAME, IMAGE, QUANTITY, REGION_NAME, SINGLE_LINE, UTC_TIME
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.platform import Bucket
 
@@ -116,7 +116,7 @@ class Postgresql:
         return self.replica_of or self.promoted_from
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Archive:
     """The location of a region's PostgreSQL archive, which holds its base backups and WAL."""
 

@@ -17,7 +17,7 @@ from charts_py.contract.schema.patterns import (
     REGION_NAME,
     VM_NAME_GLOB,
 )
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.rates import RATE_SCHEDULE_PATTERN
 
 CONSENSUS_SIZES = (1, 3, 5, 7, 9, 11)
@@ -175,7 +175,7 @@ class Dwcp:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Peer:
     """A region that the DWCP agents exchange data with."""
 
@@ -188,7 +188,7 @@ class Peer:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Host:
     """A hypervisor host outside the clusters that replicates its VMs to the region."""
 
@@ -211,7 +211,7 @@ class Host:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class GroupQuota:
     """A limit on the disk space that the recovery points of one host group take."""
 
@@ -277,7 +277,7 @@ class Scrub:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class RecoveryGroup:
     """VMs that start together during a failover."""
 

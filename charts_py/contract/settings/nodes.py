@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from typing import ClassVar, Final, Literal
 
 from charts_py.contract.schema.patterns import AWS_ROLE, DNS_NAME, NODE_GROUP
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 
 MAX_GROUPS: Final = 32
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class NodeGroup:
     """A group of identical nodes that the autoscaler resizes."""
 

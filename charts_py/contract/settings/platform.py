@@ -30,7 +30,7 @@ from charts_py.contract.schema.patterns import (
     SECRET_PREFIX,
     UUID,
 )
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.compute import Resources, compute
 
 DNS_NETWORKS: Final = (
@@ -47,7 +47,7 @@ A node-local DNS cache takes over the address of the DNS Service, and no label s
 """
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Issuer:
     """A cert-manager issuer that exists in the cluster."""
 
@@ -126,7 +126,7 @@ class Disks:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Bucket:
     """An object storage bucket."""
 
@@ -144,7 +144,7 @@ class Bucket:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Copies:
     """Another region's cross-region backups, which this region can restore but never writes."""
 
@@ -287,7 +287,7 @@ class Network:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Federation:
     """Karmada federation, which divides the API pods among regions."""
 
@@ -296,7 +296,7 @@ class Federation:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class FederatedRegion:
     """The facts about a federated region that the other regions of the federation need."""
 
@@ -327,7 +327,7 @@ class Access:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class ImagePolicy:
     """Allows only digest-pinned container images from the listed registries."""
 
@@ -338,7 +338,7 @@ class ImagePolicy:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Prices:
     """Monthly unit prices from your provider's bill."""
 
@@ -387,7 +387,7 @@ class Traces:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class SharedName:
     """A host name that Route 53 resolves to the API of one of several regions."""
 
@@ -420,7 +420,7 @@ class SharedName:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Dns:
     """DNS records for the region's public host names, managed by external-dns."""
 
@@ -447,14 +447,14 @@ class AwsSecretsManager:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class GoogleSecretManager:
     """Google Cloud Secret Manager."""
 
     project: str = setting("ID of the Google Cloud project that stores the secrets.", pattern=GOOGLE_PROJECT)
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class Vault:
     """HashiCorp Vault or OpenBao, with the KV version 2 secrets engine."""
 

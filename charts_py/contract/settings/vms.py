@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, PERIOD, REGION_NAME, duration_seconds
-from charts_py.contract.schema.setting import optional, setting
+from charts_py.contract.schema.setting import optional, setting, settings_class
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class VmSelector:
     """Selects KubeVirt VMs by namespace and labels."""
 
@@ -22,7 +22,7 @@ class VmSelector:
         return namespace == self.namespace and (self.labels or {}).items() <= labels.items()
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class ProtectedVms:
     """A set of KubeVirt VMs to replicate to another region."""
 

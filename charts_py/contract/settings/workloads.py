@@ -7,7 +7,7 @@ from typing import ClassVar, Literal
 
 from charts_py.contract.processes import commands
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KEY_PREFIX, QUANTITY
-from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.dwcp import GroupQuota, History, Host, Recovery, Scrub
 
@@ -19,7 +19,7 @@ def uses_rollout_analysis(strategy: str | None) -> bool:
     return strategy not in (None, "rolling")
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class SignOn:
     """Single sign-on through an authenticating proxy such as oauth2-proxy.
 
@@ -119,7 +119,7 @@ class Volume:
     )
 
 
-@dataclass(frozen=True, kw_only=True)
+@settings_class
 class KeyRight:
     """Grants a client access to a range of etcd keys."""
 
