@@ -417,11 +417,11 @@ def test_region_can_override_version_and_images() -> None:
 SHARED = "healthCheck: 0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01, host: api.example"
 
 
-def shared_host_fleet(*regions: str, provider: str = "route53") -> str:
+def shared_host_fleet(*regions: str) -> str:
     """Return a fleet whose regions share a host name. Each argument holds one region's routing settings."""
     entries = (
         f"{{name: r{position}, api: {{host: r{position}.example}}, serviceMesh: {{enabled: true}}, "
-        f"dns: {{provider: {provider}, shared: {{{SHARED}, {routing}}}}}}}"
+        f"dns: {{provider: route53, shared: {{{SHARED}, {routing}}}}}}}"
         for position, routing in enumerate(regions)
     )
     return f"{HEAD}regions: [{', '.join(entries)}]\n"
@@ -435,9 +435,15 @@ def test_shared_host_requires_one_routing_policy_and_distinct_continents() -> No
     assert "regions[0] already serves the rest of the world" in line
 
 
-def test_shared_host_requires_route_53_and_regional_api_host() -> None:
-    (line,) = headlines(shared_host_fleet("by: latency", provider="cloudflare"))
-    assert "only with Route 53" in line
+@pytest.mark.parametrize("provider", ["cloudflare", "google", "other"])
+def test_shared_host_requires_health_check_only_with_route_53(provider: str) -> None:
+    text = shared_host_fleet("").replace(SHARED, "host: api.example")
+    (line,) = headlines(text)
+    assert "regions[0].dns.shared.healthCheck: required key is missing" in line
+    assert valid_environment(text.replace("route53", provider))
+
+
+def test_shared_host_requires_regional_api_host() -> None:
     (line,) = headlines(shared_host_fleet("by: latency").replace("api: {host: r0.example}", "api: {}"))
     assert "set api.host" in line
 

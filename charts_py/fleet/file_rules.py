@@ -170,7 +170,7 @@ def _shared_host_findings(regions: Mapping[str, FleetSettings]) -> Iterator[Brok
     first: dict[str, tuple[int, SharedName]] = {}
     continents: dict[tuple[str, str | None], int] = {}
     for position, settings in enumerate(regions.values()):
-        shared = settings.dns.shared if settings.dns is not None else None
+        shared = settings.dns.shared if settings.dns and settings.dns.provider == "route53" else None
         if shared is None:
             continue
         path: KeyPath = ("regions", position, "dns", "shared")

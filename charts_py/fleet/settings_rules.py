@@ -291,13 +291,12 @@ def _check_directives(path: KeyPath, patch: Any) -> Iterator[BrokenRule]:
 def _check_shared_host(settings: FleetSettings) -> Iterator[BrokenRule]:
     if settings.dns is None or settings.dns.shared is None:
         return
-    if settings.dns.provider != "route53":
+    if settings.dns.provider == "route53" and settings.dns.shared.health_check is None:
         message = (
-            "external-dns supports latency, weighted and geolocation routing only with Route 53. On "
-            "Cloudflare or Google Cloud, create the provider's load balancer and use each region's "
-            "api.host as a backend"
+            "required key is missing: without a health check, Route 53 keeps sending clients to a region "
+            "that is down; create one for this region's api.host, and set its ID"
         )
-        yield BrokenRule(("dns", "shared"), message, scope=("dns",))
+        yield BrokenRule(("dns", "shared", "healthCheck"), message, scope=("dns",))
     if settings.api.host is None or not settings.service_mesh.enabled:
         message = (
             "a shared host name resolves to each region's own host name; set api.host and enable "

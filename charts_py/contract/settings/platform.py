@@ -389,14 +389,15 @@ class Traces:
 
 @settings_class
 class SharedName:
-    """A host name that Route 53 resolves to the API of one of several regions."""
+    """A host name that resolves to the API of one of several regions."""
 
     host: str = setting(
         "Shared host name. Set the same name in every region that serves it.", pattern=DNS_NAME
     )
-    health_check: str = setting(
+    health_check: str | None = optional(
         "ID of the Route 53 health check for this region's `api.host`. Route 53 stops sending clients to "
         "the region while the check fails.",
+        "none; required with `provider: route53`",
         pattern=UUID,
     )
     by: Literal["latency", "weight", "place"] = setting(
@@ -428,8 +429,9 @@ class Dns:
         "DNS provider that hosts the zone."
     )
     shared: SharedName | None = optional(
-        "Global host name that routes clients to one of several regions, with failover. Requires Route 53, "
-        "`api.host` and the service mesh.",
+        "Global host name that routes clients to one of several regions, with failover. Requires `api.host` "
+        "and the service mesh. The region's gateway serves the name. external-dns creates its record in "
+        "Route 53; with another provider, you create the load balancer or routing policy.",
         "none",
     )
     issuer: Issuer | None = optional(

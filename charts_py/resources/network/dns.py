@@ -2,6 +2,7 @@
 
 external-dns discovers the region's own names by itself: the API host in Istio's Gateway, and the DWCP
 endpoint in an annotation on its Service. Only a name that several regions share needs a DNSEndpoint.
+external-dns has routing policies only for Route 53. With another provider, the user publishes that name.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ def manifests(region: Region) -> list[Manifest]:
     if settings is None or region_host is None:
         return []
     objects = []
-    if settings.shared is not None:
+    if settings.shared is not None and settings.provider == "route53":
         objects.append(_shared_record(region, settings.shared, region_host))
     if settings.issuer is not None and region.service_mesh.enabled:
         secret, hosts = region.service_mesh.gateway_secret, list(api_hosts(region).values())

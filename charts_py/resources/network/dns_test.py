@@ -4,9 +4,10 @@ from typing import Any
 import pytest
 
 from charts_py.contract.region import Region
-from charts_py.contract.settings.platform import Dns, Network, ServiceMesh, SharedName
+from charts_py.contract.settings.platform import Dns, Issuer, Network, ServiceMesh, SharedName
 from charts_py.contract.settings.workloads import Api
 from charts_py.resources.dwcp import dwcp
+from charts_py.resources.mesh import traffic
 from charts_py.resources.network import dns
 from tests.lab import lab
 
@@ -46,6 +47,22 @@ def test_shared_record_uses_the_configured_routing_policy(
 ) -> None:
     region = replace(REGION, dns=Dns(provider="route53", shared=shared))
     assert record(region)["providerSpecific"][0] == routing
+
+
+@pytest.mark.parametrize("provider", ["cloudflare", "google", "other"])
+def test_shared_name_outside_route_53_is_served_and_certified_but_not_published(provider: Any) -> None:
+    settings = Dns(provider=provider, shared=SharedName(host="api.example"), issuer=Issuer(name="public"))
+    region = replace(REGION, dns=settings)
+
+    (certificate,) = dns.manifests(region)
+    assert certificate["spec"]["dnsNames"] == ["api.eu.example", "api.example"]
+
+    _, gateway, routes, *_ = traffic.manifests(region)
+    https = gateway["spec"]["servers"][0]
+    assert https["hosts"] == ["./api.eu.example", "./api.example"]
+    assert https["tls"]["credentialName"] == certificate["spec"]["secretName"]
+    assert "api.example" in routes["spec"]["hosts"]
+    assert gateway["metadata"]["annotations"]["external-dns.kubernetes.io/controller"] == "none"
 
 
 def test_dwcp_endpoint_bypasses_the_cloudflare_proxy() -> None:
