@@ -26,7 +26,8 @@ def node_pools(region: Region) -> list[Manifest]:
     nodes = region.nodes
     if nodes is None or nodes.autoscaler != "karpenter":
         return []
-    return [_pool(nodes, group) for group in nodes.groups]
+    architecture = region.images.architecture or "amd64"
+    return [_pool(nodes, group, architecture) for group in nodes.groups]
 
 
 def externals(region: Region) -> tuple[ExternalObject, ...]:
@@ -36,7 +37,7 @@ def externals(region: Region) -> tuple[ExternalObject, ...]:
     return (ExternalObject.create(kind, region.nodes.node_class, "your Karpenter administrator"),)
 
 
-def _pool(nodes: Nodes, group: NodeGroup) -> Manifest:
+def _pool(nodes: Nodes, group: NodeGroup, architecture: str) -> Manifest:
     capacity = KARPENTER_SPOT
     capacity_type = capacity.value if group.spot else "on-demand"
     node: dict[str, Any] = {
@@ -47,7 +48,7 @@ def _pool(nodes: Nodes, group: NodeGroup) -> Manifest:
         "requirements": [
             {"key": capacity.key, "operator": "In", "values": [capacity_type]},
             {"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]},
-            {"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]},
+            {"key": "kubernetes.io/arch", "operator": "In", "values": [architecture]},
         ],
     }
     if group.spot:

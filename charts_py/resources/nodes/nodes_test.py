@@ -1,10 +1,13 @@
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from charts_py.contract.clouds import CLOUDS
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import parse
+from charts_py.contract.settings.images import Images
 from charts_py.contract.settings.nodes import NodeGroup, Nodes
 from charts_py.resources import namespaces, priority_classes
 from charts_py.resources.nodes import nodes, spot
@@ -63,3 +66,11 @@ def test_quota_includes_placeholder_pods() -> None:
         for count in (0, 50)
     )
     assert with_spare - without >= 50
+
+
+@pytest.mark.parametrize(("built", "launched"), [("arm64", "arm64"), ("amd64", "amd64"), (None, "amd64")])
+def test_node_pools_launch_the_architecture_of_the_images(built, launched) -> None:
+    steady, cheap = nodes.node_pools(replace(WITH_KARPENTER, images=Images(architecture=built)))
+    expected = {"key": "kubernetes.io/arch", "operator": "In", "values": [launched]}
+    for pool in (steady, cheap):
+        assert expected in pool["spec"]["template"]["spec"]["requirements"]
