@@ -322,3 +322,10 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
     ),
 }
 """Each provider, by the value of `provider` in the fleet file."""
+
+
+NO_SOURCE: Final = "192.0.2.0/32"
+"""The source range of a load balancer that admits nobody, because an empty list would admit everyone.
+
+RFC 5737 reserves this address for documentation, so it is not routed.
+"""

@@ -99,9 +99,7 @@ class EntryPoint:
 
     @property
     def is_restricted(self) -> bool:
-        return bool(self.source_ranges) and all(
-            network.prefixlen for network in _networks(self.source_ranges)
-        )
+        return bool(self.source_ranges) and not covers_every_address(self.source_ranges)
 
     @property
     def is_private(self) -> bool:
@@ -111,9 +109,7 @@ class EntryPoint:
 
     def ranges_outside(self, other: EntryPoint) -> set[str]:
         """Return the source ranges that the other entry point does not admit completely."""
-        allowed = _networks(other.source_ranges)
-        added = self.source_ranges - other.source_ranges
-        return {source for source in added if not _is_within(source, allowed)}
+        return added_ranges(other.source_ranges, self.source_ranges - {clouds.NO_SOURCE})
 
 
 class EntryPointChange(NamedTuple):
@@ -248,6 +244,17 @@ def _has_load_balancer_by_default(path: str, configuration: Configuration) -> bo
     source, separator, component = path.partition(f".{VALUES_PATH}")
     chart = configuration.get(source, {}).get("chart") if separator else None
     return str(chart) in _CHARTS_WITH_LOAD_BALANCER and component in ("", ".controller", ".envoy", ".proxy")
+
+
+def covers_every_address(ranges: Iterable[str]) -> bool:
+    """Return whether the ranges add up to all of IPv4 or all of IPv6."""
+    return any(network.prefixlen == 0 for network in _networks(ranges))
+
+
+def added_ranges(old: set[str], new: set[str]) -> set[str]:
+    """Return the new ranges that the old ones do not contain completely."""
+    allowed = _networks(old)
+    return {source for source in new - old if not _is_within(source, allowed)}
 
 
 def _networks(sources: Iterable[str]) -> list[_Network]:

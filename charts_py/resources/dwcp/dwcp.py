@@ -14,12 +14,15 @@ import yaml
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
+from charts_py.contract.accessors import mapping
+from charts_py.contract.clouds import NO_SOURCE
 from charts_py.contract.grouping import group_by
-from charts_py.contract.manifest import Manifest
+from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.processes import commands, shutdown_timing
 from charts_py.contract.region import Region
 from charts_py.contract.schema.quantity import canonical
 from charts_py.contract.schema.setting import to_plain_data
+from charts_py.contract.settings.additions import patch_keys
 from charts_py.contract.settings.dwcp import AgentConfig, History, Host, HostQuota, Peer, Recovery
 from charts_py.contract.settings.workloads import AgentVolume, Store
 from charts_py.contract.version_order import is_older
@@ -216,9 +219,8 @@ def _gateway(region: Region) -> Manifest:
         spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
         if class_name := load_balancer_class(region, region.network.dwcp_balancer_class):
             spec["loadBalancerClass"] = class_name
-        senders = peers.sender_cidrs(region)
-        if senders:
-            spec["loadBalancerSourceRanges"] = senders
+        if source_ranges := _source_ranges(region):
+            spec["loadBalancerSourceRanges"] = source_ranges
         number = int(endpoint.rpartition(":")[2])
     if endpoint is None or not region.cloud.load_balancer_is_sticky:
         spec["sessionAffinity"] = "ClientIP"
@@ -233,6 +235,19 @@ def _gateway(region: Region) -> Manifest:
             "ports": [pods.service_port(port, number=number)],
         },
     )
+
+
+def _source_ranges(region: Region) -> list[str] | None:
+    """Return the networks that the gateway's load balancer admits, or None for no restriction."""
+    if peers.senders(region):
+        return peers.sender_cidrs(region)
+
+    # A patch can turn the gateway into a NodePort, for which Kubernetes refuses source ranges.
+    service_type = "LoadBalancer"
+    gateway = ObjectId(group="", kind="Service", namespace=names.NAMESPACE, name=names.DWCP_GATEWAY)
+    for key in patch_keys(region.patches, gateway):
+        service_type = mapping(region.patches[key].get("spec")).get("type", service_type)
+    return [NO_SOURCE] if service_type == "LoadBalancer" else None
 
 
 def _balancer_annotations(region: Region) -> dict[str, str]:

@@ -60,3 +60,14 @@ def test_gateway_routes_all_connections_of_a_sender_to_one_agent():
 def test_tcp_buffer_sysctls_are_set_except_in_host_network_mode():
     assert template()["spec"]["securityContext"]["sysctls"]
     assert "sysctls" not in template(HOST_NETWORK)["spec"]["securityContext"]
+
+
+def test_load_balancer_admits_only_its_senders_and_nobody_without_any():
+    def source_ranges(**settings):
+        region = lab(network=Network(dwcp_endpoint="dwcp.lab.example:8888"), **settings)
+        return gateway(region)["spec"].get("loadBalancerSourceRanges")
+
+    assert source_ranges() == ["192.0.2.0/32"]
+    assert source_ranges(peers=(PEER,)) == ["192.0.2.0/24"]
+    assert source_ranges(peers=(replace(PEER, cidrs=()),)) is None
+    assert source_ranges(patches={"Service/novacron-dwcp-gateway": {"spec": {"type": "NodePort"}}}) is None

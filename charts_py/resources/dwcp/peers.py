@@ -17,13 +17,13 @@ def senders(region: Region) -> tuple[Peer | Host, ...]:
     return (*region.peers, *region.store.hosts, *region.vm_hosts)
 
 
-def sender_cidrs(region: Region) -> list[str]:
+def sender_cidrs(region: Region) -> list[str] | None:
     """Return the sorted CIDRs from which peer regions and hypervisor hosts connect.
 
-    The list is empty if there are no senders, or if any sender has no CIDRs configured.
+    The list is empty if there are no senders. None means any address, because a sender lists no CIDRs.
     """
     if not all(sender.cidrs for sender in senders(region)):
-        return []
+        return None
     return sorted({cidr for sender in senders(region) for cidr in sender.cidrs})
 
 

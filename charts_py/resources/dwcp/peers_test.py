@@ -9,9 +9,10 @@ NAMED = Peer(region="lab-2", endpoint="dwcp.lab-2.example:443", cidrs=("192.0.2.
 BARE = Peer(region="lab-3", endpoint="198.51.100.7:8888")
 
 
-def test_sender_cidrs_are_empty_unless_every_peer_has_cidrs():
+def test_sender_cidrs_distinguish_nobody_from_any_address():
+    assert peers.sender_cidrs(LAB) == []
     assert peers.sender_cidrs(replace(LAB, peers=(NAMED,))) == ["192.0.2.0/24"]
-    assert peers.sender_cidrs(replace(LAB, peers=(NAMED, BARE))) == []
+    assert peers.sender_cidrs(replace(LAB, peers=(NAMED, BARE))) is None
 
 
 def test_gateway_cidrs_are_narrow_for_an_ip_address_and_open_for_a_dns_name():

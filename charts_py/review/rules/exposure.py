@@ -102,7 +102,7 @@ def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iter
     keep_internal, keep_ranges = "set the annotation that makes it internal", "keep the source ranges"
     if is_dwcp_gateway(review):
         keep_internal = "set network.dwcpBalancer: private"
-        keep_ranges = f"set {_SENDER_SETTINGS}; if no sender remains, remove network.dwcpEndpoint"
+        keep_ranges = f"set {_SENDER_SETTINGS}"
 
     if (old.is_internal and not new.is_internal) or (old.is_internal is None and new.is_internal is False):
         consequence = f"the internal load balancer{where} becomes internet-facing"
