@@ -106,9 +106,11 @@ class Guard:
         if "nobody" in permissions:
             return None
         try:
-            token_caller = self._authenticate(
-                request.headers.get("Authorization", ""), request.method, request.path
-            )
+            authorization = request.headers.get("Authorization", "")
+            token_caller = self._authenticate(authorization, request.method, request.path)
+            if token_caller.record.is_proxy:
+                # The caller of a scoped token has the user's name, but the token itself names the proxy.
+                self._require_sign_on(tokens.claimed_name(authorization))
             caller = self._resolve_sso_user(token_caller, request)
             _check_role(
                 caller, request.method, admin_only=bool(permissions) and Role.READER not in permissions
@@ -157,6 +159,15 @@ class Guard:
                 f"a new token from `{RUNTIME} api token {caller.name}`",
             )
         return caller
+
+    def _require_sign_on(self, proxy: str) -> None:
+        """Raise AccessDeniedError unless the settings map the users of this proxy to roles."""
+        if self._sign_on is None or self._sign_on.proxy != proxy:
+            raise AccessDeniedError(
+                RefusalReason.ROLE,
+                f"the token {proxy} belongs to a single sign-on proxy that this region does not use",
+                f"an ordinary API token, or this token after you set `api.signOn.proxy` to {proxy}",
+            )
 
     def _resolve_sso_user(self, token_caller: Caller, request: web.BaseRequest) -> Caller:
         """Return the SSO user if the token is the proxy's, and otherwise `token_caller` itself.

@@ -1,16 +1,23 @@
-import pytest
+import json
+from datetime import UTC, datetime
 
+import pytest
+from aiohttp.test_utils import make_mocked_request
+
+from charts_py.contract.settings.workloads import SignOn
+from dwcp_runtime.api.auth.guard import ISSUE_SCOPED_TOKEN, AccessDeniedError, Guard
 from dwcp_runtime.api.auth.tokens import Role, issue_token, parse_record
-from tests.fakes.regional_api import ADMIN
+from dwcp_runtime.cli import runtime
+from tests.fakes.regional_api import ADMIN, SIGN_ON
 
 USER = {"X-Forwarded-Email": "ann@company.example"}
 ON_CALL = {**USER, "X-Forwarded-Groups": "staff,on-call"}
 
 
-@pytest.fixture
-def proxy():
-    """The token of the single sign-on proxy."""
-    return issue_token("sign-on", Role.ADMIN)
+@pytest.fixture(params=[True, False], ids=["proxy token", "ordinary token"])
+def proxy(request):
+    """The token of the single sign-on proxy. Version 3.6 created only ordinary tokens."""
+    return issue_token("sign-on", Role.ADMIN, is_proxy=request.param)
 
 
 async def request_via_proxy(api, proxy, method="GET", **headers):
@@ -57,3 +64,27 @@ async def test_sso_session_cannot_make_cross_site_changes(api, proxy):
     assert (await request_via_proxy(api, proxy, "DELETE", **ON_CALL, **{"Sec-Fetch-Site": "same-origin"}))[
         0
     ] == 405
+
+
+@pytest.mark.parametrize("setting", [None, SignOn(proxy="other", admins=("on-call",))])
+def test_proxy_token_and_its_scoped_tokens_grant_nothing_unless_the_setting_names_it(setting, capsys):
+    runtime.run(["api", "token", "sign-on", "--proxy", "--role", "admin", "--days", "1", "--json"])
+    issued = json.loads(capsys.readouterr().out)
+    records = {"sign-on": parse_record(issued["line"])}
+    point = "20260101T000000.000Z"
+    refused = []
+
+    def download(token, sign_on):
+        headers = {"Authorization": f"Bearer {token}", **ON_CALL}
+        request = make_mocked_request("GET", f"/v1/vms/web/points/{point}/vda", headers)
+        guard = Guard(lambda: records, refused.append, now=lambda: datetime.now(UTC), sign_on=sign_on)
+        guard.authorize(request)
+        return request
+
+    scoped = download(issued["token"], SIGN_ON)[ISSUE_SCOPED_TOKEN]("web", point)
+    download(scoped.token, SIGN_ON)
+
+    for token in (issued["token"], scoped.token):
+        with pytest.raises(AccessDeniedError, match="proxy that this region does not use"):
+            download(token, setting)
+    assert [request.name for request in refused] == ["sign-on", "sign-on"]

@@ -1,9 +1,9 @@
 """Create, parse and verify API tokens. No I/O.
 
 A token has the form `novacron.NAME.SECRET`. The server stores only the line `ROLE sha256:DIGEST` under the
-token's name, followed by `until YYYY-MM-DD` if the token expires. An older version that does not know this
-suffix rejects the whole line. The secret has 256 random bits and cannot be guessed, so a plain hash is
-sufficient.
+token's name, followed by `until YYYY-MM-DD` if the token expires, and by `proxy` if it belongs to a single
+sign-on proxy. An older version that does not know a suffix rejects the whole line. The secret has 256 random
+bits and cannot be guessed, so a plain hash is sufficient.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ from charts_py.contract.schema.patterns import DNS_LABEL
 
 _PREFIX: Final = names.PRODUCT
 _SECRET_BYTES: Final = 32
-_LINE: Final = re.compile(r"([a-z]+) +sha256:([0-9a-f]{64})(?: +until +([0-9]{4}-[0-9]{2}-[0-9]{2}))?")
+_LINE: Final = re.compile(
+    r"([a-z]+) +sha256:([0-9a-f]{64})(?: +until +([0-9]{4}-[0-9]{2}-[0-9]{2}))?( +proxy)?"
+)
 _NAME: Final = re.compile(DNS_LABEL)
 _DUMMY_DIGEST: Final = bytes(32)
 _TOKEN: Final = re.compile(rf"({_PREFIX}\.[^.]*\.)[\w-]+")
@@ -44,6 +46,8 @@ class TokenRecord:
     digest: bytes
     until: date | None = None
     """The last valid day in UTC, or None if the token never expires."""
+    is_proxy: bool = False
+    """Whether the token grants access only while `api.signOn` names it."""
 
     def is_expired(self, today: date) -> bool:
         return self.until is not None and today > self.until
@@ -69,11 +73,13 @@ class IssuedToken:
     line: str
 
 
-def issue_token(name: str, role: Role, until: date | None = None) -> IssuedToken:
+def issue_token(name: str, role: Role, until: date | None = None, *, is_proxy: bool = False) -> IssuedToken:
     """Create a token, or raise UserError if `name` is not a valid token name."""
     check_name(name)
     token = f"{_PREFIX}.{name}.{secrets.token_urlsafe(_SECRET_BYTES)}"
     suffix = "" if until is None else f" until {until.isoformat()}"
+    if is_proxy:
+        suffix += " proxy"
     return IssuedToken(token=token, line=f"{role.value} sha256:{_digest(token).hex()}{suffix}")
 
 
@@ -100,17 +106,17 @@ def parse_record(line: str) -> TokenRecord:
     match = _LINE.fullmatch(line.strip())
     if match is None:
         raise UserError(
-            "invalid token entry; allowed: ROLE sha256:DIGEST, or ROLE sha256:DIGEST until YYYY-MM-DD, as "
+            "invalid token entry; allowed: ROLE sha256:DIGEST [until YYYY-MM-DD] [proxy], as "
             "printed by `dwcp-runtime api token`"
         )
-    role, digest, until = match.groups()
+    role, digest, until, proxy = match.groups()
     if role not in set(Role):
         raise UserError(f"unknown role {role[:40]!r}; allowed: {', '.join(Role)}")
     try:
         last_day = None if until is None else date.fromisoformat(until)
     except ValueError:
         raise UserError(f"until {until}: invalid date; allowed: YYYY-MM-DD") from None
-    return TokenRecord(role=Role(role), digest=bytes.fromhex(digest), until=last_day)
+    return TokenRecord(role=Role(role), digest=bytes.fromhex(digest), until=last_day, is_proxy=bool(proxy))
 
 
 def authenticate(authorization: str | None, records: Mapping[str, TokenRecord]) -> Caller | None:
