@@ -9,7 +9,7 @@ from typing import Any, Final
 from charts_py.contract.schema import patterns
 from charts_py.contract.schema.setting import matches
 from charts_py.contract.schema.validator import Violation, iter_violations
-from charts_py.contract.settings import rates
+from charts_py.contract.settings import backup_schedules, rates
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.problem import Problem, SourceFile, quoted
@@ -257,6 +257,8 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     patterns.PRICE: "an amount of money, as in 24.50",
     patterns.KEY_PREFIX: "a percent-encoded key prefix, as in orders/",
     patterns.VM_NAME_GLOB: "a VM name or a glob pattern, as in db-*",
+    backup_schedules.SCHEDULE_PATTERN: "a numeric cron expression with * for the day of the month and the "
+    "month, as in `0 */6 * * *` or `20 2 * * 0`",
     rates.RATE_SCHEDULE_PATTERN: "a bandwidth schedule, as in 08:00-18:00=50M",
     patterns.CHART_REPOSITORY: "an https://, http:// or oci:// URL without credentials, for example "
     "https://charts.example.com/istio",

@@ -107,6 +107,7 @@ DESCRIBED_DEFAULTS = {
     "Backup.identity": {},
     "Backup.namespaces": [],
     "Backup.recovering": False,
+    "Backup.schedules": {},
     "ChartChecks.style": "warning",
     "Disks.driver": "ebs.csi.aws.com",
     "Disks.type": "gp3",

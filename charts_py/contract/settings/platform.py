@@ -31,6 +31,7 @@ from charts_py.contract.schema.patterns import (
     UUID,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings.backup_schedules import BackupSchedules
 from charts_py.contract.settings.compute import Resources, compute
 
 DNS_NETWORKS: Final = (
@@ -189,6 +190,11 @@ class Backup:
         "Bucket for the cross-region backup. Choose a distant cloud region, so that the backup survives the "
         "loss of this one.",
         "none",
+    )
+    schedules: BackupSchedules | None = optional(
+        "Start times and retention of the three backup schedules. The backup alerts follow them.",
+        "the defaults of its keys",
+        implied=BackupSchedules(),
     )
     identity: BackupIdentity | None = optional(
         "Workload identities that access the buckets without stored keys. Each is the ARN of an IAM role or "

@@ -6,7 +6,6 @@ storage. The hourly, daily and cross-region schedules differ in retention and st
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract import labels, names
@@ -17,6 +16,7 @@ from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.backup import locations as backup_locations
 from charts_py.resources.backup.locations import snapshot_location_names, velero_object
+from charts_py.resources.backup.plans import BackupPlan, region_plans
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -29,12 +29,6 @@ def manifests(region: Region) -> list[Manifest]:
     ]
 
 
-MINUTES_BETWEEN_REGIONS: Final = 7
-"""The offset between the same schedule in consecutive regions. Backups are named by their start time and a
-region can read the backups of others, so no two regions may start in the same minute. 7 and 60 are coprime,
-so the first 60 regions each get a different minute.
-"""
-
 HOOK_TIMEOUT: Final = "10m"
 
 EXCLUDED_RESOURCES: Final = ("events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io")
@@ -43,42 +37,12 @@ EXCLUDED_RESOURCES: Final = ("events", "events.events.k8s.io", "endpoints", "end
 """
 
 
-@dataclass(frozen=True, kw_only=True)
-class BackupPlan:
-    name: str
-    hours: str
-    """The hour field of cron, in UTC."""
-    minute: int
-    """The minute at which the first region starts."""
-    retention_days: int
-    location: str
-
-
-HOURLY: Final = BackupPlan(
-    name=names.HOURLY_BACKUP, hours="*", minute=0, retention_days=7, location=names.BACKUP_LOCATION
-)
-DAILY: Final = BackupPlan(
-    name=names.DAILY_BACKUP, hours="2", minute=20, retention_days=30, location=names.BACKUP_LOCATION
-)
-CROSS_REGION: Final = BackupPlan(
-    name=names.CROSS_REGION_BACKUP,
-    hours="3",
-    minute=40,
-    retention_days=90,
-    location=names.CROSS_REGION_LOCATION,
-)
-
-
 def schedules(region: Region) -> list[Manifest]:
-    plans = [HOURLY, DAILY] if region.backup.bucket is not None else []
+    plans = region_plans(region)
+    active = [plans.hourly, plans.daily] if region.backup.bucket is not None else []
     if region.backup.cross_region is not None:
-        plans.append(CROSS_REGION)
-    return [_schedule(region, plan) for plan in plans]
-
-
-def cron(plan: BackupPlan, position: int) -> str:
-    """Return the five-field cron expression, in UTC, for the region at `position` in the fleet file."""
-    return f"{(plan.minute + MINUTES_BETWEEN_REGIONS * position) % 60} {plan.hours} * * *"
+        active.append(plans.cross_region)
+    return [_schedule(region, plan) for plan in active]
 
 
 def included_namespaces(region: Region) -> list[str]:
@@ -102,7 +66,7 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "hooks": {"resources": [_consensus_hook()]},
     }
     spec = {
-        "schedule": cron(plan, region.position),
+        "schedule": plan.cron,
         # Backups must outlive the schedule that created them.
         "useOwnerReferencesInBackup": False,
         "template": template,

@@ -5,7 +5,6 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.platform import Backup, Bucket, Copies
 from charts_py.resources.backup import backup, restore
 from charts_py.resources.backup import locations as backup_locations
-from charts_py.resources.backup.backup import CROSS_REGION, DAILY, HOURLY
 from tests.lab import lab
 
 LOCAL_BUCKET = Bucket(name="backups-here", region="us-east-1")
@@ -43,15 +42,6 @@ def test_regions_of_different_environments_use_different_prefixes() -> None:
     assert specs(REGION) != specs(other)
     for spec in specs(other).values():
         assert spec.get("objectStorage", {"prefix": "staging/"})["prefix"].startswith("staging/")
-
-
-PLANS = (HOURLY, DAILY, CROSS_REGION)
-
-
-def test_schedules_start_at_distinct_minutes_within_a_region_and_across_60_regions() -> None:
-    for position in range(60):
-        assert len({backup.cron(plan, position).split()[0] for plan in PLANS}) == len(PLANS)
-    assert len({backup.cron(CROSS_REGION, position) for position in range(60)}) == 60
 
 
 def test_another_region_reads_both_buckets_without_write_access():

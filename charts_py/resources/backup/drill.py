@@ -83,7 +83,7 @@ def _restore_policy() -> list[Manifest]:
 
 def _cron_job(region: Region, settings: BackupDrill) -> Manifest:
     spec = {
-        # Run between the hourly backups, at a minute that none of them uses.
+        # The drill restores a finished backup, so it does not depend on the backup schedules.
         "schedule": f"30 {settings.hour} {settings.day} * *",
         "timeZone": "Etc/UTC",
         "concurrencyPolicy": "Forbid",

@@ -12,8 +12,12 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from charts_py.contract.processes import metrics
+from charts_py.contract.region import Region
+from charts_py.contract.settings.backup_schedules import BackupSchedules
+from charts_py.resources.backup.plans import region_plans, resolve_plans
 from charts_py.resources.monitoring import add_on_targets, gateway_metrics, service_levels, triage_command
 from charts_py.resources.monitoring.alert import Alert
+from charts_py.resources.monitoring.backup_alerts import schedule_alerts
 from charts_py.resources.monitoring.promql import IN_PLATFORM, quantile, rate, select, series
 
 _rate: Final = partial(rate, window="5m")
@@ -40,30 +44,6 @@ _PERCENT: Final = "{{ $value | humanizePercentage }}"
 _DURATION: Final = "{{ $value | humanizeDuration }}"
 _WHERE: Final = "Container {{ $labels.container }} in pod {{ $labels.namespace }}/{{ $labels.pod }}"
 
-_ALL_SCHEDULES: Final = f'schedule=~"{names.PRODUCT}-.+"'
-_HOURLY: Final = f'schedule="{names.HOURLY_BACKUP}"'
-_ONCE_A_DAY: Final = f'schedule=~"{names.DAILY_BACKUP}|{names.CROSS_REGION_BACKUP}"'
-_LAST_SUCCESS: Final = "velero_backup_last_successful_timestamp"
-_FAILED_BACKUPS, _FAILED_BEFORE = (
-    "sum by (schedule) ({})".format(
-        " + ".join(
-            select(f"velero_backup_{how}_total", _ALL_SCHEDULES) + since
-            for how in ("failure", "partial_failure", "validation_failure")
-        )
-    )
-    for since in ("", " offset 1m")
-)
-_SCHEDULED: Final = f"max by (schedule) ({select('velero_backup_failure_total', _ALL_SCHEDULES)})"
-"""The schedules that currently exist. Velero keeps exporting the last success of a removed schedule for as
-long as one of its backups exists.
-"""
-_SCHEDULED_BEFORE: Final = (
-    f"max by (schedule) ({select('velero_backup_failure_total', _ONCE_A_DAY)} offset 30h)"
-)
-_LAST_FAILURE: Final = f"max_over_time((time() * ({_FAILED_BACKUPS} > bool {_FAILED_BEFORE}))[25h:1m])"
-"""The time of the last failure by schedule, or 0 if there was none within a day. Velero also has a gauge of
-the last status, but resets it to success every minute.
-"""
 _SNAPSHOT_PODS: Final = select(
     "kube_deployment_status_replicas_available",
     f'namespace="{names.NAMESPACE}"',
@@ -109,14 +89,6 @@ _FAILING_SECRETS: Final = " or ".join(
         f'name=~"({names.PRODUCT}|postgresql|redis)-.+"',
     )
 )
-
-
-def _last_success(schedules: str) -> str:
-    return f"(max by (schedule) ({select(_LAST_SUCCESS, schedules)}) and {_SCHEDULED})"
-
-
-def _older_than(schedules: str, hours: int) -> str:
-    return f"time() - {_last_success(schedules)} > {hours * 3600}"
 
 
 def _increased(counter: str) -> str:
@@ -596,36 +568,7 @@ ALERTS: Final = (
         "full, its pod can no longer write data.",
         triage_args="describe pvc $CLAIM -n $NAMESPACE",
     ),
-    Alert(
-        name="NovaCronBackupFailed",
-        app=names.CONSENSUS_BACKUP,
-        expression=f"{_LAST_FAILURE} > ({_last_success(_ALL_SCHEDULES)} or 0 * {_FAILED_BACKUPS})",
-        for_duration="5m",
-        summary="The latest backup failed or partially failed",
-        description="The latest backup of Velero schedule {{ $labels.schedule }} is incomplete. A restore "
-        "might have to use an older backup.",
-        triage_args=triage_command.get_velero(
-            "backups.velero.io -l velero.io/schedule-name=$SCHEDULE",
-            STATUS="phase",
-            ERRORS="errors",
-            HOOKS="hookStatus.hooksFailed",
-            WHY="failureReason",
-        ),
-    ),
-    Alert(
-        name="NovaCronBackupLate",
-        app=names.CONSENSUS_BACKUP,
-        severity="critical",
-        # If no backup has ever succeeded, there is no series to compare, so absence counts as overdue.
-        expression=f"{_older_than(_HOURLY, 2)} or {_older_than(_ONCE_A_DAY, 30)} "
-        f"or absent({select(_LAST_SUCCESS, _HOURLY)}) "
-        f"or ({_SCHEDULED} and {_SCHEDULED_BEFORE} unless {_last_success(_ALL_SCHEDULES)})",
-        for_duration="90m",
-        summary="There is no recent successful backup",
-        description="Velero schedule {{ $labels.schedule }} has no recent successful backup. A restore "
-        "would lose all changes since its last one.",
-        triage_args=f"get pods,schedules.velero.io,backupstoragelocations -n {names.VELERO_NAMESPACE}",
-    ),
+    *schedule_alerts(resolve_plans(BackupSchedules(), position=0)),
     Alert(
         name="NovaCronBackupUploadFailed",
         app=names.CONSENSUS_BACKUP,
@@ -671,3 +614,10 @@ ALERTS: Final = (
     ),
     *service_levels.ALERTS,
 )
+"""Every alert, with the thresholds of the default settings."""
+
+
+def region_alerts(region: Region) -> list[Alert]:
+    """Return every alert, with the thresholds of the region's settings."""
+    adjusted = {alert.name: alert for alert in schedule_alerts(region_plans(region))}
+    return [adjusted.get(alert.name, alert) for alert in ALERTS]

@@ -11,7 +11,7 @@ from charts_py.contract.external import ExternalObject
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.monitoring import add_on_targets
-from charts_py.resources.monitoring.alerts import ALERTS
+from charts_py.resources.monitoring.alerts import region_alerts
 from charts_py.resources.objects import manifest
 
 API_VERSION: Final = "monitoring.coreos.com/v1"
@@ -99,7 +99,9 @@ def _rules(region: Region) -> Manifest:
     if region.postgresql is not None and region.backup.enabled:
         apps.add(names.POSTGRESQL_ARCHIVE)
     apps.update(target.job for target in add_on_targets.targets(region))
-    rules = [alert.manifest(region) for alert in ALERTS if alert.app is None or alert.app in apps]
+    rules = [
+        alert.manifest(region) for alert in region_alerts(region) if alert.app is None or alert.app in apps
+    ]
     return _object(
         region, "PrometheusRule", names.PRODUCT, {"groups": [{"name": names.PRODUCT, "rules": rules}]}
     )

@@ -853,6 +853,64 @@ spec:
                         type: string
                         pattern: ^https?://[a-zA-Z0-9.\[\]:-]+(/[^\s]*)?$
                         description: URL of an S3-compatible service other than Amazon S3.
+                  schedules:
+                    type: object
+                    description: Start times and retention of the three backup schedules. The backup alerts follow them.
+                    properties:
+                      hourly:
+                        type: object
+                        description: The schedule `novacron-hourly-backup`, which writes to `backup.bucket`.
+                        properties:
+                          schedule:
+                            type: string
+                            pattern: ^(\*(/([1-9]|[1-5][0-9]))?|[0-5]?[0-9](-[0-5]?[0-9])?(,[0-5]?[0-9](-[0-5]?[0-9])?)*) (\*(/([1-9]|1[0-9]|2[0-3]))?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?(,([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)*) \* \* (\*(/[1-6])?|[0-6](-[0-6])?(,[0-6](-[0-6])?)*)$
+                            description: Cron expression in UTC, with `*` for the day of the month and the month. NovaCron shifts the minute by seven for each earlier region in the fleet file, and further if another schedule starts then.
+                            default: 0 * * * *
+                          retentionDays:
+                            type: integer
+                            minimum: 1
+                            maximum: 36500
+                            description: Number of days after which Velero deletes a backup. A change applies only to new backups.
+                            default: 7
+                        default:
+                          schedule: 0 * * * *
+                          retentionDays: 7
+                      daily:
+                        type: object
+                        description: The schedule `novacron-daily-full-backup`, which writes to `backup.bucket`.
+                        properties:
+                          schedule:
+                            type: string
+                            pattern: ^(\*(/([1-9]|[1-5][0-9]))?|[0-5]?[0-9](-[0-5]?[0-9])?(,[0-5]?[0-9](-[0-5]?[0-9])?)*) (\*(/([1-9]|1[0-9]|2[0-3]))?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?(,([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)*) \* \* (\*(/[1-6])?|[0-6](-[0-6])?(,[0-6](-[0-6])?)*)$
+                            description: Cron expression in UTC, with `*` for the day of the month and the month. NovaCron shifts the minute by seven for each earlier region in the fleet file, and further if another schedule starts then.
+                            default: 20 2 * * *
+                          retentionDays:
+                            type: integer
+                            minimum: 1
+                            maximum: 36500
+                            description: Number of days after which Velero deletes a backup. A change applies only to new backups.
+                            default: 30
+                        default:
+                          schedule: 20 2 * * *
+                          retentionDays: 30
+                      crossRegion:
+                        type: object
+                        description: The schedule `novacron-cross-region-backup`, which writes to `backup.crossRegion`.
+                        properties:
+                          schedule:
+                            type: string
+                            pattern: ^(\*(/([1-9]|[1-5][0-9]))?|[0-5]?[0-9](-[0-5]?[0-9])?(,[0-5]?[0-9](-[0-5]?[0-9])?)*) (\*(/([1-9]|1[0-9]|2[0-3]))?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?(,([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3]))?)*) \* \* (\*(/[1-6])?|[0-6](-[0-6])?(,[0-6](-[0-6])?)*)$
+                            description: Cron expression in UTC, with `*` for the day of the month and the month. NovaCron shifts the minute by seven for each earlier region in the fleet file, and further if another schedule starts then.
+                            default: 40 3 * * *
+                          retentionDays:
+                            type: integer
+                            minimum: 1
+                            maximum: 36500
+                            description: Number of days after which Velero deletes a backup. A change applies only to new backups.
+                            default: 90
+                        default:
+                          schedule: 40 3 * * *
+                          retentionDays: 90
                   identity:
                     type: object
                     description: Workload identities that access the buckets without stored keys. Each is the ARN of an IAM role or `podIdentity` on EKS, a service account's email address on GKE, or a client ID on AKS.
