@@ -13,7 +13,7 @@ from charts_py.contract.settings import backup_schedules, rates
 from charts_py.contract.third_party import KUBERNETES_VERSIONS
 from charts_py.fleet.fleet_schema import fleet_file_schema
 from charts_py.fleet.problem import Problem, SourceFile, quoted
-from charts_py.fleet.suggestions import closest_match
+from charts_py.fleet.suggestions import closest_match, spelling_hint
 from charts_py.inputs.positions import KeyPath, Mark, Node
 
 _TYPE_NAMES: Final = {
@@ -90,6 +90,11 @@ def _violation_problems(violation: Violation, root: Node, source: SourceFile) ->
             allowed = tuple(schema["properties"])
             unknown = [key for key in node.entries if key not in schema["properties"]]
             for key in unknown:
+                if hint := spelling_hint((*path, key)):
+                    yield source.problem(
+                        node.entries[key].mark, (*path, key), f"unknown key; {hint}", found=str(key)
+                    )
+                    continue
                 yield source.problem(
                     node.entries[key].mark,
                     (*path, key),
@@ -153,6 +158,8 @@ def _wrong_type_problem(node: Node, path: KeyPath, schema: dict[str, Any], sourc
         else:
             message += f'; quote it: "{node.raw}"'
             allowed = ()
+    elif expected_type == "object" and (hint := spelling_hint(path)):
+        message += f"; {hint}"
     elif expected_type == "array" and not isinstance(node.value, dict):
         message += f", as in [{node.raw or quoted(str(node.value))}]"
     return source.problem(node.mark, path, message, found=describe_node(node), allowed=allowed)

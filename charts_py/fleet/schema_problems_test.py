@@ -25,6 +25,26 @@ def test_mapping_with_many_unknown_keys_gets_no_suggestions() -> None:
     assert [line for line in lines if "did you mean" in line] == []
 
 
+@pytest.mark.parametrize("place", ["regions: [{name: a, %s}]", "regions: [{name: a}]\ndefaults: {%s}"])
+@pytest.mark.parametrize(
+    ("foreign", "ours"),
+    [
+        ("monitoring: {grafana: true}", "dashboards:"),
+        ("monitoring: {jaeger: true}", "traces:"),
+        ("jaeger: true", "traces:"),
+        ("postgresql: {primary: {resources: {}}}", "postgresql: {configuration:"),
+        ("postgresql: {configuration: work_mem = 16MB}", "postgresql: {configuration:"),
+        ("redis: {master: {configuration: maxmemory 8gb}}", "redis: {configuration:"),
+    ],
+)
+def test_spelling_of_another_tool_gets_a_hint_that_is_valid(place: str, foreign: str, ours: str) -> None:
+    file = f"environment: lab\nversion: 3.0.0\n{place}\n"
+    (line,) = messages((file % foreign).encode())
+    hint = line.split("`")[1]
+    assert hint.startswith(ours)
+    assert messages((file % hint).encode()) == []
+
+
 def test_top_level_list_is_reported_as_wrong_type() -> None:
     assert messages(b"- a\n") == ["lab.yaml:1:1: must be a mapping; found a list"]
 

@@ -1,11 +1,42 @@
-"""Find the closest match to a misspelled word, for "did you mean" suggestions."""
+"""Suggest the intended word for a misspelling, and our spelling for a setting of another tool."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
+
+from charts_py.inputs.positions import KeyPath
 
 _MAX_WORD_LENGTH = 64
 """Longer words are not compared, because the time grows with the square of their length."""
+
+_GRAFANA: Final = "for Grafana dashboards, write `dashboards: {}` directly under `defaults` or a region"
+_JAEGER: Final = "for Jaeger, write `traces: {}` directly under `defaults` or a region"
+_POSTGRESQL: Final = "write `postgresql: {configuration: {work_mem: 16MB}}`"
+_REDIS: Final = "write `redis: {configuration: {maxmemory-policy: allkeys-lru}}`"
+_OUR_SPELLING: Final[dict[KeyPath, str]] = {
+    ("grafana",): _GRAFANA,
+    ("monitoring", "grafana"): _GRAFANA,
+    ("jaeger",): _JAEGER,
+    ("monitoring", "jaeger"): _JAEGER,
+    ("postgresql", "primary"): f"all instances share their settings, so omit this level and {_POSTGRESQL}",
+    ("postgresql", "configuration"): _POSTGRESQL,
+    ("redis", "master"): (
+        f"all pods share their settings, so omit this level and {_REDIS}. To set the number of masters, "
+        "use redis.masters"
+    ),
+    ("redis", "configuration"): _REDIS,
+}
+"""Hints by the path below a region, for what a NovaCronCluster or a common Helm chart spells differently."""
+
+
+def spelling_hint(path: KeyPath) -> str | None:
+    """Return how to write the rejected setting at this path of a fleet file, if the mistake is common."""
+    if path[:1] == ("defaults",):
+        return _OUR_SPELLING.get(path[1:])
+    if path[:1] == ("regions",):
+        return _OUR_SPELLING.get(path[2:])
+    return None
 
 
 def closest_match(word: str, candidates: Iterable[str]) -> str | None:
