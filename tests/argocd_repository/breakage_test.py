@@ -266,6 +266,20 @@ def test_ingress_that_stops_requesting_a_certificate_finds_one_in_another_source
     assert risks(compare(repository, [before], [after])) == expected
 
 
+@pytest.mark.parametrize(
+    ("name", "expected"), [("public", set()), ("pubilc", {"warning finding-introduced Ingress"})]
+)
+def test_issuer_in_an_annotation_is_looked_up_in_other_sources(repository, tools, name, expected):
+    def ingress(issuer_name):
+        annotations = {"cert-manager.io/cluster-issuer": issuer_name}
+        spec = "spec: {rules: [host: shop.example.com]}"
+        return manifest("Ingress.networking.k8s.io", "web", spec, annotations=annotations)
+
+    issuer = manifest("ClusterIssuer.cert-manager.io", "public", "spec: {selfSigned: {}}", namespace="")
+    repository.write(chart("certificates", issuer))
+    assert risks(compare(repository, [ingress("staging")], [ingress(name)])) == expected
+
+
 def test_image_update_needs_no_other_source(repository):
     repository.write(REMOTE)
     assert not omissions(compare(repository, [web()], [web("image: web:1.1")]))

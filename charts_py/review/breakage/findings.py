@@ -34,6 +34,7 @@ _OTHER_FAULTS: Final = frozenset(
         *("namespace-missing", "service-account-missing", "priority-class-missing", "runtime-class-missing"),
         *("probe-port-missing", "quota-too-small", "secret-made-twice", "scale-target-shared", "pdb-overlap"),
         "route-backend-missing",
+        "annotation-issuer-missing",
     }
 )
 _USUALLY_HARMLESS: Final = frozenset(

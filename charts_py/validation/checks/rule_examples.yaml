@@ -14,6 +14,9 @@ agent-memory-too-low:
           spec:
             containers: [{volumeMounts: [{name: data}], resources: {limits: {memory: 16Mi}}}]
             volumes: [{name: data, emptyDir: {sizeLimit: 1Gi}}, {configMap: {name: agent}}]
+annotation-issuer-missing:
+  - - Ingress.networking.k8s.io shop/web
+    - metadata: {name: web, namespace: shop, annotations: {cert-manager.io/cluster-issuer: gone}}
 api-clients-blocked:
   - [Service novacron/public, {spec: {type: NodePort, selector: {app: novacron-api}}}]
   - &deny [NetworkPolicy.networking.k8s.io novacron/default-deny, {spec: {podSelector: {}, policyTypes: [Ingress]}}]

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from charts_py.contract.accessors import text
+from charts_py.contract.accessors import string_map, text
 from charts_py.contract.manifest import ObjectId
 from charts_py.validation.checks.cluster_view import POD, ClusterView
-from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity
+from charts_py.validation.checks.rule import Problem, Rule, RuleSeverity, rule
 from charts_py.validation.checks.rules.backup import BACKUPS
 from charts_py.validation.checks.rules.mesh import WORKLOAD_SELECTOR_PATHS
 from charts_py.validation.checks.rules.rbac import BINDINGS
@@ -34,6 +34,10 @@ _CREDENTIALS: Final = (
     "authorization.credentials",
     "basicAuth.username|password",
 )
+_ISSUER_ANNOTATIONS: Final = {
+    "cert-manager.io/issuer": "Issuer",
+    "cert-manager.io/cluster-issuer": "ClusterIssuer",
+}
 
 _Row = tuple[str, str, str]
 """The referring kinds, the path of the reference (see `walk`), and the referenced kind."""
@@ -72,6 +76,24 @@ def _resolve_target(
     )
     name = text(reference, "name") or text(reference, "templateName")
     return f"{kind}.{group}" if group else kind, namespace, name
+
+
+@rule("annotation-issuer-missing", RuleSeverity.ADVICE)
+def annotation_issuer_missing(view: ClusterView) -> Iterator[Problem]:
+    """Every issuer that a cert-manager annotation of an Ingress or a Gateway API Gateway names exists."""
+    for owner, manifest in view.of_kinds("Ingress.networking.k8s.io Gateway.gateway.networking.k8s.io"):
+        annotations = string_map(manifest, "metadata", "annotations")
+        for key, default_kind in _ISSUER_ANNOTATIONS.items():
+            name = annotations.get(key)
+            if not name:
+                continue
+
+            kind = annotations.get("cert-manager.io/issuer-kind") or default_kind
+            group = annotations.get("cert-manager.io/issuer-group") or "cert-manager.io"
+            # External issuers have kinds such as AWSPCAClusterIssuer and ClusterOriginIssuer.
+            namespace = "" if "Cluster" in kind else owner.namespace
+            field = f"metadata.annotations.{key}"
+            yield from view.check_reference(owner, field, f"{kind}.{group}", namespace, name)
 
 
 RULES: Final = (
@@ -132,6 +154,7 @@ RULES: Final = (
         "Every Certificate names an existing ClusterIssuer, or an existing Issuer in its namespace.",
         ("Certificate.cert-manager.io", "spec.issuerRef", "Issuer.cert-manager.io"),
     ),
+    annotation_issuer_missing,
     _reference_rule(
         "secret-store-missing",
         RuleSeverity.REFERENCE,

@@ -1,0 +1,51 @@
+import pytest
+
+from charts_py.contract.manifest import ObjectId
+from charts_py.contract.settings.checks import Checks
+from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.rules.references import annotation_issuer_missing
+
+PCA = "awspca.cert-manager.io"
+
+
+def manifest(group, kind, **metadata):
+    return {"apiVersion": f"{group}/v1", "kind": kind, "metadata": metadata}
+
+
+ISSUERS = [
+    manifest("cert-manager.io", "ClusterIssuer", name="public"),
+    manifest("cert-manager.io", "Issuer", name="local", namespace="shop"),
+    manifest("cert-manager.io", "Issuer", name="neighbor", namespace="blog"),
+    manifest(PCA, "AWSPCAClusterIssuer", name="private"),
+]
+
+
+@pytest.mark.parametrize(
+    ("group", "kind"), [("networking.k8s.io", "Ingress"), ("gateway.networking.k8s.io", "Gateway")]
+)
+@pytest.mark.parametrize(
+    ("keys", "available"),
+    [
+        ({"cluster-issuer": "public"}, None),
+        ({"cluster-issuer": "pubilc"}, "public"),
+        ({"issuer": "local"}, None),
+        ({"issuer": "neighbor"}, "local"),
+        ({"issuer": "public"}, "local"),
+        ({"issuer": "public", "issuer-kind": "ClusterIssuer"}, None),
+        ({"issuer": "private", "issuer-kind": "AWSPCAClusterIssuer", "issuer-group": PCA}, None),
+        ({"issuer": "privat", "issuer-kind": "AWSPCAClusterIssuer", "issuer-group": PCA}, "private"),
+    ],
+)
+def test_issuer_annotation_resolves_by_kind_group_and_namespace(group, kind, keys, available):
+    annotations = {f"cert-manager.io/{key}": value for key, value in keys.items()}
+    owner = manifest(group, kind, name="web", namespace="shop", annotations=annotations)
+    view = ClusterView([(ObjectId.of(each), each) for each in (*ISSUERS, owner)])
+
+    messages = [message for _, _, message in annotation_issuer_missing.check(view)]
+
+    assert len(messages) == (1 if available else 0)
+    assert all(f"(available: {available})" in message for message in messages)
+
+
+def test_issuer_annotation_does_not_block_a_fleet_with_strict_checks():
+    assert annotation_issuer_missing.level(Checks(style="error")) == "warning"
