@@ -63,7 +63,9 @@ class NovaCronClusterSpec:
         default_factory=Dwcp,
     )
     monitoring: ClusterMonitoring = setting(
-        "Observability features of all regions.", default_factory=ClusterMonitoring
+        "Observability features of all regions. With `management: GitOps`, this reports the features of "
+        "the home region.",
+        default_factory=ClusterMonitoring,
     )
     service_mesh: ClusterMesh = setting(
         "Istio service mesh settings of all regions.", default_factory=ClusterMesh

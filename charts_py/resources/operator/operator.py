@@ -18,6 +18,7 @@ from charts_py.contract.settings.crds import NovaCronRegionSpec as RegionSpec
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import pods, rbac
 from charts_py.resources.consensus import consensus
+from charts_py.resources.monitoring import traces
 from charts_py.resources.nodes import lost_node
 from charts_py.resources.objects import disruption_budget, manifest
 from charts_py.resources.operator import crds
@@ -210,7 +211,11 @@ def novacron_cluster(home: Region) -> Manifest:
         management="GitOps",
         regions=home.members,
         dwcp=home.dwcp,
-        monitoring=ClusterMonitoring(prometheus=home.monitoring.prometheus),
+        monitoring=ClusterMonitoring(
+            prometheus=home.monitoring.prometheus,
+            grafana=home.dashboards is not None,
+            jaeger=traces.runs_jaeger(home),
+        ),
         service_mesh=ClusterMesh(enabled=home.service_mesh.enabled),
     )
     return _resource("NovaCronCluster", home.environment, version=home.version, spec=to_plain_data(spec))

@@ -2,7 +2,7 @@ from dataclasses import replace
 
 from charts_py.contract import names
 from charts_py.contract.settings.dwcp import Dwcp
-from charts_py.contract.settings.platform import Issuer, Security, ServiceMesh
+from charts_py.contract.settings.platform import Dashboards, Issuer, Security, ServiceMesh, Traces
 from charts_py.resources.operator import operator
 from tests.lab import lab
 
@@ -16,6 +16,17 @@ def of_kind(kind, region=REGION):
 def rules(region=REGION):
     roles = [role for kind in ("ClusterRole", "Role") for role in of_kind(kind, region)]
     return [rule for role in roles for rule in role["rules"]]
+
+
+def test_novacron_cluster_reports_dashboards_and_only_a_jaeger_that_runs():
+    def enabled(**settings):
+        monitoring = operator.novacron_cluster(replace(REGION, **settings))["spec"]["monitoring"]
+        return [key for key in ("grafana", "jaeger") if monitoring[key]]
+
+    assert enabled() == []
+    assert enabled(dashboards=Dashboards()) == ["grafana"]
+    assert enabled(traces=Traces()) == ["jaeger"]
+    assert enabled(traces=Traces(endpoint="https://otlp.example")) == []
 
 
 def test_no_permission_is_a_wildcard():

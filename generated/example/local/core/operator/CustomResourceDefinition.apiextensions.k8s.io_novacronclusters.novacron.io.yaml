@@ -313,7 +313,7 @@ spec:
                     hostNetwork: false
               monitoring:
                 type: object
-                description: Observability features of all regions.
+                description: 'Observability features of all regions. With `management: GitOps`, this reports the features of the home region.'
                 properties:
                   prometheus:
                     type: boolean

@@ -67,7 +67,7 @@ spec:
       hostNetwork: false
   monitoring:
     prometheus: true
-    grafana: false
-    jaeger: false
+    grafana: true
+    jaeger: true
   serviceMesh:
     enabled: true
