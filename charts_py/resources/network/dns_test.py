@@ -9,6 +9,7 @@ from charts_py.contract.settings.workloads import Api
 from charts_py.resources.dwcp import dwcp
 from charts_py.resources.mesh import traffic
 from charts_py.resources.network import dns
+from charts_py.resources.prerequisites.externals import externals
 from tests.lab import lab
 
 HEALTH_CHECK = "0f5c4e11-9a9b-4a52-8c3e-2f4f7a1b9c01"
@@ -63,6 +64,11 @@ def test_shared_name_outside_route_53_is_served_and_certified_but_not_published(
     assert https["tls"]["credentialName"] == certificate["spec"]["secretName"]
     assert "api.example" in routes["spec"]["hosts"]
     assert gateway["metadata"]["annotations"]["external-dns.kubernetes.io/controller"] == "none"
+
+
+def test_certificate_that_the_user_provides_is_requested_for_both_names() -> None:
+    (secret,) = (each for each in externals(REGION) if each.name == REGION.service_mesh.gateway_secret)
+    assert secret.owner.endswith("api.eu.example and api.example")
 
 
 def test_dwcp_endpoint_bypasses_the_cloudflare_proxy() -> None:

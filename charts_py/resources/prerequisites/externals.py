@@ -15,6 +15,7 @@ from charts_py.resources import redis, volumes
 from charts_py.resources.api import api
 from charts_py.resources.certificates import ISSUER_GROUP
 from charts_py.resources.monitoring import monitoring, traces
+from charts_py.resources.network import dns
 from charts_py.resources.network import policies as network_policies
 from charts_py.resources.nodes import cluster_autoscaler, nodes
 from charts_py.resources.postgresql import postgresql
@@ -92,7 +93,7 @@ def _platform_dependencies(region: Region) -> Iterator[ExternalObject]:
         # A gateway reads its certificate from the namespace of its pods, not that of the Gateway object.
         yield ExternalObject.secret(
             mesh.gateway_secret,
-            f"you, with the certificate for {host}",
+            f"you, with the certificate for {' and '.join(dns.api_hosts(region).values())}",
             *("tls.crt", "tls.key"),
             namespace=names.ISTIO_NAMESPACE,
             type="kubernetes.io/tls",
