@@ -173,6 +173,11 @@ class Secrets(BuiltIn):
         """The ExternalSecrets."""
         return self.objects("ExternalSecret")
 
+    def _disabled_reason(self) -> str:
+        if self.region.secrets is None:
+            return super()._disabled_reason()
+        return f"`secrets.store` names an existing store, and {self.region.path} needs no Secret from it"
+
 
 class Backup(BuiltIn):
     """Velero schedules and storage locations. Enabled by `backup.enabled`."""
@@ -239,3 +244,8 @@ class Traces(Connectable):
 
     def _server(self) -> Server:
         return jaeger(self.region)
+
+    def _disabled_reason(self) -> str:
+        if self.region.traces is None:
+            return super()._disabled_reason()
+        return f"{self.region.path} sends its traces to `traces.endpoint`. Remove that setting to run Jaeger"

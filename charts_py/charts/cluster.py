@@ -57,6 +57,11 @@ class StorageClasses(BuiltIn):
         """The VolumeSnapshotClasses."""
         return self.objects("VolumeSnapshotClass")
 
+    def _disabled_reason(self) -> str:
+        if not self.region.cloud.csi_driver:
+            return super()._disabled_reason()
+        return f"every volume of {self.region.path} sets its own `storageClass`"
+
 
 class NetworkPolicies(BuiltIn):
     """A default deny policy for each NovaCron namespace, and the traffic that each workload needs."""

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import ClassVar
 
 import constructs
 
+from charts_py.charts.empty import warn_empty
 from charts_py.charts.manifests import Manifests
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
+from charts_py.contract.repository import USER_COMPONENT
 from charts_py.fleet.python_region import validate_region
 from charts_py.resources import region_layers
 from charts_py.resources.additions import is_omitted, with_additions
@@ -80,5 +82,33 @@ class BuiltIn(Component):
             scope, id, region=region, resources=region_layers.LAYERS[self.LAYER][self.NAME].manifests
         )
 
+        # The chart of a layer creates all of its components, whether or not the region enables them.
+        is_part_of_layer = id == self.NAME and getattr(scope, "LAYER", None) == self.LAYER
+        if not self._entries and not is_part_of_layer:
+            warn_empty(self, self._empty_reason())
+
     def _name(self, id: str) -> str:
         return self.NAME
+
+    def _empty_reason(self) -> str:
+        if self._omitted:
+            return f"`existing` or `patches` omits all of them in {self.region.path}"
+        if self.NAME == USER_COMPONENT:
+            return f"{self.region.path} has no `manifests`, which load_region reads from fleet/manifests/"
+        if not self.region.runtime:
+            return f"{self.region.path} sets `runtime: false`"
+        return self._disabled_reason()
+
+    def _disabled_reason(self) -> str:
+        example = region_layers.LAYERS[self.LAYER][self.NAME].enabled_by.replace("\n", ", ")
+        return (
+            f"{self.region.path} does not enable it. Set, for example, `{example}` in the fleet file, or "
+            "pass the same settings to Region"
+        )
+
+
+def empty_layer_reason(components: Collection[Component]) -> str | None:
+    """Return why the first component of a layer is empty, or None if the layer has objects."""
+    if any(component._entries for component in components):
+        return None
+    return next((each._empty_reason() for each in components if isinstance(each, BuiltIn)), None)

@@ -12,7 +12,8 @@ import constructs
 import jsii
 
 from charts_py.charts import add_ons, cluster, workloads
-from charts_py.charts.component import BuiltIn, Component
+from charts_py.charts.component import BuiltIn, Component, empty_layer_reason
+from charts_py.charts.empty import warn_empty
 from charts_py.charts.helm import render_helm_for
 from charts_py.charts.manifests import Manifests, render
 from charts_py.contract import names
@@ -120,6 +121,10 @@ class RegionChart(cdk8s.Chart):
             else:
                 components[name] = Component(self, name, region=region, resources=component.manifests)
         self.components = components
+
+        is_part_of_app = isinstance(scope, RegionApp) and id == self.LAYER
+        if not is_part_of_app and (reason := empty_layer_reason(components.values())):
+            warn_empty(self, reason)
 
 
 @cache

@@ -145,7 +145,9 @@ CORE: Final[Components] = {
         "[RBAC roles for your teams](../concepts/security-model.md#rbac-roles)",
         "access: {operators: [novacron-operators]}",
     ),
-    "image-policy": ComponentEntry(image_policy.manifests),
+    "image-policy": ComponentEntry(
+        image_policy.manifests, enabled_by="imagePolicy: {registries: [registry.example.com/team]}"
+    ),
     USER_COMPONENT: ComponentEntry(additions.user_manifests),
 }
 """The control plane, and everything that the region's cluster needs to run it."""
