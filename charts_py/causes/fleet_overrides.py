@@ -9,13 +9,13 @@ from functools import cached_property
 from pathlib import Path
 from typing import Final
 
+from charts_py.causes.patch_lines import patch_cause
 from charts_py.contract.accessors import descendants, value_at_field
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.region import Region
-from charts_py.contract.settings.additions import PATCHES, patch_keys
+from charts_py.contract.settings.additions import patch_keys
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import ImageFile, read_image_files
-from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
 from charts_py.validation.finding import Cause, Finding, cause_at
 
@@ -41,6 +41,9 @@ class FleetOverrides:
         if region is None or not finding.field or not (region.patches or region.team_images):
             return finding
 
+        if finding.cause and finding.cause.patch:
+            return finding
+
         value = value_at_field(self._manifest(finding), finding.field)
         cause = self._patch_cause(finding, region, value) or self._image_cause(finding, region, value)
         return replace(finding, cause=cause or finding.cause)
@@ -58,8 +61,7 @@ class FleetOverrides:
         for key in reversed(patch_keys(region.patches, finding.object)):
             for steps, patched in descendants(region.patches[key]):
                 if patched == value and ".".join(step for step in steps if isinstance(step, str)) == field:
-                    path = setting_path(file.root, region.position, (PATCHES, key, *steps))
-                    return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
+                    return patch_cause(file, region, key, steps)
         return None
 
     def _image_cause(self, finding: Finding, region: Region, value: object) -> Cause | None:

@@ -9,7 +9,7 @@ from typing import Any
 from charts_py.commands import exit_codes
 from charts_py.contract.program.wording import pluralize
 from charts_py.synth.model import Request, SynthResult
-from charts_py.validation.finding import Finding
+from charts_py.validation.finding import Cause, Finding
 
 
 def exit_code(outcome: SynthResult) -> int:
@@ -67,8 +67,35 @@ def format_findings(findings: Iterable[Finding]) -> str:
     """Format findings in their given order, merging identical ones from several clusters.
 
     Each paragraph has `rule: object at field (clusters)`, then the message and the fleet lines that cause it.
+    Several findings that one patch causes share a paragraph, which starts with the patch.
     """
-    return "\n".join(_NEXT_LINE.join(_group_lines(group)) for group in _groups(findings))
+    paragraphs: dict[frozenset[str] | int, list[list[Finding]]] = {}
+    for position, group in enumerate(_groups(findings)):
+        patches = frozenset(finding.cause.patch if finding.cause else "" for finding in group)
+        paragraphs.setdefault(position if "" in patches else patches, []).append(group)
+    return "\n".join(map(_paragraph, paragraphs.values()))
+
+
+def _paragraph(groups: list[list[Finding]]) -> str:
+    if len(groups) == 1:
+        return _NEXT_LINE.join(_group_lines(groups[0]))
+
+    causes = _causes([finding for group in groups for finding in group])
+    innermost = [str(cause) for cause in causes if not any(_contains(cause, other) for other in causes)]
+    locations = _join_truncated(innermost, "\n")
+    lines = [f"{locations}: this patch causes the following findings:"]
+    for group in groups:
+        heading, message, *_ = _group_lines(group)
+        lines += [heading, f"    {message}"]
+    return _NEXT_LINE.join(lines)
+
+
+def _contains(outer: Cause, inner: Cause) -> bool:
+    return outer.file == inner.file and inner.path.startswith((f"{outer.path}.", f"{outer.path}["))
+
+
+def _causes(group: list[Finding]) -> tuple[Cause, ...]:
+    return tuple(dict.fromkeys(finding.cause for finding in group if finding.cause))
 
 
 def finding_lines(findings: Iterable[Finding]) -> list[str]:
@@ -98,7 +125,7 @@ def _group_lines(group: list[Finding]) -> list[str]:
     others = len({finding.object for finding in group}) - 1
     subject = f"{first.object} and {pluralize(others, 'other object')}" if others else first.object
     lines = [f"{first.rule}: {subject}{field} ({clusters})", first.message]
-    causes = list(map(str, dict.fromkeys(finding.cause for finding in group if finding.cause)))
+    causes = list(map(str, _causes(group)))
     if causes:
         lines.append(_join_truncated(causes, _NEXT_LINE))
     return lines

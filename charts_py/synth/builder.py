@@ -58,6 +58,8 @@ class BuildResult:
     """The objects that a patch deletes or that `existing` replaces."""
     created: frozenset[ObjectId] = frozenset()
     """The objects that the user's app created."""
+    app_manifests: Sequence[Manifest] = ()
+    """As in `Placement`."""
     charts: Mapping[ObjectId, str] = field(default_factory=dict)
     """The value of `Finding.chart` for each object that has one."""
     unpinned_releases: Sequence[str] = ()
@@ -124,8 +126,8 @@ class Builder:
 
     def files(self, output: AppOutput) -> BuildResult:
         """Return the files of a synthesized app. Raises InvalidObjectError."""
-        objects, omitted = place_objects(output.app, output.objects, self._schemas)
-        objects = without_repeated_crds(objects, output.structure.releases)
+        placement = place_objects(output.app, output.objects, self._schemas)
+        objects = without_repeated_crds(placement.objects, output.structure.releases)
         dependencies = output.structure.dependencies
         objects = with_customized_rolling_update(objects)
         objects = with_consensus_checksum(with_config_checksums(objects))
@@ -140,7 +142,8 @@ class Builder:
         built = BuildResult(
             files=files,
             objects={path: (each.manifest,) for path, each in placed.items()},
-            omitted=omitted,
+            omitted=placement.omitted,
+            app_manifests=placement.app_manifests,
             charts=charts_of(objects, output.structure.releases),
             unpinned_releases=output.structure.unpinned,
             helm_calls=[structs.replace(call, kubernetes=kubernetes) for call in output.structure.helm_calls],

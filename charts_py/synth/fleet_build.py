@@ -59,6 +59,8 @@ class Tree:
     """The names that `checks.charts` can refer to, by region."""
     objects: Mapping[str, Sequence[Manifest]] = field(default_factory=dict)
     """The final objects, by region."""
+    builds: Mapping[str, BuildResult] = field(default_factory=dict)
+    """By region."""
     unpinned_releases: Collection[str] = ()
     """The construct paths of the remote Helm charts without an exact version."""
     helm_calls: Sequence[HelmCall] = ()
@@ -142,6 +144,7 @@ def build_tree(
         findings=[finding for finding in unwaived if finding.severity == "error"],
         warnings=[finding for finding in unwaived if finding.severity == "warning"],
         objects={path: build.manifests for path, build in builds.items()},
+        builds=builds,
         unpinned_releases={path for build in builds.values() for path in build.unpinned_releases},
         helm_calls=list(helm_calls.values()),
         charts={path: set(build.charts.values()) for path, build in builds.items()},

@@ -39,6 +39,8 @@ class Placement(NamedTuple):
     objects: list[PlacedObject]
     omitted: frozenset[ObjectId]
     """The objects that a patch in the fleet file deletes or that `existing` replaces, and delete hooks."""
+    app_manifests: Sequence[Manifest] = ()
+    """The objects that the user's app created, before the fleet's settings and patches."""
 
 
 class InvalidObjectError(ValueError):
@@ -63,12 +65,14 @@ def place_objects(app: RegionApp, synthesized: Sequence[Synthesized], schemas: S
         else:
             user_objects.append(item)
 
+    app_manifests: Sequence[Manifest] = ()
     if user_objects:
         added = _place_user_objects(region, user_objects, placed, schemas)
         placed += added.objects
         omitted |= added.omitted
+        app_manifests = added.app_manifests
 
-    placement = Placement(placed, omitted)
+    placement = Placement(placed, omitted, app_manifests)
     return _adapted_to_argocd(region, placement) if region.synced_by_argocd else placement
 
 
@@ -108,7 +112,7 @@ def _place_user_objects(
         else:
             directory = _directory(path, in_core=path in core_paths)
             placed.append(PlacedObject(directory, manifest, path, None))
-    return Placement(placed, frozenset(omitted))
+    return Placement(placed, frozenset(omitted), manifests)
 
 
 def _adapted_to_argocd(region: Region, placement: Placement) -> Placement:
@@ -120,7 +124,7 @@ def _adapted_to_argocd(region: Region, placement: Placement) -> Placement:
             delete_hooks.add(ObjectId.of(item.manifest))
         else:
             synced.append(_with_tracked_crd(region, item.converted(without_helm_delete_types)))
-    return Placement(synced, placement.omitted | delete_hooks)
+    return Placement(synced, placement.omitted | delete_hooks, placement.app_manifests)
 
 
 def without_repeated_crds(objects: Sequence[PlacedObject], releases: Sequence[str]) -> list[PlacedObject]:

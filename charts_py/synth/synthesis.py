@@ -34,6 +34,7 @@ from charts_py.synth.ignored_files import find_ignored, ignored_warning
 from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
 from charts_py.synth.overrides import OverrideError, Overrides
 from charts_py.synth.parallelism import region_processes
+from charts_py.synth.patch_blame import PatchBlame
 from charts_py.synth.pins import pin_warnings, refuse_deletions_by_another_commit
 from charts_py.synth.progress import Progress
 from charts_py.synth.run_warnings import RunWarnings
@@ -86,7 +87,12 @@ def run_pipeline(
 
     outcome = SynthResult(units=len(tree.units), built=len(tree.units), unusable=list(unusable))
     overrides = FleetOverrides(fleet, sources, tree.objects)
-    outcome.findings = with_causes(map(overrides.with_cause, tree.findings), sources)
+    patches = PatchBlame(sources, tree.builds, session.schemas)
+
+    def traced(findings: Iterable[Finding]) -> list[Finding]:
+        return with_causes((overrides.with_cause(patches.with_cause(each)) for each in findings), sources)
+
+    outcome.findings = traced(tree.findings)
     outcome.blocked = any(blocks(finding, request.environment) for finding in tree.findings)
 
     selected_warnings = [finding for finding in tree.warnings if blocks(finding, request.environment)]
@@ -96,7 +102,7 @@ def run_pipeline(
             *sorted(commit_overrides.warnings),
             *skipped_validation_warnings(request.root),
         ],
-        findings=with_causes(map(overrides.with_cause, selected_warnings), sources),
+        findings=traced(selected_warnings),
     )
     if not outcome.blocked:
         if _write_tree(request, progress, tree, outcome, warnings, reviewer):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -28,6 +29,12 @@ class Cause:
 
     callers: tuple[str, ...] = ()
     """For a line in a shared construct, the `FILE:LINE` of each call that led to it, innermost first."""
+
+    @property
+    def patch(self) -> str:
+        """The key of the fleet patch that contains the location, or an empty string."""
+        match = re.match(r'(?:defaults|regions\[\d+\])\.patches\["(.+?)"\]', self.path)
+        return match[1] if match else ""
 
     def __str__(self) -> str:
         location = f"{self.file}:{self.line}:{self.column}: {self.path}".removesuffix(": ")

@@ -32,6 +32,11 @@ def summary_lines(findings: Sequence[Finding]) -> list[str]:
     counts = ", ".join(f"{rule} ({count})" for rule, count in by_rule.most_common(_MAX_RULES))
     if len(by_rule) > _MAX_RULES:
         counts += " and others"
+
+    patches = [finding.cause for finding in findings if finding.cause and finding.cause.patch]
+    if patches:
+        first = min(patches)
+        counts += f". Check the patch at {first.file}:{first.line}"
     return [f"{len(distinct)} findings: {counts}. To list them, run: novacron synth --all-warnings"]
 
 
