@@ -52,6 +52,7 @@ def test_app_holds_the_same_objects_that_the_operator_applies(apps: list[RegionA
 
 
 @pytest.mark.parametrize("construct", CONSTRUCTS, ids=lambda each: each.__name__)
+@pytest.mark.filterwarnings("ignore:.* has no objects")
 def test_construct_works_alone_in_any_chart(construct: type[BuiltIn], apps: list[RegionApp]) -> None:
     assert inspect.getdoc(construct) == construct.__doc__
     for app in apps:
