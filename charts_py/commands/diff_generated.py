@@ -69,11 +69,13 @@ def _has_overrides(destinations: Destinations, sources: Sources) -> bool:
     return any("overrides" in edit.path for fleet in sources.changed_fleet_files() for edit in fleet.edits)
 
 
-def rollout_risks(sources: Sources) -> Iterator[Risk]:
-    """Yield the risks of the edits to the order and the soak. Other edits do not load the generator."""
+def argocd_setting_risks(sources: Sources) -> Iterator[Risk]:
+    """Yield the risks of edits to `argocd` and the region order. Other edits do not load the generator."""
     for fleet in sources.changed_fleet_files():
         if any(edit.path[0] == "argocd" or edit.path == ("regions",) for edit in fleet.edits):
+            from charts_py.review.fleet.project_settings import weakened_project_risks
             from charts_py.review.fleet.rollout_settings import weakened_rollout_risks
 
-            for risk in weakened_rollout_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
-                yield waive_fleet_risk(risk, fleet.environment, sources.waivers())
+            for find_risks in (weakened_project_risks, weakened_rollout_risks):
+                for risk in find_risks(fleet.environment, fleet.old_settings, fleet.new_settings):
+                    yield waive_fleet_risk(risk, fleet.environment, sources.waivers())

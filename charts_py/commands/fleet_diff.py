@@ -49,7 +49,7 @@ def build_report(
     comparison = GitComparison(root, base)
     # Import these while Git runs: loading them takes about as long as the comparison.
     from charts_py.causes.verdicts import Sources
-    from charts_py.commands.diff_generated import fleet_destinations, review_generated, rollout_risks
+    from charts_py.commands.diff_generated import argocd_setting_risks, fleet_destinations, review_generated
     from charts_py.commands.diff_waivers import apply_waivers
     from charts_py.contract.waivers import utc_today
     from charts_py.generated_files.hand_written_files import hand_written_files
@@ -92,7 +92,7 @@ def build_report(
         ],
         risks=[
             *manifests.risks,
-            *rollout_risks(sources),
+            *argocd_setting_risks(sources),
             *user_applications.risks,
             *unused_inputs.risks,
             *app_risks,

@@ -21,6 +21,12 @@ NOTICE, WARNING, DANGER = Severity
 class RiskRule(Enum):
     """The ID, the highest severity and the description of each risk. An ID never changes."""
 
+    ACCESS_CONTROL_WEAKENED = (
+        "access-control-weakened",
+        DANGER,
+        "An access control of the fleet, such as `api.signOn`, `consensus.rights` or a list of networks, is "
+        "turned off. If it only allows more than before, this is a warning.",
+    )
     ACCESS_LEFT = (
         "access-left",
         DANGER,
@@ -177,7 +183,11 @@ class RiskRule(Enum):
         "A role or a secret store is granted to more users, service accounts or namespaces.",
     )
     MTLS_OPTIONAL = "mtls-optional", DANGER, "The service mesh accepts connections without mutual TLS."
-    NODES_REMOVED = "nodes-removed", DANGER, "A node pool is deleted, together with its nodes."
+    NODES_REMOVED = (
+        "nodes-removed",
+        DANGER,
+        "A node pool loses its nodes, because it is deleted or changes its CPU architecture.",
+    )
     NOT_EVALUATED = (
         "not-evaluated",
         DANGER,

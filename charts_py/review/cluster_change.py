@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar, cast
 
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
@@ -15,7 +15,9 @@ _Index = TypeVar("_Index")
 class ClusterChange:
     """The changed objects of a cluster with their effects. Unchanged objects are read on demand."""
 
-    def __init__(self, region_objects: RegionObjects) -> None:
+    def __init__(self, region_objects: RegionObjects, removed_regions: Sequence[Manifest] = ()) -> None:
+        self.removed_regions = removed_regions
+        """The NovaCronRegions that leave Git in this cluster, such as that of a region's previous name."""
         self.region_objects = region_objects
         self._changed: dict[str, list[ObjectReview]] = {}
         self._effects: dict[ObjectId, Effect] = {}

@@ -94,6 +94,7 @@ class Removal:
 CRD: Final = "CustomResourceDefinition.apiextensions.k8s.io"
 POSTGRESQL: Final = "Cluster.postgresql.cnpg.io"
 REDIS: Final = "RedisCluster.redis.redis.opstreelabs.in"
+REGION: Final = "NovaCronRegion.novacron.io"
 WORKLOADS: Final = ("DaemonSet.apps", "Deployment.apps", "StatefulSet.apps", "Rollout.argoproj.io")
 APPLICATION: Final = "Application.argoproj.io"
 APPLICATIONS: Final = (APPLICATION, "ApplicationSet.argoproj.io")

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Final, NoReturn
 
+from charts_py.contract.manifest import Manifest
 from charts_py.review.cluster_change import ClusterChange
-from charts_py.review.model import Effect, ManifestLookup, ObjectReview, Risk
+from charts_py.review.model import REGION, Effect, ManifestLookup, ObjectReview, Risk
 from charts_py.review.region_objects import RegionObjects
 from charts_py.review.rotations import ROTATION_RISK
 from charts_py.review.rule_registry import Event, Rule, rules_for
@@ -70,13 +71,18 @@ class RiskFinder:
         """Only a fleet repository has a `lookup`. Without it, promotions are not checked."""
         self._in_fleet = lookup is not None
         self._clusters: dict[tuple[str, str], ClusterChange] = {}
+        self._removed_regions: dict[str, list[Manifest]] = {}
         self._plans: dict[object, list[_Step]] = {}
         self._images = DeployedImages(lookup) if lookup is not None else None
 
     def add(self, review: ObjectReview, effect: Effect) -> None:
+        removed_regions = self._removed_regions.setdefault(review.argocd_cluster, [])
+        if review.old is not None and review.new is None and review.is_a(REGION):
+            removed_regions.append(review.old)
+
         key = review.cluster_key
         if key not in self._clusters:
-            self._clusters[key] = ClusterChange(review.region_objects)
+            self._clusters[key] = ClusterChange(review.region_objects, removed_regions)
         self._clusters[key].add(review, effect)
         if self._images is not None:
             self._images.add(review)

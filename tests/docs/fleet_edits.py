@@ -166,7 +166,7 @@ def _reverts(plain: Fleet) -> dict[str, Procedure]:
     published = edited(plain, shown("guides/dns", "provider: route53"))
     return {
         "canary": and_back(canary, monitored, shown(canary, "strategy: canary")),
-        "single-sign-on": and_back(sso, plain, shown(sso, "signOn:")),
+        "single-sign-on": and_back(sso, plain, shown(sso, "signOn:"), waivers="access-control-weakened"),
         "release": and_back(upgrade, edited(plain, "version: 3.4.0"), f"version: {VERSION}"),
         "etcd-members": and_back(
             "guides/consensus", edited(plain, "dwcp: {acp: {nodes: 3}}"), "dwcp: {acp: {nodes: 5}}"

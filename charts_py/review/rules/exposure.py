@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from charts_py.contract.accessors import mapping, value_at
+from charts_py.contract.clouds import NO_SOURCE
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.risks import RiskRule, Severity
 from charts_py.review.cluster_change import ClusterChange
@@ -121,4 +122,6 @@ def _lifted_restrictions(review: ObjectReview, change: EntryPointChange) -> Iter
     added = sorted(new.ranges_outside(old))
     if added:
         consequence = f"more addresses can connect{where}: {', '.join(added)}"
-        yield Risk(RiskRule.SERVICE_EXPOSED, consequence, "make sure that you trust these networks")
+        # The first senders are rated like a new load balancer that admits only them.
+        severity = Severity.WARNING if old.source_ranges == {NO_SOURCE} else None
+        yield Risk(RiskRule.SERVICE_EXPOSED, consequence, "make sure that you trust these networks", severity)

@@ -8,10 +8,9 @@ from typing import Any, Final
 from charts_py.contract import names
 from charts_py.contract.accessors import integer, mapping, sequence, value_at
 from charts_py.contract.risks import RiskRule
-from charts_py.review.model import ObjectReview, Risk
+from charts_py.review.model import REGION, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply, on_leave, on_prune
 
-_REGION: Final = "NovaCronRegion.novacron.io"
 _HALF_PERCENT: Final = 50
 
 
@@ -49,7 +48,7 @@ def region_gets_other_volumes(review: ObjectReview) -> Iterator[Risk]:
 @on_apply
 @on_prune
 def vms_no_longer_replicated(review: ObjectReview) -> Iterator[Risk]:
-    if not review.is_a(_REGION):
+    if not review.is_a(REGION):
         return
     new_selections = [_selection(each) for each in sequence(review.new, "spec", "vms")]
     for namespace, labels in map(_selection, sequence(review.old, "spec", "vms")):
@@ -73,7 +72,7 @@ def _selection(entry: Any) -> tuple[Any, set[str]]:
 @on_apply
 def etcd_fault_tolerance_reduced(review: ObjectReview) -> Iterator[Risk]:
     old, new = (integer(side, "spec", "dwcp", "acp", "nodes", default=0) for side in (review.old, review.new))
-    if review.is_a(_REGION) and 0 < new < old:
+    if review.is_a(REGION) and 0 < new < old:
         # Imported here because the import takes longer than the review of a small change.
         from charts_py.contract.settings.dwcp import quorum
 

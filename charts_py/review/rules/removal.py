@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Final
 
-from charts_py.contract import names
-from charts_py.contract.accessors import mapping, text, value_at
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.deletion_protection import holds_data
 from charts_py.contract.manifest import Manifest, ObjectId, qualified_kind
@@ -201,6 +201,27 @@ def _retained_volume(review: ObjectReview, cluster: ClusterChange) -> str:
 
     policies = {text(volume, "spec", "persistentVolumeReclaimPolicy") for volume in versions}
     return name if policies == {"Retain"} else ""
+
+
+@on_apply
+def node_architecture_changed(review: ObjectReview) -> Iterator[Risk]:
+    if not review.is_a("NodePool.karpenter.sh"):
+        return
+
+    old, new = _architectures(review.old), _architectures(review.new)
+    if new and old - new:
+        yield Risk(
+            RiskRule.NODES_REMOVED,
+            f"Karpenter replaces its {' and '.join(sorted(old - new))} nodes",
+            f"make sure that every image on those nodes also runs on {' and '.join(sorted(new))}",
+        )
+
+
+def _architectures(pool: Manifest | None) -> set[str]:
+    for requirement in mappings(pool, "spec", "template", "spec", "requirements"):
+        if requirement.get("key") == labels.ARCHITECTURE and requirement.get("operator") == "In":
+            return string_set(requirement, "values")
+    return set()
 
 
 @on_apply

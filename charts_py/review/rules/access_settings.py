@@ -1,0 +1,214 @@
+"""Risks of turning off or widening NovaCron's own access controls.
+
+Turning a control off is a danger, and admitting further named clients is a warning. The general rules cover
+the controls that are whole objects, such as the policies of the mesh.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any, Final, NamedTuple
+
+from charts_py.contract import names
+from charts_py.contract.accessors import mapping, mappings, string_set, text, value_at
+from charts_py.contract.manifest import Manifest
+from charts_py.contract.processes import commands
+from charts_py.contract.risks import RiskRule, Severity
+from charts_py.review.cluster_change import ClusterChange
+from charts_py.review.entry_points import added_ranges, covers_every_address
+from charts_py.review.model import REGION, WORKLOADS, ObjectReview, Risk
+from charts_py.review.rule_registry import on_apply
+
+_NETWORK_LISTS: Final = {
+    "apiCIDRs": "connections to the API from",
+    "dnsCIDRs": "DNS queries to",
+    "kubeApiCIDRs": "egress on the Kubernetes API's ports to",
+}
+"""What each list under `network` allows. `exposure.py` covers the lists of the DWCP gateway."""
+
+
+def _turned_off(consequence: str, fix: str) -> Risk:
+    return Risk(RiskRule.ACCESS_CONTROL_WEAKENED, consequence, fix)
+
+
+def _widened(consequence: str, additions: set[str]) -> Iterator[Risk]:
+    if additions:
+        yield Risk(
+            RiskRule.ACCESS_CONTROL_WEAKENED,
+            f"{consequence}: {', '.join(sorted(additions))}",
+            "make sure that you trust them",
+            reduced_severity=Severity.WARNING,
+        )
+
+
+@on_apply
+def region_access_weakened(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Read the NovaCronRegion, because these settings reach many objects, some of them in Karmada."""
+    if not review.is_a(REGION):
+        return
+
+    # A renamed region replaces its NovaCronRegion, but keeps its tokens and its clients.
+    previous = review.old or next(iter(cluster.removed_regions), None)
+    if previous is None:
+        return
+
+    old, new = mapping(previous, "spec"), mapping(review.new, "spec")
+    yield from _sign_on_risks(value_at(old, "api", "signOn"), value_at(new, "api", "signOn"))
+    yield from _network_risks(old.get("network"), new.get("network"))
+
+
+@on_apply
+def sign_on_patched(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Report the changes to the API's pods that the NovaCronRegion does not show."""
+    if not _updates_workload(review, names.API):
+        return
+
+    old, new = (_parse_json(_variable(side, commands.SIGN_ON_VARIABLE)) for side in (review.old, review.new))
+    for risk in _sign_on_risks(old, new):
+        if not any(risk in region_access_weakened(region, cluster) for region in cluster.changed(REGION)):
+            yield risk
+
+
+def _sign_on_risks(old: Any, new: Any) -> Iterator[Risk]:
+    proxy = text(old, "proxy")
+    if not proxy:
+        return
+
+    if text(new, "proxy") != proxy:
+        yield _turned_off(
+            f"api.signOn no longer applies to the token {proxy}, so every user of the proxy gets that "
+            "token's role, unless the token was created with --proxy",
+            f"keep api.signOn, or revoke the token {proxy} first",
+        )
+
+    admins = string_set(old, "admins")
+    readers = string_set(old, "readers") | admins
+    yield from _widened("more groups get the API's admin role", string_set(new, "admins") - admins)
+    yield from _widened("more groups get the API's reader role", string_set(new, "readers") - readers)
+
+
+def _network_risks(old: Any, new: Any) -> Iterator[Risk]:
+    if value_at(new, "dnsAnywhere") and not value_at(old, "dnsAnywhere"):
+        yield _turned_off(
+            "network.dnsAnywhere allows DNS queries to every address",
+            "list the resolvers in network.dnsCIDRs, unless Cilium must reach one on the node",
+        )
+
+    for key, traffic in _NETWORK_LISTS.items():
+        before, after = string_set(old, key), string_set(new, key)
+        added = added_ranges(before, after)
+        if not added or value_at(old, key) is None:  # The release that wrote `old` did not have the setting.
+            continue
+
+        if covers_every_address(after) and not covers_every_address(before):
+            yield _turned_off(
+                f"network.{key} allows {traffic} every address", "list only the needed networks"
+            )
+        else:
+            yield from _widened(f"network.{key} allows {traffic} more networks", added)
+
+
+class _KeyGrant(NamedTuple):
+    """One entry of `consensus.rights`."""
+
+    client: str
+    access: str
+    prefix: str
+
+    @classmethod
+    def parse(cls, entry: str) -> _KeyGrant:
+        client, _, rest = entry.partition(":")
+        access, _, prefix = rest.partition(":")
+        return cls(client, access, prefix)
+
+    def covers(self, other: _KeyGrant) -> bool:
+        has_access = self.access in ("write", other.access)
+        return self.client == other.client and has_access and other.prefix.startswith(self.prefix)
+
+    def __str__(self) -> str:
+        return f"{self.client} may {self.access} {self.prefix or 'all keys'}"
+
+
+@on_apply
+def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
+    """Read what the members enforce, because `consensus.rights` can stay set and lose its effect."""
+    if not _updates_workload(review, names.CONSENSUS) or _accepts_anonymous_clients(review.old):
+        return
+
+    if _accepts_anonymous_clients(review.new):
+        yield _turned_off(
+            "clients without a certificate can read and change every etcd key",
+            "give each client a certificate instead of setting consensus.plainKeys",
+        )
+        return
+
+    old, new = _key_grants(review.old), _key_grants(review.new)
+    if old is None:
+        return
+
+    if new is not None:
+        added = {str(grant) for grant in new if not any(held.covers(grant) for held in old)}
+        yield from _widened("etcd clients gain permissions", added)
+    elif _has_sidecar(review.new) and not _has_sidecar(review.old):
+        yield _turned_off(
+            "consensus.rights does not apply in the mesh, so every client that an AuthorizationPolicy admits "
+            "can read and change every etcd key",
+            "leave serviceMesh disabled, or admit only clients that may have full access",
+        )
+    else:
+        yield _turned_off(
+            "every client certificate from the region's CA can read and change every etcd key",
+            "keep consensus.rights; an empty list denies all of your clients",
+        )
+
+
+def _key_grants(members: Manifest | None) -> list[_KeyGrant] | None:
+    """Return None if the members have no access control list."""
+    entries = _variable(members, commands.KEY_PERMISSIONS_VARIABLE)
+    return None if entries is None else [_KeyGrant.parse(entry) for entry in entries.split()]
+
+
+def _accepts_anonymous_clients(members: Manifest | None) -> bool:
+    return _variable(members, commands.PLAIN_KEYS_VARIABLE) == "true" and not _has_sidecar(members)
+
+
+def _has_sidecar(workload: Manifest | None) -> bool:
+    return text(workload, "spec", "template", "metadata", "labels", "sidecar.istio.io/inject") == "true"
+
+
+@on_apply
+def image_policy_widened(review: ObjectReview) -> Iterator[Risk]:
+    if not review.updated or review.object.name != names.IMAGE_POLICY:
+        return
+
+    allowed = tuple(f"{registry}/" for registry in _registries(review.old))
+    added = {registry for registry in _registries(review.new) if not f"{registry}/".startswith(allowed)}
+    yield from _widened("pods may run images from more registries", added)
+
+
+def _registries(policy: Manifest | None) -> set[str]:
+    for variable in mappings(policy, "spec", "variables"):
+        if variable.get("name") == "registries":
+            return string_set(_parse_json(text(variable, "expression")))
+    return set()
+
+
+def _updates_workload(review: ObjectReview, name: str) -> bool:
+    is_ours = review.object.name == name and review.object.namespace == names.NAMESPACE
+    return is_ours and review.updated and review.is_a(*WORKLOADS)
+
+
+def _variable(workload: Manifest | None, name: str) -> str | None:
+    for container in mappings(workload, "spec", "template", "spec", "containers"):
+        for variable in mappings(container, "env"):
+            if variable.get("name") == name:
+                return text(variable, "value")
+    return None
+
+
+def _parse_json(source: str | None) -> Any:
+    try:
+        return json.loads(source or "")
+    except ValueError:
+        return None

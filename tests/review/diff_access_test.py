@@ -1,0 +1,150 @@
+"""How `novacron diff` rates an edit of each fleet setting that controls access."""
+
+import json
+from typing import NamedTuple
+
+import pytest
+import yaml
+
+from tests.docs.fleet_edits import ONE_REGION, edited
+from tests.in_process_cli import novacron_output
+from tests.repository import git
+from tests.review.small_fleet import SmallFleet, all_risks, risks
+
+OFF = "danger access-control-weakened"
+WIDER = "warning access-control-weakened"
+
+CERTIFICATES = "defaults: {security: {certificates: cert-manager, issuer: {name: ca}}}"
+SSO = "api: {signOn: {proxy: sso, readers: [staff], admins: [on-call]}}"
+RIGHTS = "consensus: {rights: [{name: shop, prefix: shop/, may: read}]}"
+MESH = "serviceMesh: {enabled: true}"
+KUBE_API = "network: {kubeApiCIDRs: [10.0.0.0/16]}"
+ENDPOINT = "network: {dwcpEndpoint: 'us.example.com:8888', dwcpCIDRs: [203.0.113.0/24]}"
+PEER = "[{name: eu-west-1, network: {dwcpEndpoint: 'eu.example.com:8888', dwcpCIDRs: [198.51.100.0/24]}}]"
+HOST = "store: {hosts: [{name: kvm.example.com, cidrs: [10.0.0.0/24]}]}"
+FEDERATION = "{defaults: {federation: {karmada: karmada}}, regions: [{name: eu-west-1}]}"
+POLICY = "imagePolicy: {registries: [r.example.com/team]}"
+PINS = {key: {"digest": "sha256:" + "a" * 64} for key in ("api", "consensus", "dwcpNetwork", "operator")}
+PINNED = json.dumps({"images": {"registry": "r.example.com/team", **PINS}})
+LAYER = "argocd: {layers: {dwcp: {namespaces: [novacron]}}}"
+SSO_PATCH = """
+patches:
+  Deployment/novacron-api:
+    spec: {template: {spec: {containers: [{name: api, env: [{name: NOVACRON_SIGN_ON, $patch: delete}]}]}}}
+"""
+
+
+class Edit(NamedTuple):
+    expected: str = ""
+    old: str = "{}"
+    new: str = "{}"
+    unchanged: str = "{}"
+
+
+WEAKENING = {
+    "signOn removed": Edit(f"{OFF} NovaCronRegion", SSO),
+    "signOn for another token": Edit(f"{OFF} NovaCronRegion", SSO, SSO.replace("sso", "other")),
+    "signOn removed with a new strategy": Edit(
+        f"{OFF} NovaCronRegion", SSO, "api: {strategy: blueGreen}", "monitoring: {prometheus: true}"
+    ),
+    "signOn removed in a federation": Edit(
+        f"{OFF} NovaCronRegion", f"[{{name: eu-west-1, {SSO}}}]", unchanged=FEDERATION
+    ),
+    "signOn patched away": Edit(f"{OFF} Deployment", new=SSO_PATCH, unchanged=SSO),
+    "more admins": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("on-call", "staff")),
+    "more readers": Edit(f"{WIDER} NovaCronRegion", SSO, SSO.replace("staff", "guests")),
+    "rights removed": Edit(f"{OFF} StatefulSet", RIGHTS),
+    "empty rights removed": Edit(f"{OFF} StatefulSet", "consensus: {rights: []}"),
+    "rights replaced by plainKeys": Edit(f"{OFF} StatefulSet", RIGHTS, "consensus: {plainKeys: true}"),
+    "rights lost to the mesh": Edit(f"{OFF} StatefulSet", new=MESH, unchanged=RIGHTS),
+    "right to write": Edit(f"{WIDER} StatefulSet", RIGHTS, RIGHTS.replace("read", "write")),
+    "right to more keys": Edit(f"{WIDER} StatefulSet", RIGHTS, RIGHTS.replace("shop/", "s")),
+    "plainKeys": Edit(f"{OFF} StatefulSet", new="consensus: {plainKeys: true}"),
+    "mesh disabled": Edit("danger mtls-optional PeerAuthentication", MESH),
+    "imagePolicy removed": Edit(
+        "danger admission-weakened ValidatingAdmissionPolicy", POLICY, unchanged=PINNED
+    ),
+    "more registries": Edit(
+        f"{WIDER} ValidatingAdmissionPolicy", POLICY, POLICY.replace("/team", ""), PINNED
+    ),
+    "kubeApiCIDRs removed": Edit(f"{OFF} NovaCronRegion", KUBE_API),
+    "wider kubeApiCIDRs": Edit(f"{WIDER} NovaCronRegion", KUBE_API, KUBE_API.replace("/16", "/8")),
+    "apiCIDRs in halves": Edit(f"{OFF} NovaCronRegion", new="network: {apiCIDRs: [0.0.0.0/1, 128.0.0.0/1]}"),
+    "dnsCIDRs opened": Edit(f"{OFF} NovaCronRegion", new="network: {dnsCIDRs: ['::/0']}"),
+    "dnsAnywhere": Edit(f"{OFF} NovaCronRegion", new="network: {dnsAnywhere: true}"),
+    "dwcpCIDRs removed": Edit(
+        "danger service-open-to-all Service", PEER, PEER.replace("198.51.100.0/24", ""), ENDPOINT
+    ),
+    "first host without cidrs": Edit(
+        "danger service-open-to-all Service", new=HOST.replace("10.0.0.0/24", ""), unchanged=ENDPOINT
+    ),
+    "public load balancer": Edit(
+        "danger service-open-to-all Service", "network: {dwcpBalancer: private}", unchanged=ENDPOINT
+    ),
+    "hostNetwork": Edit("danger pod-nearer-to-node DaemonSet", new="dwcp: {networking: {hostNetwork: true}}"),
+    "breakGlass": Edit("danger more-subjects ClusterRoleBinding", new="access: {breakGlass: [staff]}"),
+    "operators": Edit("warning more-subjects RoleBinding", new="access: {operators: [staff]}"),
+    "namespaces removed": Edit(OFF, LAYER),
+    "more namespaces": Edit(WIDER, LAYER, LAYER.replace("novacron", "novacron, shop")),
+    "project": Edit(OFF, new="argocd: {project: default}"),
+}
+HARMLESS = {
+    "controls added": Edit(new="\n".join([SSO, RIGHTS, KUBE_API])),
+    "admin becomes reader": Edit(old=SSO, new="api: {signOn: {proxy: sso, readers: [on-call]}}"),
+    "narrower right": Edit(old=RIGHTS.replace("read", "write"), new=RIGHTS.replace("shop/", "shop/a")),
+    "last right removed": Edit(old=RIGHTS, new="consensus: {rights: []}"),
+    "mesh without rights": Edit(new=MESH),
+    "fewer registries": Edit(old=POLICY.replace("/team", ""), new=POLICY, unchanged=PINNED),
+    "last peer removed": Edit(old=PEER, unchanged=ENDPOINT),
+    "first peer added": Edit(new=PEER, unchanged=ENDPOINT),
+    "signOn moves to Karmada": Edit(new=FEDERATION, unchanged=SSO),
+}
+
+
+def fleet_with(*excerpts):
+    return edited(yaml.safe_load(ONE_REGION), CERTIFICATES, *excerpts)
+
+
+def diff(root, old, new):
+    fleet = SmallFleet(root=root)
+    git(root, "init", "-qb", "main")
+    for settings in (old, new):
+        fleet.write({"fleet/production.yaml": json.dumps(settings), ".gitignore": ".novacron\n"})
+        novacron_output(fleet, "synth")
+        fleet.commit()
+    return json.loads(novacron_output(fleet, "diff", "HEAD^", "--json", "--synth-check", "success"))
+
+
+def ratings(root, edit):
+    return risks(diff(root, fleet_with(edit.unchanged, edit.old), fleet_with(edit.unchanged, edit.new)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("edit", WEAKENING.values(), ids=WEAKENING)
+def test_weakened_access_control_is_reported_once(edit, tmp_path):
+    reported = ratings(tmp_path, edit)
+    assert edit.expected in reported
+    assert not [other for other in reported - {edit.expected} if other.startswith((OFF, WIDER))]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("edit", HARMLESS.values(), ids=HARMLESS)
+def test_edit_that_keeps_the_access_controls_is_not_reported(edit, tmp_path):
+    assert not [risk for risk in ratings(tmp_path, edit) if risk.startswith((OFF, WIDER, "danger service-"))]
+
+
+@pytest.mark.slow
+def test_renaming_a_region_does_not_hide_its_lost_controls(tmp_path):
+    renamed = {**fleet_with(), "regions": [{"name": "virginia", "cluster": "us-east-1"}]}
+    report = diff(tmp_path, fleet_with(SSO, KUBE_API), renamed)
+
+    dangers = [risk["consequence"].split()[0] for risk in all_risks(report) if risk["severity"] == "danger"]
+    assert sorted(dangers) == ["api.signOn", "network.kubeApiCIDRs"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mode", ["hub", "per-cluster", "none"])
+def test_new_region_is_not_compared_with_one_removed_from_another_cluster(mode, tmp_path):
+    argocd = f"argocd: {{mode: {mode}}}"
+    replaced = {**fleet_with(argocd), "regions": [{"name": "virginia"}]}
+    assert f"{OFF} NovaCronRegion" not in risks(diff(tmp_path, fleet_with(argocd, SSO), replaced))
