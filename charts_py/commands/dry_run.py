@@ -18,6 +18,7 @@ from typing import Any, Final
 
 from charts_py import contexts
 from charts_py.causes.findings import with_causes
+from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.commands import exit_codes
 from charts_py.commands.region_options import add_arguments as add_arguments
 from charts_py.commands.region_options import select_region
@@ -52,7 +53,10 @@ def run(arguments: argparse.Namespace) -> int:
         kubectl.proxy() as request,
         ThreadPoolExecutor(MAX_CONCURRENT_REQUESTS) as pool,
     ):
-        findings = with_causes(_DryRun(request, pool, manager, region.path, files).run(progress), sources)
+        findings = list(_DryRun(request, pool, manager, region.path, files).run(progress))
+
+    overrides = FleetOverrides(root / "fleet", sources, {region.path: list(files.values())})
+    findings = with_causes(map(overrides.with_cause, findings), sources)
     file_by_object = {ObjectId.of(manifest): file for file, manifest in files.items()}
     if arguments.json:
         entries = [

@@ -123,6 +123,7 @@ def test_objects_that_the_api_server_rejects_are_reported_with_their_source(
     pvc = refused["PersistentVolumeClaim tools/claim"]
     assert pvc["field"] == "spec.accessModes"
     assert pvc["cause"] == "fleet/manifests/example/claim.yaml:1:1: spec.accessModes"
+    assert 'defaults.patches["Service/novacron-api"]' in refused["Service novacron/novacron-api"]["cause"]
 
 
 def test_unknown_field_is_reported_unless_the_change_also_updates_its_crd(
