@@ -99,6 +99,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 DEBIAN_PACKAGES = {
+    "pg_ctlcluster": "postgresql",
+    "redis-cli": "redis-server",
     "libvirtd": "libvirt-daemon-system",
     "virsh": "libvirt-clients",
     "qemu-system-x86_64": "qemu-system-x86",

@@ -16,6 +16,7 @@ from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import warnings as fleet_warnings
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.copied_values import copied_value_warnings
+from charts_py.fleet.databases.warnings import database_warnings
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.inputs.git import path_in_git_repository
@@ -261,6 +262,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *fleet_warnings.context_warnings(sources),
         *copied_value_warnings(sources),
         *fleet_warnings.gitlab_url_warnings(sources),
+        *database_warnings(sources),
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
     lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)

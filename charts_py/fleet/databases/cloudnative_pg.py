@@ -1,0 +1,114 @@
+"""Validate PostgreSQL's parameters for a pod that CloudNativePG 1.30 runs.
+
+The operator's rules are in `internal/webhook/v1/cluster_webhook.go` and `pkg/postgres/configuration.go`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from charts_py.contract.image_reference import Image
+from charts_py.contract.schema.quantity import parse
+from charts_py.contract.settings.databases import Postgresql
+from charts_py.fleet.databases.catalog import Catalog, Mistake, load_catalog
+from charts_py.fleet.databases.postgresql import BYTES, parse_boolean, rejection, size_in_bytes
+from charts_py.fleet.suggestions import closest_match
+
+STARTUP_DEFAULTS: Final = {
+    "dynamic_shared_memory_type": "posix",
+    "max_replication_slots": "32",
+    "max_worker_processes": "32",
+    "shared_memory_type": "mmap",
+    "wal_level": "logical",
+    "wal_log_hints": "on",
+}
+"""The operator's defaults for parameters that need a restart."""
+
+_NOT_IN_MINIMAL_IMAGE: Final = ("pgaudit", "pg_failover_slots")
+_MANAGED_EXTENSIONS: Final = ("auto_explain", "pg_stat_statements", *_NOT_IN_MINIMAL_IMAGE)
+_WAL_SIZES: Final = {"min_wal_size": "80MB", "max_wal_size": "1GB"}
+_ALLOCATIONS: Final = ("_buffers", "work_mem", "min_dynamic_shared_memory")
+"""The name endings of the parameters that allocate memory. Other sizes are estimates or limit files."""
+_REJECTS: Final = "CloudNativePG rejects the Cluster"
+
+
+def preloaded_extensions(names: Iterable[str]) -> set[str]:
+    """Return the libraries that the operator preloads because one of their parameters is set."""
+    return {name.partition(".")[0] for name in names if "." in name}.intersection(_MANAGED_EXTENSIONS)
+
+
+def mistakes(settings: Postgresql) -> Iterator[Mistake]:
+    tag = Image.parse(settings.image).tag
+    catalog = load_catalog("PostgreSQL", tag)
+    configuration = settings.configuration or {}
+    for name, value in configuration.items():
+        message = (
+            rejection(catalog, name, value)
+            or _extension_problem(name, tag)
+            or _webhook_problem(name, configuration)
+            or _memory_problem(catalog, name, value, settings)
+        )
+        if message:
+            yield Mistake(name=name, message=message)
+
+
+def _extension_problem(name: str, tag: str) -> str | None:
+    prefix, dot, rest = name.partition(".")
+    if not dot:
+        return None
+    if prefix in _NOT_IN_MINIMAL_IMAGE and "minimal" in tag.split("-"):
+        return (
+            f"makes CloudNativePG preload {prefix}, which the minimal image lacks, so PostgreSQL cannot "
+            "start; set postgresql.image to a standard image"
+        )
+    nearest = closest_match(prefix, _MANAGED_EXTENSIONS)
+    # A larger difference is more likely another prefix, such as `audit` or `pg_stat_plans`.
+    if nearest and nearest != prefix and abs(len(nearest) - len(prefix)) <= 1:
+        return f"CloudNativePG loads no extension for the prefix {prefix}; did you mean {nearest}.{rest}?"
+    return None
+
+
+def _webhook_problem(name: str, configuration: Mapping[str, str]) -> str | None:
+    value = configuration[name]
+    if name == "wal_level" and value not in ("logical", "replica"):
+        return f"{_REJECTS} with this value; use logical or replica"
+    if name == "wal_log_hints" and not parse_boolean(value):
+        return f"{_REJECTS} if it has replicas and this parameter is off; remove it"
+    has_feedback = parse_boolean(configuration.get("hot_standby_feedback", "off"))
+    if name.startswith("pg_failover_slots.") and not has_feedback:
+        return f'{_REJECTS} without standby feedback; add hot_standby_feedback: "on"'
+
+    if name in _WAL_SIZES:
+        minimum, maximum = (configuration.get(key, default) for key, default in _WAL_SIZES.items())
+        if _webhook_size(minimum) >= _webhook_size(maximum) > 0:
+            return f"{_REJECTS}; set min_wal_size (now {minimum}) below max_wal_size (now {maximum})"
+    return None
+
+
+def _webhook_size(value: str) -> float:
+    """Return the bytes, or 0 for a malformed value. Unlike PostgreSQL, the webhook always defaults to MB."""
+    match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) *([kMGT]?B)?", value)
+    return float(match[1]) * BYTES[match[2] or "MB"] if match else 0
+
+
+def _memory_problem(catalog: Catalog, name: str, value: str, settings: Postgresql) -> str | None:
+    request = settings.resources.requests.memory
+    if name == "shared_buffers" and _webhook_size(value) > parse(request).units:
+        fix = "lower it, or raise postgresql.resources.requests.memory"
+        if value.isdigit():
+            fix = "add a unit, because CloudNativePG reads a plain number as MB"
+        return f"exceeds the pod's memory request of {request}, so {_REJECTS}; {fix}"
+
+    parameter = catalog.parameters.get(name.lower())
+    if parameter is None or not parameter.unit:
+        return None
+    limit = settings.resources.manifest()["limits"]["memory"]
+    excess = size_in_bytes(parameter, value) - parse(limit).units
+    fix = "lower it, or raise the memory in postgresql.resources"
+    if name.lower().endswith(_ALLOCATIONS) and excess >= 0:
+        return f"does not fit in the pod's memory limit of {limit}, so Kubernetes can kill the server; {fix}"
+    if name.lower() == "effective_cache_size" and excess > 0:
+        return f"exceeds the pod's memory limit of {limit}, so the planner overestimates the cache; {fix}"
+    return None
