@@ -14,6 +14,7 @@ from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.resources.argocd.projects import Grants
 from charts_py.resources.consensus.consensus import is_updated_by_operator
 from charts_py.review.change import Change
+from charts_py.review.database_tuning import describe_tuning
 from charts_py.review.model import (
     APPLICATION,
     CONTROLLER_RESTART,
@@ -209,7 +210,7 @@ def _patch_detail(review: ObjectReview) -> str:
         return "Prune=false protects it only after every cluster has synced this change"
     if any(review.changed(*_OPERATOR_RESTARTS.get(qualified_kind(review.object), ()))):
         return CONTROLLER_RESTART
-    return ""
+    return describe_tuning(review)
 
 
 def _allows_more(review: ObjectReview) -> bool:

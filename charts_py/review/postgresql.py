@@ -28,11 +28,11 @@ class Archive(NamedTuple):
 def major_change(review: ObjectReview) -> MajorChange | None:
     if not review.is_a(POSTGRESQL):
         return None
-    old, new = _major_version(review.old), _major_version(review.new)
+    old, new = major_version(review.old), major_version(review.new)
     return MajorChange(old, new) if old and new and old != new else None
 
 
-def _major_version(cluster: Manifest | None) -> int | None:
+def major_version(cluster: Manifest | None) -> int | None:
     from_catalog = integer(cluster, "spec", "imageCatalogRef", "major", default=0)
     return from_catalog or postgresql_major_version(text(cluster, "spec", "imageName"))
 

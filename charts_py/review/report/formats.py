@@ -76,7 +76,7 @@ def _object_totals(report: Report) -> str:
         effects[verdict.effect.value] += len(verdict.clusters)
     counts = {effect: f"{count} {effect}" for effect, count in effects.items()}
     restarts = sum(
-        len(verdict.clusters) for verdict in report.verdicts if verdict.detail == CONTROLLER_RESTART
+        len(verdict.clusters) for verdict in report.verdicts if CONTROLLER_RESTART in verdict.detail
     )
     if restarts:
         counts[Effect.PATCHED] += f" ({restarts} then restarted by a controller)"
