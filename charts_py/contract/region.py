@@ -23,6 +23,7 @@ from charts_py.contract.schema.patterns import (
     SEMVER,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.add_ons import AddOns
 from charts_py.contract.settings.additions import Additions
 from charts_py.contract.settings.checks import Checks
@@ -145,6 +146,7 @@ class RegionSettings:
         "Replica store: the StatefulSet that keeps the files and VM recovery points that the region "
         "receives.",
         default_factory=Store,
+        only_if=(conditions.DWCP,),
     )
     dwcp: Dwcp = setting(
         "Tuning of DWCP (Distributed WAN Communication Protocol), and the size of the etcd cluster.",
@@ -211,6 +213,7 @@ class FleetSettings(Additions, RegionSettings):
     dns: Dns | None = optional(
         "DNS records for the region's public host names, managed by external-dns.",
         "none: you manage the records",
+        only_if=(conditions.PUBLISHED_NAMES,),
     )
     secrets: Secrets | None = optional(
         "Secret store from which the External Secrets Operator fills the Secrets that you would otherwise "
@@ -222,7 +225,9 @@ class FleetSettings(Additions, RegionSettings):
         "cannot change them in an existing StorageClass or volume.",
         "the provider's SSDs",
     )
-    nodes: Nodes | None = optional("Node autoscaling and spare capacity.", "none")
+    nodes: Nodes | None = optional(
+        "Node autoscaling and spare capacity.", "none", only_if=(conditions.CLOUD_OR_SPARE_PODS,)
+    )
     dashboards: Dashboards | None = optional(
         "Grafana dashboards. `{}` enables them. Requires `monitoring.prometheus`.", "disabled"
     )
@@ -357,6 +362,11 @@ class Region(FleetSettings):
     def kube_context(self) -> str:
         """The kubeconfig context in alerts and printed commands: `context`, or its default."""
         return self.context or (self.name if self.cluster == IN_CLUSTER else self.cluster)
+
+    @property
+    def senders(self) -> tuple[Peer | Host, ...]:
+        """The peer regions and hosts that connect to the region's DWCP gateway."""
+        return (*self.peers, *self.store.hosts, *self.vm_hosts)
 
     def cluster_of(self, part: str) -> str:
         """Return the Argo CD name of the cluster that a layer, such as `core`, is synced to."""

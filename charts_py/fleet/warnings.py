@@ -2,7 +2,7 @@
 
 They cover versions that are not pinned to a build, agents that cannot authenticate each other, replica
 stores whose history a host can erase, a Prometheus without a volume, `checks` for a chart that does not
-exist, rollout settings without effect, and a GitLab URL that Argo CD cannot fetch. A warning about a single
+exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single
 object is a validation rule instead, so that it also sees patches and the user's app.
 """
 
@@ -216,31 +216,6 @@ def newer_kubernetes_message(version: str) -> str:
         f"NovaCron has no schemas for Kubernetes {version} and uses those of {known}, so it rejects newer "
         "fields and misses removed APIs. Upgrade NovaCron when a release supports this version"
     )
-
-
-def rollout_order_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
-    """Yield a warning for each setting that asks for an order of regions that nothing enforces."""
-    for file in sources:
-        argocd = file.environment.argocd
-        if argocd.mode != "hub":
-            cause, fix = f"with mode: {argocd.mode}, because only a hub orders regions", "mode: hub"
-        elif not argocd.region_by_region:
-            cause, fix = (
-                "with regionByRegion: false, because all regions share one wave",
-                "regionByRegion: true",
-            )
-        else:
-            continue
-        # lostRegions also withdraws DNS records, which works in every mode.
-        requested = {
-            "soak": argocd.soak_seconds,
-            "waveSizes": argocd.wave_sizes,
-            "regionByRegion": mapping(file.root.value, "argocd").get("regionByRegion"),
-        }
-        for key, value in requested.items():
-            if value:
-                message = f"no region waits for another {cause}. Remove {key}, or set {fix}"
-                yield file.problem(("argocd", key), message)
 
 
 def context_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:

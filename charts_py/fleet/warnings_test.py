@@ -6,7 +6,6 @@ from charts_py.fleet.read import read_sources
 from charts_py.fleet.warnings import (
     gitlab_url_warnings,
     prometheus_volume_warnings,
-    rollout_order_warnings,
     trust_warnings,
 )
 
@@ -89,24 +88,3 @@ def test_gitlab_http_url_without_git_suffix_is_reported(tmp_path, url, lines):
         "regions: [{name: one}]\n"
     )
     assert [problem.line for problem in gitlab_url_warnings(read_sources(file))] == lines
-
-
-@pytest.mark.parametrize(
-    ("settings", "keys"),
-    [
-        ("mode: per-cluster, soak: 10m, waveSizes: [1]", ["soak", "waveSizes"]),
-        ("mode: none, regionByRegion: true", ["regionByRegion"]),
-        ("mode: hub, regionByRegion: false, soak: 10m", ["soak"]),
-        ("mode: per-cluster, soak: 0s", []),
-        ("mode: hub, regionByRegion: true, soak: 10m, waveSizes: [1]", []),
-    ],
-)
-def test_rollout_setting_without_effect_gets_a_warning(tmp_path, settings, keys):
-    file = tmp_path / "lab.yaml"
-    file.write_text(
-        "environment: lab\nruntime: false\nregions: [{name: west}, {name: east}]\n"
-        f"argocd: {{repoURL: 'https://git.example.com/fleet.git', {settings}}}\n"
-    )
-    for problem, key in zip(rollout_order_warnings(read_sources(file)), keys, strict=True):
-        assert f"Remove {key}," in problem.message
-        assert problem.line == 4

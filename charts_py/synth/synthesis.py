@@ -17,6 +17,7 @@ from charts_py.fleet import warnings as fleet_warnings
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.copied_values import copied_value_warnings
 from charts_py.fleet.databases.warnings import database_warnings
+from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import FleetError, Problem
 from charts_py.fleet.read import read_for_environment, read_sources
 from charts_py.inputs.git import path_in_git_repository
@@ -32,6 +33,7 @@ from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
+from charts_py.synth.ignored_settings import ignored_setting_warnings
 from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
 from charts_py.synth.overrides import OverrideError, Overrides
 from charts_py.synth.parallelism import region_processes
@@ -251,6 +253,8 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         return tree.units.get(f"{GENERATED}/{region.path}", {})
 
     problems = [
+        *empty_key_warnings(sources),
+        *ignored_setting_warnings(sources),
         *fleet_warnings.private_balancer_warnings(sources),
         *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),
         *fleet_warnings.unpinned_warnings(sources, lambda region: find_images(files(region).values())),
@@ -258,7 +262,6 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *fleet_warnings.min_age_warnings(sources, lambda region: store_facts(files(region))),
         *fleet_warnings.prometheus_volume_warnings(sources),
         *fleet_warnings.unknown_chart_warnings(sources, tree.charts),
-        *fleet_warnings.rollout_order_warnings(sources),
         *fleet_warnings.context_warnings(sources),
         *copied_value_warnings(sources),
         *fleet_warnings.gitlab_url_warnings(sources),

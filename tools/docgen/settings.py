@@ -54,7 +54,7 @@ def settings(cls: type[Any], prefix: str = "", inherited: Any = None) -> Iterato
             path,
             type_name(properties[setting_key(field)]),
             _default(default, info.default_text),
-            markdown.text(info.doc),
+            markdown.text(info.description),
         )
         annotation, _ = strip_optional(field_types(cls)[field.name])
         if typing.get_origin(annotation) is tuple:

@@ -86,7 +86,8 @@ def _field_schema(
     info = setting_info(declared)
     inner, _ = strip_optional(annotation)
     schema = _type_schema(inner, info, strict, cel, defaults)
-    schema["description"] = info.doc
+    # The conditions name keys of a fleet file, some of which the CRDs lack.
+    schema["description"] = info.doc if cel else info.description
     if defaults and not is_required(declared):
         default = setting_default(declared)
         if default is not None:

@@ -9,15 +9,31 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import MISSING, dataclass, field
 from functools import cache
-from typing import Any, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
+
+if TYPE_CHECKING:
+    from charts_py.contract.settings.conditions import Use
 
 _METADATA_KEY = "novacron"
 _ACRONYMS = {"url": "URL", "cidrs": "CIDRs"}
 
 _Settings = TypeVar("_Settings")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Condition:
+    """A condition without which a setting has no effect. Synth's warning and the reference derive from it."""
+
+    text: str
+    """Completes the sentence "It applies only if", in Markdown."""
+    fix: str
+    """Precedes "or remove the setting" in the warning."""
+    is_met: Callable[[Use], object]
+    includes_default: bool = False
+    """Whether writing down the default also gets the warning, because that value asks for something too."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,6 +58,14 @@ class SettingInfo:
     """A description of the default, if the default is derived from other settings."""
     implied: Any = None
     """The value that means the same as None. The manifests omit it, so writing it down changes nothing."""
+    only_if: tuple[Condition, ...] = ()
+    """What the setting, and every setting below it, depends on."""
+
+    @property
+    def description(self) -> str:
+        """`doc` with the conditions."""
+        conditions = ", and ".join(condition.text for condition in self.only_if)
+        return f"{self.doc} It applies only if {conditions}." if conditions else self.doc
 
 
 @dataclass(frozen=True, kw_only=True)

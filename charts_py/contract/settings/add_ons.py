@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Final
 
 from charts_py.contract.schema.patterns import CHART_REPOSITORY, SEMVER
 from charts_py.contract.schema.setting import optional, setting
+from charts_py.contract.settings import conditions
 
 VALUES: Final = "values"
 """The key of a chart's Helm values. Nulls below it are preserved when settings are merged."""
@@ -41,7 +41,8 @@ class AddOnSettings:
     )
 
 
-_add_on: Final = partial(setting, default_factory=AddOnSettings)
+def _add_on(doc: str, *, needed_by: str) -> Any:
+    return setting(doc, default_factory=AddOnSettings, only_if=(conditions.add_on_installed(needed_by),))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,47 +50,50 @@ class AddOns:
     """Add-ons that Argo CD installs when the region's other settings need them."""
 
     metrics_server: AddOnSettings = _add_on(
-        "metrics-server, which the API's autoscaler needs. Chart: `metrics-server`."
+        "metrics-server. Chart: `metrics-server`.", needed_by="the API's autoscaler"
     )
     cert_manager: AddOnSettings = _add_on(
-        "cert-manager, which issues TLS certificates. Chart: `cert-manager`."
+        "cert-manager, which issues TLS certificates. Chart: `cert-manager`.",
+        needed_by="`security.certificates`, `dns.issuer`, Jaeger or the PostgreSQL archive",
     )
     external_secrets: AddOnSettings = _add_on(
-        "External Secrets Operator, needed by `secrets`. Chart: `external-secrets`."
+        "External Secrets Operator. Chart: `external-secrets`.", needed_by="`secrets`"
     )
     istio: AddOnSettings = _add_on(
-        "Istio, needed by `serviceMesh.enabled`. Charts: `base`, `cni`, `istiod` and `gateway`."
+        "Istio. Charts: `base`, `cni`, `istiod` and `gateway`.", needed_by="`serviceMesh.enabled`"
     )
-    external_dns: AddOnSettings = _add_on("external-dns, needed by `dns`. Chart: `external-dns`.")
+    external_dns: AddOnSettings = _add_on("external-dns. Chart: `external-dns`.", needed_by="`dns`")
     prometheus: AddOnSettings = _add_on(
-        "Prometheus, Alertmanager and Grafana, needed by `monitoring.prometheus`. Chart: "
-        "`kube-prometheus-stack`."
+        "Prometheus, Alertmanager and Grafana. Chart: `kube-prometheus-stack`.",
+        needed_by="`monitoring.prometheus`",
     )
     prometheus_adapter: AddOnSettings = _add_on(
-        "Prometheus Adapter, needed by `api.requestsPerSecond`. Chart: `prometheus-adapter`."
+        "Prometheus Adapter. Chart: `prometheus-adapter`.", needed_by="`api.requestsPerSecond`"
     )
     open_telemetry: AddOnSettings = _add_on(
-        "OpenTelemetry Operator, which runs Jaeger for `traces`. Chart: `opentelemetry-operator`."
+        "OpenTelemetry Operator, which runs Jaeger. Chart: `opentelemetry-operator`.",
+        needed_by="`traces` without an `endpoint`",
     )
     argo_rollouts: AddOnSettings = _add_on(
-        "Argo Rollouts, needed by the `canary` and `blueGreen` strategies. Chart: `argo-rollouts`."
+        "Argo Rollouts. Chart: `argo-rollouts`.", needed_by="the `canary` or `blueGreen` strategy"
     )
     snapshot_controller: AddOnSettings = _add_on(
-        "CSI snapshot controller, needed for volume backups and by `vms`. Chart: `snapshot-controller`."
+        "CSI snapshot controller. Chart: `snapshot-controller`.",
+        needed_by="`vms` or by backups with a cloud `provider`",
     )
-    velero: AddOnSettings = _add_on("Velero, needed by `backup.enabled`. Chart: `velero`.")
+    velero: AddOnSettings = _add_on("Velero. Chart: `velero`.", needed_by="`backup.enabled`")
     vertical_pod_autoscaler: AddOnSettings = _add_on(
-        "Vertical Pod Autoscaler, needed by `api.recommender`. Chart: `vertical-pod-autoscaler`."
+        "Vertical Pod Autoscaler. Chart: `vertical-pod-autoscaler`.", needed_by="`api.recommender`"
     )
     cloud_native_pg: AddOnSettings = _add_on(
-        "CloudNativePG operator, needed by `postgresql`. Chart: `cloudnative-pg`."
+        "CloudNativePG operator. Chart: `cloudnative-pg`.", needed_by="`postgresql`"
     )
     barman_cloud: AddOnSettings = _add_on(
-        "Barman Cloud plugin for CloudNativePG, which archives PostgreSQL to `backup.bucket`. Chart: "
-        "`plugin-barman-cloud`."
+        "Barman Cloud plugin for CloudNativePG, which archives PostgreSQL. Chart: `plugin-barman-cloud`.",
+        needed_by="`postgresql` with backups",
     )
     redis_operator: AddOnSettings = _add_on(
-        "Opstree Redis operator, needed by `redis`. Chart: `redis-operator`."
+        "Opstree Redis operator. Chart: `redis-operator`.", needed_by="`redis`"
     )
 
 

@@ -9,6 +9,7 @@ from typing import Any, Final
 from charts_py.contract.manifest import ObjectId, qualified_kind
 from charts_py.contract.schema.patterns import DNS_NAME, LABEL_VALUE
 from charts_py.contract.schema.setting import setting
+from charts_py.contract.settings import conditions
 
 PATCHES: Final = "patches"
 """The key of a region's patches. Nulls below it are preserved when settings are merged."""
@@ -60,8 +61,12 @@ class Pods(PodAdditions):
     consensus: PodAdditions = setting(
         "Overrides for the consensus (etcd) pods.", default_factory=PodAdditions
     )
-    agent: PodAdditions = setting("Overrides for the DWCP node agent pods.", default_factory=PodAdditions)
-    store: PodAdditions = setting("Overrides for the replica store pod.", default_factory=PodAdditions)
+    agent: PodAdditions = setting(
+        "Overrides for the DWCP node agent pods.", default_factory=PodAdditions, only_if=(conditions.DWCP,)
+    )
+    store: PodAdditions = setting(
+        "Overrides for the replica store pod.", default_factory=PodAdditions, only_if=(conditions.DWCP,)
+    )
     operator: PodAdditions = setting("Overrides for the operator pods.", default_factory=PodAdditions)
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from charts_py.contract.schema.setting import setting
+from charts_py.contract.settings import conditions
 
 
 def _field_pattern(value: str, step: str) -> str:
@@ -80,4 +81,5 @@ class BackupSchedules:
     cross_region: CrossRegionBackup = setting(
         "The schedule `novacron-cross-region-backup`, which writes to `backup.crossRegion`.",
         default_factory=CrossRegionBackup,
+        only_if=(conditions.CROSS_REGION_BUCKET,),
     )

@@ -9,6 +9,7 @@ from typing import ClassVar
 from charts_py.contract import third_party
 from charts_py.contract.schema.patterns import DNS_NAME, IMAGE, QUANTITY, REGION_NAME, SINGLE_LINE, UTC_TIME
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.platform import Bucket
 
@@ -108,6 +109,7 @@ class Postgresql:
         "the database a new archive directory and a base backup. Keep it afterwards.",
         "none",
         minimum=16,
+        only_if=(conditions.POSTGRESQL_ARCHIVE,),
     )
 
     @property

@@ -20,6 +20,7 @@ from charts_py.contract.schema.patterns import (
     duration_seconds,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting
+from charts_py.contract.settings import conditions
 from charts_py.contract.third_party import WITHOUT_MUTATING_POLICIES
 from charts_py.contract.version_order import version_numbers
 
@@ -110,23 +111,27 @@ class ArgoCd:
         "Whether to roll out each commit to one region at a time, in the order of `regions`. A region is "
         "synced only while all earlier ones are healthy.",
         default=True,
+        only_if=(conditions.ORDERED_BY_HUB,),
     )
     wave_sizes: tuple[int, ...] = setting(
         "Number of regions in each of the first waves of a rollout. The remaining regions share the last "
         "wave, so `[1, 4]` rolls 30 regions out as 1, 4 and 25. If empty, each region has its own wave.",
         default=(),
         minimum=1,
+        only_if=(conditions.HUB,),
     )
     soak: str | None = optional(
         "How long a hub observes the health of a changed region before it starts the next wave, such as "
         "`10m`.",
         "no soak",
         pattern=DURATION,
+        only_if=(conditions.SOAKED_BY_HUB,),
     )
     lost_regions: tuple[str, ...] = setting(
         "Regions for which no rollout waits, for example because their cluster is lost. They keep their "
         "Applications, and receive each commit after all other regions.",
         default=(),
+        only_if=(conditions.HUB_OR_RECOVERING,),
     )
     kubernetes: str | None = optional(
         "Kubernetes minor version of the cluster in which Argo CD runs. Before 1.36, some failed syncs need "

@@ -18,6 +18,7 @@ from charts_py.contract.schema.patterns import (
     VM_NAME_GLOB,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.rates import RATE_SCHEDULE_PATTERN
 
 CONSENSUS_SIZES = (1, 3, 5, 7, 9, 11)
@@ -162,16 +163,22 @@ class Dwcp:
         "Whether the region runs the DWCP node agents and the replica store.", default=True
     )
     amst: Amst = setting(
-        "AMST (adaptive multi-stream transport): the number of parallel TCP streams.", default_factory=Amst
+        "AMST (adaptive multi-stream transport): the number of parallel TCP streams.",
+        default_factory=Amst,
+        only_if=(conditions.DWCP,),
     )
     hde: Hde = setting(
-        "HDE (hierarchical data encoding): compression of transferred data.", default_factory=Hde
+        "HDE (hierarchical data encoding): compression of transferred data.",
+        default_factory=Hde,
+        only_if=(conditions.DWCP,),
     )
     acp: Acp = setting(
         "ACP (Adaptive Consensus Protocol): the size of the region's etcd cluster.", default_factory=Acp
     )
     networking: Networking = setting(
-        "Bandwidth limits and network options of the DWCP agents.", default_factory=Networking
+        "Bandwidth limits and network options of the DWCP agents.",
+        default_factory=Networking,
+        only_if=(conditions.DWCP,),
     )
 
 
@@ -202,12 +209,14 @@ class Host:
         default=(),
         pattern=CIDR,
         default_text="any",
+        only_if=(conditions.RESTRICTED_SENDERS,),
     )
     group: str | None = optional(
         "Name of a group of hosts between which VMs migrate. A VM that moves within the group keeps a "
         "single series of recovery points.",
         "none: the host's VMs do not migrate",
         pattern=DNS_LABEL,
+        only_if=(conditions.SHARED_GROUP,),
     )
 
 

@@ -10,6 +10,7 @@ from charts_py.contract.region import FleetRegion, FleetSettings, Region
 from charts_py.contract.rule_aliases import current_rule_id
 from charts_py.contract.schema.patterns import DATE, REGION_NAME, RULE_ID, SEMVER
 from charts_py.contract.schema.setting import optional, setting
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.cluster_region import MAX_REGIONS
 from charts_py.contract.settings.delivery import ArgoCd
 from charts_py.contract.settings.images import Images
@@ -65,9 +66,12 @@ class FleetFile:
         "own.",
         "required, unless `runtime` is `false`",
         pattern=SEMVER,
+        only_if=(conditions.RUNTIME,),
     )
     images: Images = setting("Registry, tags and digests of the container images.", default_factory=Images)
-    argocd: ArgoCd = setting("How Argo CD deploys the generated manifests.", default_factory=ArgoCd)
+    argocd: ArgoCd = setting(
+        "How Argo CD deploys the generated manifests.", default_factory=ArgoCd, only_if=(conditions.ARGOCD,)
+    )
     applications: Literal["shared", "separate"] = setting(
         "With `separate`, each chart of your app and each directory of custom manifests has its own Argo CD "
         "Application, AppProject and rollout. With `shared`, all charts share the `app` Application, and "

@@ -9,6 +9,7 @@ from charts_py.contract import names, third_party
 from charts_py.contract.image_reference import Image
 from charts_py.contract.schema.patterns import IMAGE_DIGEST, IMAGE_REGISTRY, IMAGE_TAG, SEMVER
 from charts_py.contract.schema.setting import CelRule, optional, setting, setting_keys
+from charts_py.contract.settings import conditions
 
 ARCHITECTURES: Final = ("amd64", "arm64")
 """The values of `images.architecture`."""
@@ -65,13 +66,24 @@ class Images:
         "Where third-party images such as PostgreSQL's are pulled from: `public` uses their public "
         "registries, and `registry` uses a mirror at `images.registry` with the same paths.",
         default="public",
+        only_if=(conditions.REGISTRY,),
     )
-    api: ImagePin = setting("Tag and digest of the regional API's image.", default_factory=ImagePin)
-    consensus: ImagePin = setting("Tag and digest of the consensus (etcd) image.", default_factory=ImagePin)
+    api: ImagePin = setting(
+        "Tag and digest of the regional API's image.", default_factory=ImagePin, only_if=(conditions.RUNTIME,)
+    )
+    consensus: ImagePin = setting(
+        "Tag and digest of the consensus (etcd) image.",
+        default_factory=ImagePin,
+        only_if=(conditions.RUNTIME,),
+    )
     dwcp_network: ImagePin = setting(
-        "Tag and digest of the image of the DWCP node agents and the replica store.", default_factory=ImagePin
+        "Tag and digest of the image of the DWCP node agents and the replica store.",
+        default_factory=ImagePin,
+        only_if=(conditions.RUNTIME,),
     )
-    operator: ImagePin = setting("Tag and digest of the operator image.", default_factory=ImagePin)
+    operator: ImagePin = setting(
+        "Tag and digest of the operator image.", default_factory=ImagePin, only_if=(conditions.RUNTIME,)
+    )
 
     def of_others(self, image: str) -> str:
         """Return the reference to pull a third-party image from, which is in the mirror if one is configured.

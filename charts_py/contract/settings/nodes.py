@@ -7,6 +7,7 @@ from typing import ClassVar, Final, Literal
 
 from charts_py.contract.schema.patterns import AWS_ROLE, DNS_NAME, NODE_GROUP
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 
 MAX_GROUPS: Final = 32
 
@@ -84,12 +85,14 @@ class Nodes:
         "ARN of the IAM role that the Cluster Autoscaler assumes.",
         "the role of the EKS Pod Identity association for kube-system/cluster-autoscaler",
         pattern=AWS_ROLE,
+        only_if=(conditions.autoscaler("cluster-autoscaler"),),
     )
     node_class: str = setting(
         "Name of the Karpenter EC2NodeClass that all node groups use. You create it; it defines the nodes' "
         "images and disks.",
         default="default",
         pattern=DNS_NAME,
+        only_if=(conditions.autoscaler("karpenter"),),
     )
     spare_pods: int = setting(
         "Number of additional API pods for which capacity is kept free. Low-priority placeholder pods "

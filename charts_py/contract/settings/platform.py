@@ -31,6 +31,7 @@ from charts_py.contract.schema.patterns import (
     UUID,
 )
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.backup_schedules import BackupSchedules
 from charts_py.contract.settings.compute import Resources, compute
 
@@ -80,6 +81,7 @@ class Security:
         "cert-manager issuer that signs the certificates. Required with `certificates: cert-manager`. The "
         "issuers of all regions that exchange data must chain to the same CA.",
         "none",
+        only_if=(conditions.CERT_MANAGER,),
     )
 
 
@@ -94,11 +96,13 @@ class ServiceMesh:
         "Value of the `istio` label on the ingress gateway's pods.",
         default="ingressgateway",
         pattern=DNS_LABEL,
+        only_if=(conditions.MESH,),
     )
     gateway_secret: str = setting(
         "Name of the TLS Secret for `api.host`, in the ingress gateway's namespace.",
         default="novacron-api-public-tls",
         pattern=DNS_NAME,
+        only_if=(conditions.MESH, conditions.API_HOST),
     )
     load_balancer: Literal["always", "withHost"] | None = optional(
         "When the ingress gateway of the Istio add-on gets a load balancer. With `withHost`, it has one only "
@@ -123,7 +127,10 @@ class Disks:
         pattern=DNS_NAME,
     )
     type: str | None = optional(
-        "Disk type, such as `hyperdisk-balanced`.", "`gp3`, `pd-ssd` or `Premium_LRS`", pattern=LABEL_VALUE
+        "Disk type, such as `hyperdisk-balanced`.",
+        "`gp3`, `pd-ssd` or `Premium_LRS`",
+        pattern=LABEL_VALUE,
+        only_if=(conditions.OWN_STORAGE_CLASS,),
     )
 
 
@@ -139,6 +146,7 @@ class Bucket:
         "Azure storage account that contains the blob container. Required on Azure.",
         "none",
         pattern=AZURE_ACCOUNT,
+        only_if=(conditions.AZURE,),
     )
     endpoint: str | None = optional(
         "URL of an S3-compatible service other than Amazon S3.", "Amazon S3", pattern=HTTP_URL
@@ -159,12 +167,16 @@ class BackupIdentity:
     """The cloud identities that access the buckets."""
 
     velero: str | None = optional(
-        "Identity of the ServiceAccount `velero/velero-server`.", "none: a stored key", max_length=2048
+        "Identity of the ServiceAccount `velero/velero-server`.",
+        "none: a stored key",
+        max_length=2048,
+        only_if=(conditions.BACKUPS,),
     )
     postgresql: str | None = optional(
         "Identity of the ServiceAccount `novacron/novacron-postgresql`.",
         "none: a stored key",
         max_length=2048,
+        only_if=(conditions.POSTGRESQL_ARCHIVE,),
     )
 
 
@@ -185,16 +197,19 @@ class Backup:
         "Bucket for the hourly and daily backups and the PostgreSQL archive. Required if backups are "
         "enabled.",
         "none",
+        only_if=(conditions.BACKUPS,),
     )
     cross_region: Bucket | None = optional(
         "Bucket for the cross-region backup. Choose a distant cloud region, so that the backup survives the "
         "loss of this one.",
         "none",
+        only_if=(conditions.BACKUPS,),
     )
     schedules: BackupSchedules | None = optional(
         "Start times and retention of the three backup schedules. The backup alerts follow them.",
         "the defaults of its keys",
         implied=BackupSchedules(),
+        only_if=(conditions.BACKUPS,),
     )
     identity: BackupIdentity | None = optional(
         "Workload identities that access the buckets without stored keys. Each is the ARN of an IAM role or "
@@ -206,12 +221,14 @@ class Backup:
         "Your teams' namespaces to back up with their volumes, in addition to NovaCron's namespaces.",
         "none",
         pattern=DNS_LABEL,
+        only_if=(conditions.BACKUPS,),
     )
     recovering: bool | None = optional(
         "Whether the region is being restored. While this is true, Velero neither creates nor expires "
         "backups, and external-dns does not publish the region's API host or DWCP endpoint. If the region "
         "is also in `argocd.lostRegions`, the external-dns add-on publishes no names at all.",
         "`false`",
+        only_if=(conditions.BACKUPS_MESH_OR_DNS,),
     )
 
 
@@ -228,12 +245,14 @@ class Monitoring:
         "created there.",
         default=names.MONITORING_NAMESPACE,
         pattern=DNS_LABEL,
+        only_if=(conditions.PROMETHEUS_OR_JAEGER,),
     )
     labels: Mapping[str, str] = setting(
         "Labels to add to the monitors and alert rules so that your Prometheus selects them, such as "
         "`release: kube-prometheus-stack`.",
         default_factory=dict,
         pattern=LABEL_VALUE,
+        only_if=(conditions.PROMETHEUS,),
     )
 
 
@@ -253,6 +272,7 @@ class Network:
         "pods. Include the address of the DNS Service and of any node-local DNS cache.",
         default=DNS_NETWORKS,
         pattern=CIDR,
+        only_if=(conditions.RESTRICTED_DNS,),
     )
     dns_anywhere: bool | None = optional(
         "Whether NetworkPolicies allow port 53 to every destination instead of `dnsCidrs`. Cilium needs this "
@@ -272,17 +292,20 @@ class Network:
         default=(),
         pattern=CIDR,
         default_text="any",
+        only_if=(conditions.DWCP, conditions.RESTRICTING_RECEIVER),
     )
     dwcp_endpoint: str | None = optional(
         "Address at which other regions and hosts reach this region's DWCP gateway, as `host:port`. Setting "
         "it creates a LoadBalancer Service.",
         "none: other regions cannot send to this one",
         pattern=ENDPOINT,
+        only_if=(conditions.DWCP,),
     )
     dwcp_balancer: Literal["public", "private"] = setting(
         "Whether the cloud load balancer of `dwcpEndpoint` is reachable from the internet (`public`) or "
         "only from connected networks (`private`). Changing it gives the load balancer a new address.",
         default="public",
+        only_if=(conditions.DWCP, conditions.DWCP_ENDPOINT, conditions.CLOUD),
     )
     dwcp_balancer_class: Literal["auto", "none"] | None = optional(
         "Whether the Service of `dwcpEndpoint` names its load balancer controller. On AWS, `auto` selects "
@@ -379,17 +402,21 @@ class Traces:
         default=10,
         minimum=0,
         maximum=100,
+        only_if=(conditions.JAEGER,),
     )
     endpoint: str | None = optional(
-        "URL of your own OTLP/HTTP collector. If it is set, NovaCron deploys no Jaeger and ignores "
-        "`percent`, so configure sampling in your collector.",
+        "URL of your own OTLP/HTTP collector. If it is set, NovaCron deploys no Jaeger, so "
+        "configure sampling in your collector.",
         "a Jaeger instance in the region",
         pattern=HTTP_URL,
     )
-    image: str = setting("Container image of Jaeger.", default=third_party.JAEGER, pattern=IMAGE)
+    image: str = setting(
+        "Container image of Jaeger.", default=third_party.JAEGER, pattern=IMAGE, only_if=(conditions.JAEGER,)
+    )
     resources: Resources = setting(
         "CPU and memory of Jaeger, which keeps the most recent traces in memory.",
         default_factory=lambda: compute("200m", "1Gi"),
+        only_if=(conditions.JAEGER,),
     )
 
 
@@ -405,25 +432,32 @@ class SharedName:
         "the region while the check fails.",
         "none; required with `provider: route53`",
         pattern=UUID,
+        only_if=(conditions.ROUTE_53,),
     )
     by: Literal["latency", "weight", "place"] = setting(
         "Route 53 routing policy: `latency` picks the fastest region, `weight` splits clients by weight, "
         "and `place` routes by the client's continent.",
         default="latency",
+        only_if=(conditions.ROUTE_53,),
     )
     aws_region: str | None = optional(
-        "AWS region nearest to this region. Used with `by: latency`.", "the region's name", pattern=DNS_LABEL
+        "AWS region nearest to this region.",
+        "the region's name",
+        pattern=DNS_LABEL,
+        only_if=(conditions.ROUTE_53, conditions.routed_by("latency")),
     )
     weight: int = setting(
-        "Relative share of clients that this region receives. Used with `by: weight`.",
+        "Relative share of clients that this region receives.",
         default=100,
         minimum=0,
         maximum=255,
+        only_if=(conditions.ROUTE_53, conditions.routed_by("weight")),
     )
     continent: str | None = optional(
-        "Continent whose clients this region serves: AF, AN, AS, EU, NA, OC or SA. Used with `by: place`.",
+        "Continent whose clients this region serves: AF, AN, AS, EU, NA, OC or SA.",
         "all continents that no other region serves",
         pattern=CONTINENT,
+        only_if=(conditions.ROUTE_53, conditions.routed_by("place")),
     )
 
 
@@ -443,6 +477,7 @@ class Dns:
     issuer: Issuer | None = optional(
         "Publicly trusted cert-manager issuer for the certificate of the API's host names.",
         "none: you provide the Secret named by `serviceMesh.gatewaySecret`",
+        only_if=(conditions.MESH, conditions.API_HOST),
     )
 
 

@@ -8,6 +8,7 @@ from typing import ClassVar, Literal
 from charts_py.contract.processes import commands
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KEY_PREFIX, QUANTITY
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
+from charts_py.contract.settings import conditions
 from charts_py.contract.settings.compute import Resources, compute
 from charts_py.contract.settings.dwcp import GroupQuota, History, Host, Recovery, Scrub
 
@@ -67,12 +68,14 @@ class Api:
         default=70,
         minimum=1,
         maximum=100,
+        only_if=(conditions.OWN_AUTOSCALER,),
     )
     requests_per_second: int | None = optional(
         "Target requests per second per pod, as a second autoscaling metric. Requires "
-        "`monitoring.prometheus` and a custom metrics API that serves `http_requests_per_second`.",
+        "a custom metrics API that serves `http_requests_per_second`.",
         "none: the API scales on CPU only",
         minimum=1,
+        only_if=(conditions.PROMETHEUS, conditions.OWN_AUTOSCALER),
     )
     resources: Resources = setting(
         "CPU and memory of each API pod.", default_factory=lambda: compute("500m", "512Mi")
@@ -82,8 +85,12 @@ class Api:
         "changes pods.",
         default=False,
     )
-    spot: bool = setting("Whether API pods tolerate and prefer spot nodes.", default=False)
-    host: str | None = optional("Public DNS name of the region's API.", "none", pattern=DNS_NAME)
+    spot: bool = setting(
+        "Whether API pods tolerate and prefer spot nodes.", default=False, only_if=(conditions.CLOUD,)
+    )
+    host: str | None = optional(
+        "Public DNS name of the region's API.", "none", pattern=DNS_NAME, only_if=(conditions.MESH,)
+    )
     sign_on: SignOn | None = optional(
         "Single sign-on (SSO) through an authenticating proxy such as oauth2-proxy.",
         "none: clients authenticate with API tokens only",
@@ -170,12 +177,14 @@ class Consensus:
         "Whether clients without a certificate can read and change keys and members over plain HTTP. If "
         "enabled, only the network restricts access.",
         default=False,
+        only_if=(conditions.NO_MESH,),
     )
     rights: tuple[KeyRight, ...] | None = optional(
         "Access control list for etcd keys, by client certificate. If it is set, clients that it does not "
         "list are denied. The members' own certificates always have full access.",
         "none: every certificate from the region's CA has full access",
         max_items=100,
+        only_if=(conditions.NO_MESH,),
     )
 
 
@@ -201,6 +210,7 @@ class AgentVolume:
         "a node with less, and is evicted if it uses more.",
         default="20Gi",
         pattern=QUANTITY,
+        only_if=(conditions.NO_AGENT_PVC,),
     )
     storage_class: str | None = optional(
         "Name of an existing StorageClass for the agents' PVCs, preferably one with `reclaimPolicy: "
@@ -222,9 +232,12 @@ class Agent:
     resources: Resources = setting(
         "CPU and memory of each DWCP node agent.",
         default_factory=lambda: compute("250m", "512Mi", memory_limit="2Gi"),
+        only_if=(conditions.DWCP,),
     )
     volume: AgentVolume = setting(
-        "Storage for the files of each DWCP node agent.", default_factory=AgentVolume
+        "Storage for the files of each DWCP node agent.",
+        default_factory=AgentVolume,
+        only_if=(conditions.DWCP,),
     )
     max_nodes: int = setting(
         "Maximum number of nodes that you expect in the cluster. The namespace's ResourceQuota allows one "
@@ -232,6 +245,7 @@ class Agent:
         default=100,
         minimum=1,
         maximum=5000,
+        only_if=(conditions.DWCP_OR_NODE_GROUPS,),
     )
 
 
@@ -252,6 +266,7 @@ class Store:
         "each additional recovery point uses space only for changed blocks. An existing volume keeps its "
         "file system.",
         default="ext4",
+        only_if=(conditions.OWN_STORE_CLASS,),
     )
     hosts: tuple[Host, ...] = setting(
         "Hypervisor hosts outside the clusters that may replicate their VMs to this region with `dwcp "

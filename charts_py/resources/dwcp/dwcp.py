@@ -239,7 +239,7 @@ def _gateway(region: Region) -> Manifest:
 
 def _source_ranges(region: Region) -> list[str] | None:
     """Return the networks that the gateway's load balancer admits, or None for no restriction."""
-    if peers.senders(region):
+    if region.senders:
         return peers.sender_cidrs(region)
 
     # A patch can turn the gateway into a NodePort, for which Kubernetes refuses source ranges.

@@ -7,14 +7,9 @@ from functools import cache
 from typing import Final
 
 from charts_py.contract.region import Region
-from charts_py.contract.settings.dwcp import Host, Peer
+from charts_py.contract.settings.dwcp import Peer
 
 ANYWHERE: Final = ("0.0.0.0/0", "::/0")
-
-
-def senders(region: Region) -> tuple[Peer | Host, ...]:
-    """Return the peer regions and hosts that connect to the region's gateway."""
-    return (*region.peers, *region.store.hosts, *region.vm_hosts)
 
 
 def sender_cidrs(region: Region) -> list[str] | None:
@@ -22,9 +17,9 @@ def sender_cidrs(region: Region) -> list[str] | None:
 
     The list is empty if there are no senders. None means any address, because a sender lists no CIDRs.
     """
-    if not all(sender.cidrs for sender in senders(region)):
+    if not all(sender.cidrs for sender in region.senders):
         return None
-    return sorted({cidr for sender in senders(region) for cidr in sender.cidrs})
+    return sorted({cidr for sender in region.senders for cidr in sender.cidrs})
 
 
 def gateway_port(peer: Peer) -> int:

@@ -95,7 +95,7 @@ def _flow_applies(region: Region, flow: Flow, workloads: Collection[Workload]) -
     if "object-stores" in ends and not postgresql_archive.store_ports(region):
         return False
     if flow.source == "peer-regions":
-        return bool(peers.senders(region))
+        return bool(region.senders)
     return flow.target != "peer-regions" or bool(region.peers)
 
 

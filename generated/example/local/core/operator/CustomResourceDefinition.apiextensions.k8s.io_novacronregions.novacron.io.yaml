@@ -116,7 +116,7 @@ spec:
                   requestsPerSecond:
                     type: integer
                     minimum: 1
-                    description: Target requests per second per pod, as a second autoscaling metric. Requires `monitoring.prometheus` and a custom metrics API that serves `http_requests_per_second`.
+                    description: Target requests per second per pod, as a second autoscaling metric. Requires a custom metrics API that serves `http_requests_per_second`.
                   resources:
                     type: object
                     description: CPU and memory of each API pod.

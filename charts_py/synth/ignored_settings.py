@@ -1,0 +1,189 @@
+"""Warn about the settings in a fleet file that take effect in no region. No I/O.
+
+A setting is ignored if one of its `only_if` conditions is false, or if every region overrides it.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import typing
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from itertools import takewhile
+from typing import Any, Final, NamedTuple
+
+from charts_py.contract.grouping import group_by
+from charts_py.contract.region import Region
+from charts_py.contract.schema.json_schema import field_types, strip_optional
+from charts_py.contract.schema.setting import (
+    Condition,
+    is_required,
+    setting_default,
+    setting_info,
+    setting_key,
+    to_plain_data,
+)
+from charts_py.contract.settings.conditions import Use
+from charts_py.contract.settings.environment import FleetFile
+from charts_py.contract.settings.images import IMAGES
+from charts_py.fleet.check import FleetSource
+from charts_py.fleet.problem import Problem
+from charts_py.inputs.positions import KeyPath
+from charts_py.resources.argocd.add_ons import installed_add_ons
+
+_MAX_NAMED_REGIONS: Final = 3
+
+_OVERRIDDEN: Final = (
+    "this setting has no effect, because every region overrides it. Remove it here or in a region"
+)
+
+
+class _Dependency(NamedTuple):
+    path: KeyPath
+    """The setting that declares the condition. It also applies to all settings below that one."""
+    condition: Condition
+
+
+class _Value(NamedTuple):
+    """A scalar, a list of scalars or an empty mapping that a fleet file contains."""
+
+    path: KeyPath
+    value: Any
+    is_default: bool
+    dependencies: tuple[_Dependency, ...]
+
+    @property
+    def setting(self) -> KeyPath:
+        """The path without `defaults` or the region."""
+        return self.path[{"defaults": 1, "regions": 2}.get(str(self.path[0]), 0) :]
+
+
+class _Ignored(NamedTuple):
+    path: KeyPath
+    message: str
+
+
+def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    for file in sources:
+        for path, message in _messages(file).items():
+            if entry := file.root.find(path):
+                yield file.source.problem(entry.mark, path, message)
+
+
+def _messages(file: FleetSource) -> dict[KeyPath, str]:
+    values = _values(FleetFile, file.root.value, (), None, ())
+    ignored: dict[KeyPath, _Ignored] = {}
+    in_use: set[KeyPath] = set()
+    # A value that regions share through an anchor is like a default: one region that uses it is enough.
+    for copies in group_by(values, lambda value: file.root.mark_of(value.path)).values():
+        first, *others = (_why_ignored(value, file) for value in copies)
+        if first and all(others):
+            ignored[copies[0].path] = first
+        else:
+            in_use.update(each for value in copies if not value.is_default for each in _prefixes(value.path))
+
+    messages: dict[KeyPath, str] = {}
+    for path, reason in ignored.items():
+        # The warning advises removing a key, so that key must not contain a value that is in use.
+        key = next(each for each in _prefixes(path) if len(each) >= len(reason.path) and each not in in_use)
+        messages.setdefault(key, reason.message)
+    return messages
+
+
+def _prefixes(path: KeyPath) -> Iterator[KeyPath]:
+    return (path[:length] for length in range(1, len(path) + 1))
+
+
+def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
+    regions = _regions_of(value, file)
+    if not regions:
+        # A region replaces a list as a whole.
+        key = takewhile(lambda step: isinstance(step, str), value.path)
+        return _Ignored(tuple(key), _OVERRIDDEN)
+
+    for path, condition in value.dependencies:
+        if value.is_default and not condition.includes_default:
+            continue
+        uses = (
+            Use(value.setting, value.value, each, file.environment, installed_add_ons) for each in regions
+        )
+        remaining = [use.region for use in uses if condition.is_met(use)]
+        if not remaining:
+            where = f" in {_names(regions)}" if value.path[0] == "defaults" else ""
+            reason = f"it applies only if {condition.text.replace('`', '')}"
+            fix = f"{condition.fix}, or remove the setting"
+            return _Ignored(path, f"this setting has no effect{where}, because {reason}. {fix}")
+        regions = remaining
+    return None
+
+
+def _names(regions: Sequence[Region]) -> str:
+    names = ", ".join(region.name for region in regions[:_MAX_NAMED_REGIONS])
+    others = len(regions) - _MAX_NAMED_REGIONS
+    return f"{names} and {others} more" if others > 0 else names
+
+
+def _regions_of(value: _Value, file: FleetSource) -> Sequence[Region]:
+    """Return the regions in which a value is not overridden."""
+    regions, path = file.environment.regions, value.path
+    if path[0] == "regions":
+        return [regions[int(path[1])]]
+    # `novacron release` leaves the fleet's pins in place while a region runs another version.
+    is_pin = path[0] == "images" and any(key in path for key in ("version", *IMAGES.values()))
+    if path[0] not in ("defaults", "images") or is_pin:
+        return regions
+
+    data = file.root.value
+    inherited = data["defaults"] if path[0] == "defaults" else data
+    return [each for each in regions if _inherits(data["regions"][each.position], inherited, value.setting)]
+
+
+def _inherits(own: Any, inherited: Any, setting: KeyPath) -> bool:
+    """Return whether a region omits a setting, or repeats the inherited value."""
+    if not (isinstance(own, Mapping) and isinstance(inherited, Mapping)):
+        return bool(own == inherited)
+    if not setting or setting[0] not in own:
+        return True
+    return _inherits(own[setting[0]], inherited[setting[0]], setting[1:])
+
+
+class _Field(NamedTuple):
+    settings_class: type[Any] | None
+    """The class of the value, or of the items if it is a list."""
+    default: Any
+    conditions: tuple[Condition, ...]
+
+
+_FREE_FORM: Final = _Field(None, None, ())
+
+
+def _values(
+    cls: type[Any] | None, data: Any, path: KeyPath, default: Any, dependencies: tuple[_Dependency, ...]
+) -> Iterator[_Value]:
+    if isinstance(data, Mapping) and data:
+        for key, entry in data.items():
+            field = _field(cls, key) if cls else _FREE_FORM
+            inherited = default.get(key, field.default) if isinstance(default, Mapping) else field.default
+            own = (_Dependency((*path, key), condition) for condition in field.conditions)
+            yield from _values(field.settings_class, entry, (*path, key), inherited, (*dependencies, *own))
+    elif isinstance(data, list) and data and cls:
+        for position, item in enumerate(data):
+            yield from _values(cls, item, (*path, position), None, dependencies)
+    elif data is not None:
+        is_default = data == default or (data == {} and isinstance(default, Mapping))
+        yield _Value(path, data, is_default, dependencies)
+
+
+@cache
+def _field(cls: type[Any], key: str) -> _Field:
+    declared = next(each for each in dataclasses.fields(cls) if setting_key(each) == key)
+    annotation, _ = strip_optional(field_types(cls)[declared.name])
+    if typing.get_origin(annotation) is tuple:
+        annotation = typing.get_args(annotation)[0]
+    info = setting_info(declared)
+    default = None if is_required(declared) else setting_default(declared)
+    return _Field(
+        annotation if isinstance(annotation, type) and dataclasses.is_dataclass(annotation) else None,
+        to_plain_data(info.implied if default is None else default),
+        info.only_if,
+    )

@@ -1,0 +1,124 @@
+from pathlib import Path
+
+import pytest
+
+from charts_py.contract.clouds import CLOUDS
+from charts_py.fleet.empty_keys import empty_key_warnings
+from charts_py.fleet.problem import format_path
+from charts_py.fleet.read import read_sources
+from charts_py.starter.files import starter_files
+from charts_py.starter.target import Target
+from charts_py.synth.ignored_settings import ignored_setting_warnings
+
+ROOT = Path(__file__).parents[2]
+BUCKET = "bucket: {name: backups, region: eu-west-1}"
+URL = "https://git.example.com/fleet.git"
+
+
+@pytest.fixture
+def warnings(tmp_path):
+    def read(defaults="", east="", west="", top=""):
+        file = tmp_path / "lab.yaml"
+        file.write_text(
+            f"environment: lab\nversion: 3.6.0\n{top}\ndefaults: {{{defaults}}}\n"
+            f"regions:\n- {{name: east, {east}}}\n- {{name: west, {west}}}\n"
+        )
+        return {format_path(each.path): each for each in ignored_setting_warnings(read_sources(file))}
+
+    return read
+
+
+def test_ignored_default_gets_one_warning_with_its_line_and_fix(warnings):
+    (warning,) = warnings(f"backup: {{{BUCKET}}}").values()
+    assert warning.headline().endswith(
+        "lab.yaml:4:21: defaults.backup.bucket: this setting has no effect in east, west, because it applies "
+        "only if backup.enabled is true. Set backup.enabled to true, or remove the setting"
+    )
+
+
+def test_default_that_one_region_uses_is_not_ignored(warnings):
+    assert not warnings(f"backup: {{{BUCKET}}}", west="backup: {enabled: true}")
+
+
+def test_default_is_ignored_if_the_only_region_that_could_use_it_overrides_it(warnings):
+    found = warnings("api: {spot: true}", west="provider: aws, api: {spot: false}")
+    assert "no effect in east," in found["defaults.api.spot"].message
+
+
+def test_anchor_that_one_region_uses_is_not_ignored(warnings):
+    assert not warnings(east="api: &api {spot: true}", west="provider: aws, api: *api")
+    assert list(warnings(east="api: &api {spot: true}", west="api: *api")) == ["regions[0].api.spot"]
+
+
+@pytest.mark.parametrize(
+    ("default", "override", "keys"),
+    [
+        ("api: {minReplicas: 4, maxReplicas: 9}", "api: {minReplicas: 5}", ["defaults.api.minReplicas"]),
+        ("api: {minReplicas: 4}", "api: {minReplicas: 4}", []),
+        ("labels: {team: a, site: b}", "labels: {team: c}", ["defaults.labels.team"]),
+        (
+            "consensus: {rights: [{name: a}, {name: b}]}",
+            "consensus: {rights: []}",
+            ["defaults.consensus.rights"],
+        ),
+        ("postgresql: {}", "postgresql: {replicas: 2}", []),
+        ("postgresql: {}", "postgresql: null", ["defaults.postgresql"]),
+    ],
+)
+def test_default_that_every_region_overrides_is_ignored(warnings, default, override, keys):
+    assert list(warnings(default, override, override)) == keys
+    assert not warnings(default, override)
+
+
+def test_written_default_of_a_disabled_feature_gets_no_warning(warnings):
+    assert not warnings("api: {spot: false}, monitoring: {namespace: monitoring}", top="argocd: {mode: none}")
+
+
+def test_rights_in_a_mesh_get_a_warning_that_states_the_consequence(warnings):
+    found = warnings(east="serviceMesh: {enabled: true}, consensus: {rights: [{name: a, may: read}]}")
+    assert list(found) == ["regions[0].consensus.rights"]
+    assert "can read and write all keys" in found["regions[0].consensus.rights"].message
+
+
+def test_warning_does_not_advise_removing_a_sibling_that_is_in_use(warnings):
+    add_ons = "addOns: {metricsServer: {managed: false, version: 1.2.3}}"
+    found = warnings(add_ons, top=f"argocd: {{mode: hub, repoURL: '{URL}'}}")
+    assert list(found) == ["defaults.addOns.metricsServer.version"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "keys"),
+    [
+        ("mode: per-cluster, soak: 10m, waveSizes: [1]", ["argocd.soak", "argocd.waveSizes"]),
+        ("mode: per-cluster, regionByRegion: true", ["argocd.regionByRegion"]),
+        ("revision: release", ["argocd"]),
+        ("mode: hub, regionByRegion: false, soak: 10m", ["argocd.soak"]),
+        ("mode: per-cluster, soak: 0s", []),
+        ("mode: hub, regionByRegion: true, soak: 10m, waveSizes: [1]", []),
+    ],
+)
+def test_rollout_setting_without_effect_gets_a_warning(warnings, settings, keys):
+    assert list(warnings(top=f"argocd: {{repoURL: '{URL}', {settings}}}")) == keys
+
+
+def headlines(location):
+    sources = read_sources(location)
+    return [each.headline() for each in (*ignored_setting_warnings(sources), *empty_key_warnings(sources))]
+
+
+def test_example_fleets_get_no_warning():
+    files = [*ROOT.glob("fleet/*.yaml"), *ROOT.glob("examples/*/fleet/*.yaml")]
+    assert len(files) > 3
+    assert [line for file in files for line in headlines(file)] == []
+
+
+@pytest.mark.parametrize("provider", CLOUDS)
+@pytest.mark.parametrize("runtime", [True, False])
+@pytest.mark.parametrize("url", ["", URL])
+def test_starter_gets_no_warning(tmp_path, provider, runtime, url):
+    target = Target(provider=provider, repo_url=url)
+    files = starter_files(
+        environment="lab", region="east", version="3.6.0", requirement="", runtime=runtime, target=target
+    )
+    (tmp_path / "lab.yaml").write_text(files["fleet/lab.yaml"])
+    assert headlines(tmp_path) == []
