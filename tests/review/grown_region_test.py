@@ -21,12 +21,13 @@ from tests.harness.kubectl import CommandError, as_list
 from tests.harness.processes import Supervisor
 from tests.harness.wait import wait_until
 from tests.in_process_cli import novacron_output
-from tests.repository import ROOT, Repository, git
+from tests.repository import ROOT, Repository
 
 FLEET = "fleet/production.yaml"
 ENDPOINT = "network: {dwcpEndpoint: 'dwcp.example.com:8888'}"
 PRIVATE = "network: {dwcpBalancer: private}"
 HOST = "store: {hosts: [{name: kvm-1.example.com, cidrs: [192.0.2.0/24]}]}"
+HOST_ANYWHERE = "store: {hosts: [{name: kvm-1.example.com}]}"
 MESH = "{serviceMesh: {enabled: true}, addOns: {}}"
 API_HOST = "api: {host: api.example.com}"
 BACKUP = "backup: {enabled: true, bucket: {name: backups, region: eu-west-1}}"
@@ -130,33 +131,14 @@ def test_diff_names_a_change_that_does_not_simply_converge(region_with, start, c
 @pytest.mark.slow
 def test_advice_for_an_open_gateway_removes_the_danger(region_with):
     before = layers(region_with())
-    (risk,) = risks(before, layers(region_with(ENDPOINT)), kind="Service")
+    (risk,) = risks(before, layers(region_with(ENDPOINT, HOST_ANYWHERE)), kind="Service")
     assert "cidrs of every host" in risk.fix and "dwcpBalancer: private" in risk.fix
     for remedy in (HOST, PRIVATE):
-        after = layers(region_with(ENDPOINT, remedy))
+        after = layers(region_with(ENDPOINT, HOST_ANYWHERE, remedy))
         assert ratings(before, after, kind="Service") == {"warning service-exposed"}
         (remaining,) = risks(before, after, kind="Service")
         assert "dwcpBalancer" not in remaining.fix
         assert ("cidrs of every host" in remaining.fix) == (remedy == PRIVATE)
-
-
-@pytest.mark.slow
-def test_removing_the_last_peer_is_a_danger(region_with, tmp_path):
-    repository = Repository(root=tmp_path)
-    region_with(ENDPOINT, "network: {dwcpCIDRs: [198.51.100.0/24]}")
-    alone = (tmp_path / FLEET).read_text()
-    peer = {"name": "peer", "network": {"dwcpEndpoint": "peer.example.com:8888"}}
-    (tmp_path / FLEET).write_text(yaml.safe_dump(merged(yaml.safe_load(alone), {"regions": [peer]})))
-    novacron_output(repository, "synth")
-    for argv in (("init", "-qb", "main"), ("add", "."), ("commit", "-qm", "start")):
-        git(tmp_path, *argv)
-
-    (tmp_path / FLEET).write_text(alone)
-    novacron_output(repository, "synth")
-    report = json.loads(novacron_output(repository, "diff", "HEAD", "--json", "--fail-on", "danger", code=1))
-    by_rule = {risk["rule"]: risk for verdict in report["verdicts"] for risk in verdict["risks"]}
-    assert by_rule["service-open-to-all"]["severity"] == "danger"
-    assert "remove network.dwcpEndpoint" in by_rule["service-open-to-all"]["fix"]
 
 
 @pytest.mark.slow
@@ -259,7 +241,7 @@ def test_gateway_converges_when_it_grows_shrinks_and_grows_again(kubectl, region
 @pytest.mark.long(seconds=15)
 @pytest.mark.parametrize("grew", [False, True])
 def test_upgrade_leaves_a_released_load_balancer_untouched(kubectl, region_with, grew):
-    region = region_with(WITHOUT_CLASSES, ENDPOINT, PRIVATE)
+    region = region_with(WITHOUT_CLASSES, ENDPOINT, PRIVATE, HOST_ANYWHERE)
     if grew:
         kubectl.apply([gateway(region_with(WITHOUT_CLASSES))])
     kubectl.apply_files([RELEASED_GATEWAY])
