@@ -1,4 +1,3 @@
-import json
 from datetime import UTC, datetime
 
 import pytest
@@ -7,7 +6,6 @@ from aiohttp.test_utils import make_mocked_request
 from charts_py.contract.settings.workloads import SignOn
 from dwcp_runtime.api.auth.guard import ISSUE_SCOPED_TOKEN, AccessDeniedError, Guard
 from dwcp_runtime.api.auth.tokens import Role, issue_token, parse_record
-from dwcp_runtime.cli import runtime
 from tests.fakes.regional_api import ADMIN, SIGN_ON
 
 USER = {"X-Forwarded-Email": "ann@company.example"}
@@ -67,10 +65,9 @@ async def test_sso_session_cannot_make_cross_site_changes(api, proxy):
 
 
 @pytest.mark.parametrize("setting", [None, SignOn(proxy="other", admins=("on-call",))])
-def test_proxy_token_and_its_scoped_tokens_grant_nothing_unless_the_setting_names_it(setting, capsys):
-    runtime.run(["api", "token", "sign-on", "--proxy", "--role", "admin", "--days", "1", "--json"])
-    issued = json.loads(capsys.readouterr().out)
-    records = {"sign-on": parse_record(issued["line"])}
+def test_proxy_token_and_its_scoped_tokens_grant_nothing_unless_the_setting_names_it(setting):
+    issued = issue_token("sign-on", Role.ADMIN, is_proxy=True)
+    records = {"sign-on": parse_record(issued.line)}
     point = "20260101T000000.000Z"
     refused = []
 
@@ -81,10 +78,10 @@ def test_proxy_token_and_its_scoped_tokens_grant_nothing_unless_the_setting_name
         guard.authorize(request)
         return request
 
-    scoped = download(issued["token"], SIGN_ON)[ISSUE_SCOPED_TOKEN]("web", point)
+    scoped = download(issued.token, SIGN_ON)[ISSUE_SCOPED_TOKEN]("web", point)
     download(scoped.token, SIGN_ON)
 
-    for token in (issued["token"], scoped.token):
+    for token in (issued.token, scoped.token):
         with pytest.raises(AccessDeniedError, match="proxy that this region does not use"):
             download(token, setting)
     assert [request.name for request in refused] == ["sign-on", "sign-on"]
