@@ -1,7 +1,8 @@
 """What `novacron synth` remembers in `.novacron/cache/`. All of it is optional.
 
 A digest of the fleet files lets other commands tell cheaply that `generated/` is up to date. The list of
-written files lets the next run repair a file whose header an edit has removed.
+written files lets the next run repair a file whose header an edit has removed. The history of the
+warnings lets it print the newest ones first.
 """
 
 from __future__ import annotations
@@ -30,6 +31,19 @@ def write_cache_file(path: Path, content: bytes) -> None:
 
 _DIGEST_FILE: Final = f"{STATE}/cache/published-fleet"
 _WRITTEN_FILE: Final = f"{STATE}/cache/written-files.json"
+_WARNINGS_FILE: Final = f"{STATE}/cache/warning-history.json"
+
+
+def warning_history(root: Path) -> dict[str, int]:
+    try:
+        data = json.loads((root / _WARNINGS_FILE).read_bytes())
+    except (OSError, ValueError):
+        return {}
+    return {digest: run for digest, run in mapping(data).items() if isinstance(run, int)}
+
+
+def record_warning_history(root: Path, history: Mapping[str, int]) -> None:
+    write_cache_file(root / _WARNINGS_FILE, json.dumps(history).encode())
 
 
 def written_files(root: Path) -> dict[str, list[str]]:

@@ -27,7 +27,13 @@ from charts_py.output.write_plan import Difference, WritePlan
 from charts_py.output.writer import apply_plans, find_output_dirs, plan_all_writes
 from charts_py.resources.versions import unsupported_charts
 from charts_py.synth.app_error import AppError
-from charts_py.synth.cache import record_up_to_date, record_written_files, written_files
+from charts_py.synth.cache import (
+    record_up_to_date,
+    record_warning_history,
+    record_written_files,
+    warning_history,
+    written_files,
+)
 from charts_py.synth.cdk8s_config import skipped_validation_warnings
 from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
@@ -117,7 +123,12 @@ def run_pipeline(
         images = find_images(_selected_files(tree, request.environment))
         warnings.images = image_warnings(images, [each.source.file for each in sources])
 
-    outcome.warnings = warnings.all() if request.all_warnings else warnings.summary()
+    previous = warning_history(request.root)
+    outcome.warnings = warnings.all() if request.all_warnings else warnings.summary(previous)
+    if not (outcome.blocked or request.check_only):
+        # A run for one environment cannot tell whether the warnings of the others are fixed.
+        retained = previous if request.environment else {}
+        record_warning_history(request.root, {**retained, **warnings.history(previous)})
     return outcome
 
 

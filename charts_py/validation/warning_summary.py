@@ -10,7 +10,7 @@ from charts_py.validation.finding import Finding, called_from
 
 _MAX_RULES: Final = 3
 
-_HINT: Final = (
+SILENCING_HINT: Final = (
     "to silence a rule or make it an error, set checks.rules.RULE to ignore or error in the fleet file; "
     "checks.style does the same for all style rules, and checks.charts.CHART holds both for one chart"
 )
@@ -19,7 +19,7 @@ _HINT: Final = (
 def warning_lines(findings: Iterable[Finding]) -> list[str]:
     """Return one line for each distinct finding, however many regions have it, followed by a hint."""
     lines = [_with_regions(line, group) for line, group in _distinct(findings).items()]
-    return [*lines, _HINT] if lines else []
+    return [*lines, SILENCING_HINT] if lines else []
 
 
 def summary_lines(findings: Sequence[Finding]) -> list[str]:
@@ -38,6 +38,10 @@ def summary_lines(findings: Sequence[Finding]) -> list[str]:
         first = min(patches)
         counts += f". Check the patch at {first.file}:{first.line}"
     return [f"{len(distinct)} findings: {counts}. To list them, run: novacron synth --all-warnings"]
+
+
+def count_distinct(findings: Iterable[Finding]) -> int:
+    return len(_distinct(findings))
 
 
 def _with_regions(line: str, group: Sequence[Finding]) -> str:
