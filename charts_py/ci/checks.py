@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from typing import Final
 
+from charts_py.ci import synth_warnings
+from charts_py.ci.annotations import annotation_commands
 from charts_py.ci.job import (
     CODE_QUALITY,
     HTML_REPORT,
@@ -15,21 +19,74 @@ from charts_py.ci.job import (
     append_github_summary,
     novacron,
     program,
+    set_github_output,
     variable,
     write_code_quality,
     write_gitlab_artifact,
 )
+from charts_py.contract.accessors import texts
+from charts_py.contract.program.wording import pluralize
 from charts_py.contract.repository import APP
+from charts_py.inputs.git import path_in_git_repository, run_git
+from charts_py.inputs.requirements import REQUIREMENTS
+from charts_py.review.report.github_comment import MAX_JOB_SUMMARY
 from charts_py.synth.streams import print_output
+from charts_py.validation.warning_summary import SILENCING_HINT
 
 _NO_TESTS_COLLECTED: Final = 5
 
 
 def check(job: Job) -> bool:
-    passed = novacron("synth", "--check").returncode == 0
-    if job.is_gitlab and not passed:
-        write_code_quality(novacron("synth", "--check", "--json", capture=True).stdout)
+    """Check that the manifests are up to date, and show synth's warnings to the reviewers."""
+    result = novacron("synth", "--check", "--json", capture=True)
+    passed = result.returncode == 0
+    warnings = _read_warnings(result.stdout)
+    if passed:
+        for warning in warnings:
+            print_output(f"warning: {warning}")
+        print_output(f"The manifests are valid and up to date ({pluralize(len(warnings), 'warning')}).")
+    else:
+        novacron("synth", "--check", "--all-warnings")  # This explains the failure in the log.
+
+    if job.is_gitlab:
+        # GitLab compares this report with the target branch's, and shows the new entries.
+        write_code_quality(result.stdout)
+    elif job.base and warnings:
+        _show_on_github(synth_warnings.compare(warnings, _base_warnings(job.base)))
     return passed
+
+
+def _read_warnings(json_output: bytes) -> list[str]:
+    try:
+        warnings = texts(json.loads(json_output), "warnings")
+    except ValueError:
+        return ["novacron synth --json printed no valid JSON, so its warnings are unknown. Run it locally."]
+    return [warning for warning in warnings if warning != SILENCING_HINT]
+
+
+def _base_warnings(base: str) -> list[str]:
+    """Return the warnings of the base commit. If they are unknown, return none, so that all count as new."""
+    if run_git(Path(), "diff", "--quiet", base, "--", REQUIREMENTS).returncode != 0:
+        return []  # The installed NovaCron can have warnings that the base branch's lacks.
+
+    print_output("Checking the base branch, to find out which warnings are new.")
+    with tempfile.TemporaryDirectory() as checkout:
+        run_git(Path(), "worktree", "add", "--detach", checkout, base)
+        try:
+            fleet = Path(checkout, path_in_git_repository(Path()))
+            if not fleet.is_dir():
+                return []
+            result = novacron("synth", "--check", "--json", capture=True, directory=fleet)
+            return _read_warnings(result.stdout)
+        finally:
+            run_git(Path(), "worktree", "remove", "--force", checkout)
+
+
+def _show_on_github(warnings: synth_warnings.SynthWarnings) -> None:
+    for command in annotation_commands(warnings.new, path_in_git_repository(Path())):
+        print_output(command)
+    append_github_summary(f"{synth_warnings.to_markdown(warnings, MAX_JOB_SUMMARY)}\n\n".encode())
+    set_github_output("warnings", synth_warnings.to_output(warnings))
 
 
 def review(job: Job, fail_on: str) -> bool:

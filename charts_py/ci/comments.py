@@ -62,14 +62,21 @@ class _Api:
             yield from page
 
 
+def fleet_label() -> str:
+    """Return the text that precedes the report in the comment."""
+    directory = path_in_git_repository(Path())
+    return "" if directory == "." else f"Fleet `{directory}`\n\n"
+
+
+def reports_nothing(report: str) -> bool:
+    return report.strip() == markdown(Report())
+
+
 def publish(job: Job, report: str) -> None:
     if not report.startswith(HEADING):
         raise UserError("standard input is not the output of `novacron ci report`; read that step's log")
-    directory = path_in_git_repository(Path())
-    label = "" if directory == "." else f"Fleet `{directory}`\n\n"
-    comment = _Comment(
-        body=label + report, prefix=label + HEADING, reports_nothing=report.strip() == markdown(Report())
-    )
+    label = fleet_label()
+    comment = _Comment(body=label + report, prefix=label + HEADING, reports_nothing=reports_nothing(report))
     if job.is_gitlab:
         _publish_on_gitlab(comment)
     else:

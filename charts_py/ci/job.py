@@ -47,11 +47,16 @@ def program(name: str) -> str:
 
 
 def novacron(
-    *arguments: str, capture: bool = False, stdin: bytes = b"", variables: Mapping[str, str] | None = None
+    *arguments: str,
+    capture: bool = False,
+    stdin: bytes = b"",
+    variables: Mapping[str, str] | None = None,
+    directory: Path | None = None,
 ) -> subprocess.CompletedProcess[bytes]:
     """Run a command in its own process, so that the step can report even a crash."""
     return subprocess.run(
         [program("novacron"), *arguments],
+        cwd=directory,
         input=stdin,
         stdout=subprocess.PIPE if capture else None,
         env={**os.environ, **(variables or {})},
@@ -62,6 +67,11 @@ def novacron(
 def append_github_summary(markdown: bytes) -> None:
     with Path(variable("GITHUB_STEP_SUMMARY")).open("ab") as summary:
         summary.write(markdown)
+
+
+def set_github_output(name: str, line: str) -> None:
+    with Path(variable("GITHUB_OUTPUT")).open("a", encoding="utf-8") as outputs:
+        outputs.write(f"{name}={line}\n")
 
 
 def write_gitlab_artifact(name: str, content: bytes) -> None:

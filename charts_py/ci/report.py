@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import re
 import tempfile
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from charts_py.ci import synth_warnings
+from charts_py.ci.comments import fleet_label, reports_nothing
 from charts_py.ci.job import (
     HTML_REPORT,
     Job,
@@ -22,7 +25,7 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.inputs.git import run_git
 from charts_py.inputs.requirements import REQUIREMENTS
-from charts_py.review.report.github_comment import HEADING
+from charts_py.review.report.github_comment import CHANGES_HEADING, HEADING, MAX_COMMENT
 from charts_py.synth.streams import print_output
 
 
@@ -60,8 +63,19 @@ def report(job: Job, *, synth_check: str, manifests_job: str) -> bool:
     if manifests_job != "success":
         paragraphs.append(f"**The job `manifests` failed.** Read [its summary and its log]({links.log}).")
 
-    print_output("\n\n".join(paragraphs))
+    warnings = synth_warnings.from_output(os.environ.get(synth_warnings.VARIABLE, ""))
+    print_output(_with_warnings("\n\n".join(paragraphs), warnings))
     return markdown is not None and manifests_job == "success"
+
+
+def _with_warnings(comment: str, warnings: synth_warnings.SynthWarnings) -> str:
+    """Insert the warnings after the risks and before the diffs."""
+    if reports_nothing(comment) and not warnings.new:
+        return comment  # Otherwise, one old warning would put a comment on every pull request.
+
+    section = synth_warnings.to_markdown(warnings, MAX_COMMENT - len((fleet_label() + comment).encode()))
+    before, heading, diffs = comment.partition(f"\n\n{CHANGES_HEADING}\n")
+    return f"{before}\n\n{section}{heading}{diffs}" if section else comment
 
 
 def _links(job: Job) -> _Links:

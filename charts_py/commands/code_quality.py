@@ -9,6 +9,7 @@ import posixpath
 import re
 import sys
 from collections.abc import Iterator, Mapping
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,6 +18,8 @@ from charts_py.contract.program.user_error import UserError
 from charts_py.inputs.git import path_in_git_repository
 from charts_py.review.model import Effect
 from charts_py.synth.streams import print_json
+from charts_py.synth.warning_text import locate, without_positions
+from charts_py.validation.warning_summary import SILENCING_HINT
 
 HELP = "convert the --json output of synth or diff on standard input to a GitLab Code Quality report"
 EXAMPLE = "novacron diff --json | novacron code-quality > code-quality.json"
@@ -46,7 +49,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _issues(output: Mapping[str, Any], directory: str) -> Iterator[dict[str, Any]]:
-    for rule, severity, description, location in _entries(output):
+    for rule, severity, description, location in _entries(output, directory):
         path = posixpath.normpath(posixpath.join(directory, location["file"]))
         # Without the line, an issue keeps its fingerprint when other lines of its file move.
         fingerprint = hashlib.sha256(json.dumps([rule, description, path]).encode()).hexdigest()
@@ -59,7 +62,7 @@ def _issues(output: Mapping[str, Any], directory: str) -> Iterator[dict[str, Any
         }
 
 
-def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
+def _entries(output: Mapping[str, Any], directory: str) -> Iterator[tuple[str, str, str, Mapping[str, Any]]]:
     """Yield the rule, severity, description and location of everything that the output reports."""
     if "error" in output:
         yield "failed", "error", output["error"], _FLEET
@@ -76,6 +79,10 @@ def _entries(output: Mapping[str, Any]) -> Iterator[tuple[str, str, str, Mapping
         for finding in output.get("findings", ()):
             description = f"{finding['object']}: {finding['message']}"
             yield finding["rule"], finding["severity"], description, finding["cause"] or _FLEET
+        for warning in output.get("warnings", ()):
+            if warning != SILENCING_HINT:
+                location = asdict(locate(warning, directory))
+                yield "synth-warning", "warning", without_positions(warning), location
         if output.get("differences"):
             description = "The generated manifests are out of date. Run: novacron synth"
             yield "out-of-date", "error", description, _FLEET

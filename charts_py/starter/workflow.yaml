@@ -40,6 +40,7 @@ jobs:
     timeout-minutes: 20
     outputs:
       check: ${{ steps.check.outcome }}
+      warnings: ${{ steps.check.outputs.warnings }}
     steps:
       # Fetch the whole history, because an override can name any commit of the base branch.
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
@@ -129,6 +130,8 @@ jobs:
         env:
           CHECK: ${{ needs.manifests.outputs.check == 'success' && 'success' || 'failure' }}
           MANIFESTS: ${{ needs.manifests.result }}
+          # The pull request's code controls this text. Never expand it in a script.
+          NOVACRON_SYNTH_WARNINGS: ${{ needs.manifests.outputs.warnings }}
         run: novacron ci report --synth-check "$CHECK" --manifests-job "$MANIFESTS" > "$RUNNER_TEMP/review.md"
       - name: Create or update the comment
         # Pull requests from forks cannot write comments. Their report is in the job summary.

@@ -280,7 +280,7 @@ def test_pinned_helm_and_kustomize_are_installed(top, runner, tmp_path):
 
     commit_unchecked(fleet)
     job = runner.run("merge_group")["manifests"]
-    assert job.log == "pinned linux-amd64/helm\npinned kustomize\n" * 2
+    assert job.log.endswith("pinned linux-amd64/helm\npinned kustomize\n")
     versions = yaml.safe_load(runner.workflow.read_text())["env"]
     helm_url, kustomize_url = job.file("downloaded").split()
     assert helm_url.endswith(f"/helm-{versions['HELM_VERSION']}-linux-amd64.tar.gz")

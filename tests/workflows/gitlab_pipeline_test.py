@@ -191,10 +191,11 @@ def test_merge_request_without_a_fleet_change_only_updates_an_existing_note(flee
     assert note["body"] == LABEL + NO_CHANGE
 
 
-def test_default_branch_is_always_checked_and_publishes_a_baseline(fleet, quick_pipeline):
+def test_default_branch_is_always_checked_and_publishes_a_baseline(fleet, pipeline):
+    commit(fleet)
     commit_file(fleet, "../notes.md", "")
-    job = quick_pipeline.run(base=None)["novacron-manifests"]
-    assert (REPORT in job.log, issues(job)) == (True, [])
+    job = pipeline.run(base=None)["novacron-manifests"]
+    assert ("valid and up to date" in job.log, issues(job)) == (True, [])
 
 
 def test_token_without_an_environment_scope_stops_the_merge_requests_code(quick_pipeline):

@@ -30,6 +30,7 @@ from charts_py.review.report.version_labels import LabelSplit, split_version_lab
 
 HEADING: Final = "### What this changes in the clusters"
 """Users' workflows find their previous comment by this first line, so it must not change."""
+CHANGES_HEADING: Final = "#### Changes"
 MAX_COMMENT: Final = 65_536
 MAX_JOB_SUMMARY: Final = 1024 * 1024
 """GitHub's size limits. They are applied to bytes here, which is at least as strict as counting
@@ -38,6 +39,8 @@ characters.
 
 _RESERVED_BYTES: Final = 1024
 """Space for the footer, the final line break and the section headings."""
+_WARNINGS_BYTES: Final = 4096
+"""Space that even the longest comment leaves for synth's warnings, which `novacron ci report` adds."""
 _MAX_NAMES: Final = 3
 _MAX_LISTED: Final = 20
 _MAX_OPEN: Final = 6
@@ -74,7 +77,7 @@ def markdown(report: Report, *, full: bool = False, url: str = "") -> str:
 
     With `full`, use the size limit of a job summary, and list every name.
     """
-    space = (MAX_JOB_SUMMARY if full else MAX_COMMENT) - _RESERVED_BYTES - _size(url)
+    space = (MAX_JOB_SUMMARY if full else MAX_COMMENT - _WARNINGS_BYTES) - _RESERVED_BYTES - _size(url)
     names = _NameFormatter(
         full=full, location_noun=report.location_noun, all_regions=grouping.regions(report.verdicts)
     )
@@ -268,7 +271,7 @@ def _changes_section(report: Report, names: _NameFormatter, space: int) -> tuple
     omitted = " and ".join(
         pluralize(sum(each.count for each in group), noun) for noun, group in missing.items()
     )
-    return "\n\n".join(["#### Changes", *parts]) if parts else "", omitted
+    return "\n\n".join([CHANGES_HEADING, *parts]) if parts else "", omitted
 
 
 def _fill(blocks: Sequence[_Block], render: Callable[[_Block], str], space: int) -> int:
