@@ -8,12 +8,16 @@ from dataclasses import asdict, dataclass
 from typing import Final
 
 from charts_py.commands import ROOT_OPTION, exit_codes
-from charts_py.contract.external import SecretContent
+from charts_py.contract.external import ExternalObject, SecretContent
+from charts_py.contract.grouping import group_by
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import align_columns
 from charts_py.contract.region import Region
+from charts_py.contract.settings.platform import Secrets
 from charts_py.fleet.read import read_regions
 from charts_py.resources import external_secrets
+from charts_py.resources.argocd.add_ons import helm_releases
+from charts_py.resources.prerequisites.add_on_credentials import add_on_secrets, required_identities
 from charts_py.resources.prerequisites.externals import user_provided_secrets
 from charts_py.synth.streams import print_json, print_output
 
@@ -58,37 +62,55 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.json:
         print_json([asdict(each) for region in selected for each in required_secrets(region)])
     else:
-        print_output("\n\n".join(_format_table(region) for region in selected))
+        print_output("\n\n".join(_format_region(region) for region in selected))
     return exit_codes.OK
 
 
 def required_secrets(region: Region) -> Iterator[RequiredSecret]:
-    settings = region.secrets
-    for secret in user_provided_secrets(region):
-        content = secret.content or SecretContent()
-        yield RequiredSecret(
-            region=region.path,
-            namespace=secret.namespace,
-            name=secret.name,
-            type=content.type,
-            keys=content.keys,
-            owner=secret.owner,
-            store=None if settings is None else external_secrets.describe_store(region, settings),
-            entry=None if settings is None else external_secrets.remote_key(region, secret.name),
-        )
+    of_runtime = {secret.identity: secret for secret in user_provided_secrets(region)}
+    for secret in of_runtime.values():
+        yield _required_secret(region, secret, region.secrets)
+
+    installed = {release.chart.name: release.values for release in helm_releases(region)}
+    of_add_ons = {secret.identity: secret for secret in add_on_secrets(region, installed)}
+    for identity, secret in of_add_ons.items():
+        if identity not in of_runtime:
+            yield _required_secret(region, secret, store=None)
 
 
-def _format_table(region: Region) -> str:
-    secrets = list(required_secrets(region))
+def _required_secret(region: Region, secret: ExternalObject, store: Secrets | None) -> RequiredSecret:
+    content = secret.content or SecretContent()
+    return RequiredSecret(
+        region=region.path,
+        namespace=secret.namespace,
+        name=secret.name,
+        type=content.type,
+        keys=content.keys,
+        owner=secret.owner,
+        store=None if store is None else external_secrets.describe_store(region, store),
+        entry=None if store is None else external_secrets.remote_key(region, secret.name),
+    )
+
+
+def _format_region(region: Region) -> str:
+    by_store = group_by(required_secrets(region), lambda secret: secret.store)
+    sections = [_format_table(store, secrets) for store, secrets in by_store.items()]
+    if not sections:
+        sections.append("you do not need to provide any Secrets")
+    if identities := required_identities(region):
+        table = _align_columns([("PROGRAM", "MUST BE ABLE TO"), *identities.items()])
+        sections.append(f"give each of these programs an identity, such as an IAM role\n{table}")
+    return "\n".join(f"{region.path}: {section}" for section in sections)
+
+
+def _format_table(store: str | None, secrets: Sequence[RequiredSecret]) -> str:
     rows = [("SECRET", "ENTRY", "CONTENTS", "PROVIDED BY")]
     rows += [
         (f"{secret.namespace}/{secret.name}", secret.entry or "", _describe_content(secret), secret.owner)
         for secret in secrets
     ]
-    shown = rows if region.secrets is not None else [(row[0], *row[2:]) for row in rows]
-    if not secrets:
-        return f"{region.path}: you do not need to provide any Secrets"
-    return f"{region.path}: {secrets[0].store or _MANUAL_INSTRUCTION}\n{_align_columns(shown)}"
+    shown = rows if store is not None else [(row[0], *row[2:]) for row in rows]
+    return f"{store or _MANUAL_INSTRUCTION}\n{_align_columns(shown)}"
 
 
 def _describe_content(secret: RequiredSecret) -> str:

@@ -58,3 +58,51 @@ def test_two_secret_stores_in_one_region_are_rejected(root: Path, capsys: pytest
     file.write_text(FLEET.replace("secrets: null", "secrets: {store: passwords}"))
     assert main(["secrets", "--root", str(root)]) == 2
     assert "set exactly one of aws, gcp, vault and store" in capsys.readouterr().err
+
+
+ADD_ON_FLEET = """
+environment: lab
+version: 3.6.0
+argocd: {mode: hub, repoURL: "https://git.example.com/fleet.git"}
+defaults:
+  backup: {enabled: true, bucket: {name: backups, region: eu-west-1}}
+  dns: {provider: cloudflare}
+  monitoring: {prometheus: true}
+  secrets: {aws: {region: eu-west-1}}
+regions: [{name: near, provider: aws, %s}]
+"""
+VELERO = "addOns: {velero: {values: {velero: {credentials: {%s}}}}}"
+INGRESS = (
+    "addOns: {prometheus: {values: {kube-prometheus-stack: "
+    "{grafana: {ingress: {tls: [{secretName: grafana-tls}], %s}}}}}}"
+)
+
+
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ("", {"cloud-credentials": ["cloud"]}),
+        ("addOns: {}", {"cloud-credentials": ["cloud"]}),
+        (VELERO % "existingSecret: buckets", {"buckets": ["cloud"]}),
+        (VELERO % "useSecret: false", {}),
+        ("existing: {Secret velero/cloud-credentials: Terraform}", {}),
+        (INGRESS % "enabled: true", {"cloud-credentials": ["cloud"], "grafana-tls": []}),
+        (INGRESS % "enabled: false", {"cloud-credentials": ["cloud"]}),
+        (INGRESS % "annotations: {cert-manager.io/issuer: ca}", {"cloud-credentials": ["cloud"]}),
+    ],
+)
+def test_add_on_secrets_follow_the_values_and_have_no_store_entry(root, capsys, settings, expected):
+    (root / "fleet/lab.yaml").write_text(ADD_ON_FLEET % settings)
+    assert main(["secrets", "--json", "--root", str(root)]) == 0
+    listed = json.loads(capsys.readouterr().out)
+    manual = {each["name"]: each["keys"] for each in listed if each["entry"] is None}
+    assert manual == {"cloudflare-api-token": ["token"], **expected}
+
+
+def test_programs_without_a_secret_are_listed_with_their_permissions(root, capsys):
+    settings = "dns: {provider: route53}, backup: {identity: {velero: podIdentity}}"
+    (root / "fleet/lab.yaml").write_text(ADD_ON_FLEET % settings)
+    assert main(["secrets", "--root", str(root)]) == 0
+    _, identities = capsys.readouterr().out.split("MUST BE ABLE TO\n")
+    programs = [line.split("  ")[1] for line in identities.splitlines()]
+    assert programs == ["Velero", "external-dns", "External Secrets Operator"]
