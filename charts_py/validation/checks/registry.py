@@ -61,10 +61,15 @@ def external_unused(view: ClusterView) -> Iterator[Problem]:
 
     An entry under `existing` may be unreferenced.
     """
+    # No rule requires the pull Secrets of a ServiceAccount to exist, so none has recorded them.
+    used = view.used_externals | {
+        ObjectId(group="", kind="Secret", namespace=account.namespace, name=text(name))
+        for account, _, name in view.fields("ServiceAccount", "imagePullSecrets[].name")
+    }
     for identity, item in view.external.items():
         if identity in view.by_id:
             reason = "the generated manifests also contain it. Remove the declaration or the object."
-        elif item.needed and identity not in view.used_externals:
+        elif item.needed and identity not in used:
             reason = "nothing refers to it. Remove the declaration."
         else:
             continue
