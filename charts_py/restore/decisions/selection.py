@@ -8,15 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import timedelta
 from itertools import groupby
 from typing import Final, Literal
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.resources.backup.plans import region_plans
 from charts_py.restore.decisions.progress import Request
 
 _ROWS_PER_ID: Final = 5
-_MAX_BACKUPS_OF_REPLACEMENT: Final = 6
-"""With more backups, an etcd cluster has run for hours, and may be the data that the user wants back."""
+_MAX_AGE_OF_REPLACEMENT: Final = timedelta(hours=6)
+"""An etcd cluster that has been backed up for longer may hold the data that the user wants back."""
 
 Gaps = Literal["none", "surviving-teams", "teams", "unknown"]
 """`teams` are namespaces other than NovaCron's. With `unknown`, any data may be missing."""
@@ -56,7 +58,8 @@ def choose(
 
     backup = default_backup(backups, live_id, _harmless_gaps(request))
     of_running = sum(each.data_id == live_id for each in backups) if live_id else 0
-    if of_running > _MAX_BACKUPS_OF_REPLACEMENT or (
+    backed_up_for = of_running * region_plans(request.target).hourly.longest_gap
+    if backed_up_for > _MAX_AGE_OF_REPLACEMENT or (
         of_running and is_accepted and request.loss == "namespace"
     ):
         raise choice_required(f"the region has used another etcd cluster since backup {backup.name}")

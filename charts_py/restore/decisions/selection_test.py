@@ -1,6 +1,8 @@
 import pytest
 
 from charts_py.contract.program.user_error import UserError
+from charts_py.contract.settings import platform
+from charts_py.contract.settings.backup_schedules import BackupSchedules, HourlyBackup
 from charts_py.restore.decisions.progress import Request
 from charts_py.restore.decisions.selection import Backup, choose, default_backup, named_backup, was_in_service
 from tests.lab import lab
@@ -66,3 +68,14 @@ def test_predecessor_of_an_etcd_cluster_that_the_region_kept_is_not_the_default(
     assert choose(request, backups("AB"), "B", has_all_buckets=True, is_accepted=False).name == "0"
     with pytest.raises(UserError, match="has used another etcd cluster since backup 0"):
         choose(request, backups(history), "B", has_all_buckets=True, is_accepted=is_accepted)
+
+
+def test_two_backups_of_a_rare_schedule_show_that_the_region_kept_its_etcd_cluster():
+    hourly = Request(source=lab(), target=lab(), loss="cluster")
+    assert choose(hourly, backups("ABB"), "B", has_all_buckets=True, is_accepted=False).name == "0"
+
+    schedules = BackupSchedules(hourly=HourlyBackup(schedule="0 */6 * * *"))
+    region = lab(backup=platform.Backup(schedules=schedules))
+    rare = Request(source=region, target=region, loss="cluster")
+    with pytest.raises(UserError, match="has used another etcd cluster"):
+        choose(rare, backups("ABB"), "B", has_all_buckets=True, is_accepted=False)
