@@ -9,6 +9,12 @@ from __future__ import annotations
 from charts_py.contract.processes.backup_drill import BackupDrill
 from charts_py.contract.settings.add_ons import AddOns, AddOnSettings
 from charts_py.contract.settings.additions import PodAdditions, Pods
+from charts_py.contract.settings.backup_schedules import (
+    BackupSchedules,
+    CrossRegionBackup,
+    DailyBackup,
+    HourlyBackup,
+)
 from charts_py.contract.settings.checks import ChartChecks, Checks
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.compute import Compute, Limits, Resources
@@ -80,6 +86,7 @@ __all__ = [
     "Backup",
     "BackupDrill",
     "BackupIdentity",
+    "BackupSchedules",
     "Bucket",
     "ChartChecks",
     "Checks",
@@ -87,6 +94,8 @@ __all__ = [
     "Compute",
     "Consensus",
     "Copies",
+    "CrossRegionBackup",
+    "DailyBackup",
     "Dashboards",
     "DatabaseVolume",
     "Disks",
@@ -99,6 +108,7 @@ __all__ = [
     "Hde",
     "History",
     "Host",
+    "HourlyBackup",
     "ImagePin",
     "ImagePolicy",
     "Images",

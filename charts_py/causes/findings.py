@@ -45,6 +45,8 @@ _SETTINGS: Final = (
     (f"* */{names.VMS}*", "*", "vms"),
     (f"* {names.PRODUCT}-access-*", "*", "access"),
     (f"* */{names.PRODUCT}-access-*", "*", "access"),
+    ("Schedule.velero.io *", "spec.schedule", "backup.schedules"),
+    ("Schedule.velero.io *", "spec.template.ttl", "backup.schedules"),
     ("*.velero.io *", "*", "backup"),
     (f"* */{names.CONSENSUS_BACKUP}", "*", "backup"),
     ("*.monitoring.coreos.com *", "*", "monitoring"),

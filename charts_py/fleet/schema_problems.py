@@ -265,7 +265,7 @@ _PATTERN_DESCRIPTIONS: Final[dict[str, str]] = {
     patterns.KEY_PREFIX: "a percent-encoded key prefix, as in orders/",
     patterns.VM_NAME_GLOB: "a VM name or a glob pattern, as in db-*",
     backup_schedules.SCHEDULE_PATTERN: "a numeric cron expression with * for the day of the month and the "
-    "month, as in `0 */6 * * *` or `20 2 * * 0`",
+    "month, as in `0 */6 * * *`",
     rates.RATE_SCHEDULE_PATTERN: "a bandwidth schedule, as in 08:00-18:00=50M",
     patterns.CHART_REPOSITORY: "an https://, http:// or oci:// URL without credentials, for example "
     "https://charts.example.com/istio",

@@ -67,5 +67,6 @@ def test_every_settings_pattern_has_description(pattern: str) -> None:
 
 @pytest.mark.parametrize("pattern", [p for p in ALL_PATTERNS if ", as in " in describe_pattern(p)])
 def test_example_in_pattern_description_matches_pattern(pattern: str) -> None:
-    example = re.split(r"[ ,]", describe_pattern(pattern).rsplit(", as in ", 1)[1])[0]
+    examples = describe_pattern(pattern).rsplit(", as in ", 1)[1]
+    example = examples.split("`")[1] if examples.startswith("`") else re.split(r"[ ,]", examples)[0]
     assert matches(pattern, example)

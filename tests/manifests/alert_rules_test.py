@@ -8,7 +8,7 @@ import json
 import os
 import re
 import subprocess
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from charts_py.contract.processes.backup_drill import BackupDrill
+from charts_py.contract.settings.backup_schedules import BackupSchedules, DailyBackup, HourlyBackup
 from charts_py.contract.settings.databases import Postgresql, Redis
 from charts_py.contract.settings.platform import Backup, Bucket, Monitoring, Secrets, ServiceMesh
 from charts_py.contract.settings.workloads import Api
@@ -668,9 +669,13 @@ def program(request: pytest.FixtureRequest) -> Path:
 
 @pytest.fixture(scope="session")
 def rules(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The region's rule file. The spec of a PrometheusRule has the format that Prometheus reads."""
-    path = tmp_path_factory.mktemp("rules") / "rules.json"
-    (rule,) = (obj for obj in monitoring.manifests(REGION) if obj["kind"] == "PrometheusRule")
+    return write_rules(REGION, tmp_path_factory.mktemp("rules"))
+
+
+def write_rules(region, directory):
+    """Write the region's rule file. The spec of a PrometheusRule has the format that Prometheus reads."""
+    path = directory / "rules.json"
+    (rule,) = (obj for obj in monitoring.manifests(region) if obj["kind"] == "PrometheusRule")
     path.write_text(json.dumps(rule["spec"]), encoding="utf-8")
     return path
 
@@ -719,6 +724,50 @@ def evaluate(
     ],
 )
 def test_alert_fires_only_for_its_cause_and_only_after_its_delay(alert, case, program, rules, tmp_path):
+    result = evaluate(program, tmp_path, rules, alert, case, expected(alert, case.firing))
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+RARE_SCHEDULES = BackupSchedules(
+    hourly=HourlyBackup(schedule="0 */6 * * *"), daily=DailyBackup(schedule="20 2 * * 1-6")
+)
+RARE_SCHEDULE_CASES = {
+    "NovaCronBackupLate": (
+        does_not_fire("the next backup is still running", last_backups(hourly="0x600"), minute=420),
+        fires("a backup was missed", last_backups(hourly="0x600"), minute=545),
+        does_not_fire("the first backup is still running", last_backups(hourly="_x600"), minute=420),
+        fires("the first backup was missed", last_backups(hourly="_x600"), minute=545),
+        fires("Velero exports nothing", {}, minute=95),
+        does_not_fire(
+            "Saturday's backup is 36 hours old", last_backups(hourly=NOW, daily="0x2400"), minute=2160
+        ),
+    ),
+    "NovaCronBackupFailed": (
+        fires(
+            "Saturday's backup failed 26 hours ago",
+            # The gap keeps the query within the 10,000 samples that rule tests may load.
+            {
+                f'velero_backup_{how}_total{{schedule="{SCHEDULES["daily"]}"}}': "0x10 1x10 _x1530 1x30"
+                for how in ("failure", "partial_failure", "validation_failure")
+            },
+            minute=1570,
+        ),
+    ),
+}
+
+
+@pytest.mark.parametrize(
+    ("alert", "case"),
+    [
+        pytest.param(alert, case, id=case.description)
+        for alert, cases in RARE_SCHEDULE_CASES.items()
+        for case in cases
+    ],
+)
+@pytest.mark.long(seconds=2)
+def test_backup_alerts_follow_the_schedules(alert, case, program, tmp_path):
+    region = replace(REGION, backup=replace(REGION.backup, schedules=RARE_SCHEDULES))
+    rules = write_rules(region, tmp_path)
     result = evaluate(program, tmp_path, rules, alert, case, expected(alert, case.firing))
     assert result.returncode == 0, result.stdout + result.stderr
 

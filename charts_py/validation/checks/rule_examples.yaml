@@ -20,6 +20,17 @@ annotation-issuer-missing:
 api-clients-blocked:
   - [Service novacron/public, {spec: {type: NodePort, selector: {app: novacron-api}}}]
   - &deny [NetworkPolicy.networking.k8s.io novacron/default-deny, {spec: {podSelector: {}, policyTypes: [Ingress]}}]
+backup-alert-mismatch:
+  - &weekly
+    - Schedule.velero.io velero/novacron-hourly-backup
+    - spec: {schedule: "@weekly", template: {ttl: 24h}}
+  - - PrometheusRule.monitoring.coreos.com monitoring/novacron
+    - spec:
+        groups:
+          - rules:
+              - alert: NovaCronBackupLate
+                expr: time() - velero_backup_last_successful_timestamp{schedule="novacron-hourly-backup"} > 7200
+backup-retention-too-short: [*weekly]
 command-gives-more-rights:
   - &web
     - Deployment.apps shop/web

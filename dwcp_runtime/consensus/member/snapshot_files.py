@@ -24,7 +24,7 @@ MAX_SNAPSHOTS: Final = 24
 """The number of snapshots to keep per member: one day of hourly snapshots."""
 
 MAX_AGE_SECONDS: Final = 7 * 24 * 3600
-"""Older snapshots are deleted, except for the newest. The hourly backups have the same retention."""
+"""Older snapshots are deleted, except for the newest. This is the default retention of hourly backups."""
 
 _NAME_PATTERN: Final = re.compile(r"-[0-9]{8}T[0-9]{6}Z-r[0-9]+\.db$")
 

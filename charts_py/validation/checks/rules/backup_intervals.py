@@ -1,0 +1,93 @@
+"""Rules that compare the intervals of NovaCron's Velero Schedules with their alert and their retention."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Final
+
+from charts_py.contract import labels, names
+from charts_py.contract.accessors import text, value_at, walk
+from charts_py.contract.cron import longest_gap, parse_duration
+from charts_py.contract.manifest import Manifest, ObjectId
+from charts_py.contract.program.wording import short_duration
+from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
+
+_ALERT: Final = "NovaCronBackupLate"
+_SETTINGS: Final = {
+    names.HOURLY_BACKUP: "backup.schedules.hourly",
+    names.DAILY_BACKUP: "backup.schedules.daily",
+    names.CROSS_REGION_BACKUP: "backup.schedules.crossRegion",
+}
+_AGE_COMPARISON: Final = r'time\(\) - [^>{]*\{schedule=~?"([^"]+)"\}[^>]*> ([0-9]{1,9})(?= or |\s*$)'
+"""A term of the alert, with its schedules and its threshold in seconds."""
+
+
+@rule("backup-alert-mismatch", RuleSeverity.ADVICE)
+def backup_alert_mismatch(view: ClusterView) -> Iterator[Problem]:
+    """Each of NovaCron's backup schedules runs as often as the alert `NovaCronBackupLate` expects."""
+    thresholds = _alert_thresholds(view)
+    for identity, manifest in _schedules(view):
+        threshold = thresholds.get(identity.name)
+        if threshold is None:
+            continue
+        conflict = (
+            f"but {_ALERT} expects a backup within {_format(threshold)}. Remove the patch and set "
+            f"{_SETTINGS[identity.name]}.schedule, which also adjusts the alert."
+        )
+
+        is_recovering = text(manifest, "metadata", "annotations", labels.RECOVERING) == "true"
+        if value_at(manifest, "spec", "paused") is True and not is_recovering:
+            yield identity, "spec.paused", f"the schedule is paused, {conflict}"
+
+        try:
+            gap = longest_gap(text(manifest, "spec", "schedule"))
+        except ValueError as error:
+            yield identity, "spec.schedule", f"Velero cannot run this schedule ({error}), {conflict}"
+            continue
+        if gap > threshold:
+            yield identity, "spec.schedule", f"backups are up to {_format(gap)} apart, {conflict}"
+
+
+@rule("backup-retention-too-short", RuleSeverity.ADVICE)
+def backup_retention_too_short(view: ClusterView) -> Iterator[Problem]:
+    """Each of NovaCron's backup schedules retains a backup for longer than the wait for the next one."""
+    for identity, manifest in _schedules(view):
+        try:
+            gap = longest_gap(text(manifest, "spec", "schedule"))
+            retention = parse_duration(text(manifest, "spec", "template", "ttl"))
+        except ValueError:
+            continue
+        # Velero replaces a retention of zero with its own default.
+        if retention and retention <= gap:
+            message = (
+                f"backups expire after {_format(retention)} but are up to {_format(gap)} apart, so at times "
+                f"this schedule has none. Set {_SETTINGS[identity.name]}.retentionDays to at least "
+                f"{gap.days + 1}."
+            )
+            yield identity, "spec.template.ttl", message
+
+
+def _schedules(view: ClusterView) -> Iterator[tuple[ObjectId, Manifest]]:
+    for identity, manifest in view.of_kinds("Schedule.velero.io"):
+        if identity.namespace == names.VELERO_NAMESPACE and identity.name in _SETTINGS:
+            yield identity, manifest
+
+
+def _alert_thresholds(view: ClusterView) -> dict[str, timedelta]:
+    """Read each schedule's threshold from the alert itself, because a patch may have adjusted it too."""
+    thresholds = {}
+    for _, manifest in view.of_kinds("PrometheusRule.monitoring.coreos.com"):
+        for _, alert in walk(manifest, "spec.groups[].rules[]"):
+            if text(alert, "alert") != _ALERT:
+                continue
+            for schedules, seconds in re.findall(_AGE_COMPARISON, text(alert, "expr")):
+                for name in schedules.split("|"):
+                    thresholds[name] = timedelta(seconds=int(seconds))
+    return thresholds
+
+
+def _format(duration: timedelta) -> str:
+    return short_duration(int(duration.total_seconds()))
