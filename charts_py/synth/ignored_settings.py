@@ -28,7 +28,7 @@ from charts_py.contract.settings.environment import FleetFile
 from charts_py.contract.settings.images import IMAGES
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.problem import Problem
-from charts_py.inputs.positions import KeyPath
+from charts_py.inputs.positions import KeyPath, Node
 from charts_py.resources.argocd.add_ons import installed_add_ons
 
 _MAX_NAMED_REGIONS: Final = 3
@@ -133,18 +133,19 @@ def _regions_of(value: _Value, file: FleetSource) -> Sequence[Region]:
     if path[0] not in ("defaults", "images") or is_pin:
         return regions
 
-    data = file.root.value
-    inherited = data["defaults"] if path[0] == "defaults" else data
-    return [each for each in regions if _inherits(data["regions"][each.position], inherited, value.setting)]
+    inherited = file.root.value["defaults"] if path[0] == "defaults" else file.root.value
+    entries = file.root.entries["regions"].node.entries
+    return [each for each in regions if _inherits(entries[each.position].node, inherited, value.setting)]
 
 
-def _inherits(own: Any, inherited: Any, setting: KeyPath) -> bool:
+def _inherits(own: Node, inherited: Any, setting: KeyPath) -> bool:
     """Return whether a region omits a setting, or repeats the inherited value."""
-    if not (isinstance(own, Mapping) and isinstance(inherited, Mapping)):
-        return bool(own == inherited)
-    if not setting or setting[0] not in own:
+    if not (isinstance(own.value, Mapping) and isinstance(inherited, Mapping)):
+        # A key without a value is a mistake that has its own warning.
+        return own.raw == "" or bool(own.value == inherited)
+    if not setting or setting[0] not in own.entries:
         return True
-    return _inherits(own[setting[0]], inherited[setting[0]], setting[1:])
+    return _inherits(own.entries[setting[0]].node, inherited[setting[0]], setting[1:])
 
 
 class _Field(NamedTuple):

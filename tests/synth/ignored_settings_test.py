@@ -55,6 +55,7 @@ def test_anchor_that_one_region_uses_is_not_ignored(warnings):
     [
         ("api: {minReplicas: 4, maxReplicas: 9}", "api: {minReplicas: 5}", ["defaults.api.minReplicas"]),
         ("api: {minReplicas: 4}", "api: {minReplicas: 4}", []),
+        ("api: {minReplicas: 4}", "api: ", []),
         ("labels: {team: a, site: b}", "labels: {team: c}", ["defaults.labels.team"]),
         (
             "consensus: {rights: [{name: a}, {name: b}]}",
