@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
-from charts_py.contract.repository import ARGOCD, GENERATED, STATE
+from charts_py.contract.repository import ARGOCD, GENERATED
 from charts_py.fleet.read import read_regions
 from charts_py.output import helm_chart
 from charts_py.output.ownership import has_header
@@ -46,11 +46,6 @@ def write_output(root: Path, output: Path, selected_region: str | None) -> None:
         output, files = output.parent, _chart(regions, versions)
     elif output.is_dir() and not any(output.iterdir()):
         files = {"fleet.k8s.yaml": _join_for_stdout(files, selected_region, len(regions))}
-    elif output.resolve().is_relative_to((root / STATE).resolve()):
-        # A directory that the user chose keeps one file for each object, because scripts may read them.
-        files = _join_by_directory(files, [ARGOCD, *(f"{GENERATED}/{region}" for region in regions)])
-
-    output.mkdir(parents=True, exist_ok=True)
     for path, content in files.items():
         (output / path).parent.mkdir(parents=True, exist_ok=True)
         (output / path).write_bytes(content)
@@ -75,19 +70,6 @@ def _join_for_stdout(files: Mapping[str, bytes], selected_region: str | None, re
             f"warning: the output holds {regions} regions, so do not apply it to one cluster. To print one "
             f"region, set {REGION_VARIABLE}=ENVIRONMENT/REGION."
         )
-    return _join(files)
-
-
-def _join_by_directory(files: Mapping[str, bytes], directories: Iterable[str]) -> dict[str, bytes]:
-    """Join the files, because the CLI lists each one after synth's warnings, which would scroll away."""
-    joined = {}
-    for directory in directories:
-        if manifests := {path: text for path, text in files.items() if path.startswith(f"{directory}/")}:
-            joined[f"{directory}/manifests.k8s.yaml"] = _join(manifests)
-    return joined
-
-
-def _join(files: Mapping[str, bytes]) -> bytes:
     return b"".join(b"---\n# Source: %b\n%b" % (path.encode(), text) for path, text in files.items())
 
 

@@ -130,8 +130,7 @@ def test_installed_novacron_creates_and_synthesizes_a_fleet_without_a_checkout(s
     cdk8s = [tmp_path / "node_modules/.bin/cdk8s", "synth"]
     run_checked(cdk8s, fleet_dir, PATH=path)
     (changed,) = git(fleet_dir, "diff", "--name-only", "generated").splitlines()
-    copies = b"".join(file.read_bytes() for file in (fleet_dir / ".novacron/cdk8s").rglob("*.yaml"))
-    assert (fleet_dir / changed).read_bytes() in copies
+    assert (fleet_dir / ".novacron/cdk8s" / changed).read_bytes() == (fleet_dir / changed).read_bytes()
     assert "minReadySeconds: 45" in run_checked([novacron, "diff"], fleet_dir)
     region = str(Path(*Path(changed).parts[:3]))
     assert "minReadySeconds: 45" in run_checked([novacron, "diff", "HEAD", "--directory", region], fleet_dir)

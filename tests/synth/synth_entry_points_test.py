@@ -88,13 +88,8 @@ def test_cdk8s_cli_output_directory_stdout_and_helm_chart_hold_every_object(tmp_
             *npx, *options, cwd=tmp_path, PATH=path, CDK8S_CHECK_UPGRADE="false", **environment
         )
 
-    listed = re.findall(r"(?m)^  - (.+)", synth())
-    directories = ("argocd", "generated/lab/lab-1", "generated/lab/lab-2")
-    for file, directory in zip(sorted(listed), directories, strict=True):
-        assert identities((tmp_path / file).read_text()) == identities(written(fleet, f"{directory}/"))
-
-    synth("--output", "dist")
-    output = Repository(root=tmp_path / "dist").generated_files()
+    synth()
+    output = Repository(root=tmp_path / ".novacron/cdk8s").generated_files()
     assert output == {name: text for name, text in fleet.generated_files().items() if name.endswith(".yaml")}
     assert "argocd/novacron-app.yaml" in output
 
