@@ -59,8 +59,8 @@ class Images:
     )
     architecture: Literal["amd64", "arm64"] | None = optional(
         "CPU architecture of NovaCron's images, which must be that of the nodes. `novacron images` builds "
-        "for it, and `novacron doctor --cluster` compares it with the nodes. Omit it for multi-architecture "
-        "images."
+        "for it, Karpenter launches such nodes, and `novacron doctor --cluster` compares it with the nodes. "
+        "Omit it for multi-architecture images; Karpenter then launches amd64 nodes."
     )
     others: Literal["public", "registry"] = setting(
         "Where third-party images such as PostgreSQL's are pulled from: `public` uses their public "
