@@ -5,11 +5,13 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 
 from charts_py.charts._jsii import cdk8s
+from charts_py.charts.add_ons import Postgresql
 from charts_py.charts.manifests import ManifestError, structure_of, synthesize
 from charts_py.charts.region import RegionApp
 from charts_py.contract.external import ExternalObject
@@ -18,6 +20,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.repository import SCHEMAS
 from charts_py.contract.settings.checks import Checks
 from charts_py.fleet.read import read_fleet
+from charts_py.resources.postgresql import postgresql
 from charts_py.synth.builder import Builder, BuildResult, with_custom_findings
 from charts_py.synth.placement import InvalidObjectError, user_manifests
 from charts_py.synth.region_build import region_findings
@@ -106,13 +109,19 @@ def check(
             _, manifests = user_manifests(synthesize(app), [], kubernetes, schemas)
             name = app.node.path or "app"
             findings = schemas.run(name, kubernetes, manifests)
-            findings += registry.run(
-                name, manifests, [_parse_external(text) for text in existing], kubernetes
-            )
+            external = [*_operator_workloads(app), *map(_parse_external, existing)]
+            findings += registry.run(name, manifests, external, kubernetes)
             findings = severity.assign_severity(findings, Checks(), set(map(ObjectId.of, manifests)))
     except InvalidObjectError as error:
         raise ManifestError(str(error)) from error
     return sorted(finding for finding in findings if finding.severity != "ignore")
+
+
+def _operator_workloads(app: cdk8s.App | cdk8s.Chart) -> list[ExternalObject]:
+    """Return the workloads that CloudNativePG creates for the app, which no manifest describes."""
+    regions = [each.region for each in app.node.find_all() if isinstance(each, Postgresql)]
+    externals = [each for region in regions for each in postgresql.externals(region)]
+    return [replace(each, needed=False) for each in externals if each.kind != "Secret"]
 
 
 def _parse_external(text: str) -> ExternalObject:

@@ -4,7 +4,7 @@ from pathlib import Path
 import cdk8s
 import pytest
 
-from charts_py import Manifests, RegionApp, check, load_region
+from charts_py import Manifests, Postgresql, Region, RegionApp, check, load_region, settings
 
 ROOT = Path(__file__).parent.parent
 SERVICE = {
@@ -40,3 +40,16 @@ def test_region_app_reports_a_bad_patch_unless_the_fleet_waives_it(tmp_path):
     app.core.api.service.add_json_patch(cdk8s.JsonPatch.add("/spec/tpe", "NodePort"))
     assert [(each.rule, each.cluster) for each in check(app)] == [("schema", "example/local")]
     assert check(app, root=tmp_path) == []
+
+
+def test_standalone_postgresql_has_the_pods_that_its_operator_creates():
+    region = Region(
+        environment="lab", name="a", cluster="a", version="3.6.0", postgresql=settings.Postgresql()
+    )
+    app = cdk8s.App()
+    database = Postgresql(cdk8s.Chart(app, "platform"), "database", region=region)
+    assert not {"pdb-selects-nothing", "external-unused"} & {each.rule for each in check(app)}
+
+    (budget,) = database.objects("PodDisruptionBudget")
+    budget.add_json_patch(cdk8s.JsonPatch.replace("/spec/selector/matchLabels", {"app": "other"}))
+    assert "pdb-selects-nothing" in {each.rule for each in check(app)}
