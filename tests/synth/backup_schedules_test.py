@@ -91,3 +91,14 @@ def test_diff_reports_a_shortened_retention(tmp_path):
 
     report = novacron(Repository(root=tmp_path), "diff", "HEAD").stdout
     assert "retention changes from 720h0m0s to 72h0m0s" in report
+
+
+@pytest.mark.parametrize(("deleted", "fires"), [("hourly", True), ("daily-full", False)])
+def test_deleted_schedule_is_reported_at_its_patch_if_the_alert_would_fire(tmp_path, deleted, fires):
+    fleet = (FLEET % ("", deleted, "")).partition("spec:")[0] + "$patch: delete\n"
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/lab.yaml").write_text(fleet)
+
+    result = novacron(Repository(root=tmp_path), "synth", "--all-warnings")
+    assert result.returncode == 0, result.stderr
+    assert ("fleet/lab.yaml:13: backup-alert-mismatch" in result.stdout) == fires

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import timedelta
-from typing import Final
+from typing import Final, NamedTuple
 
 from charts_py.contract import labels, names
-from charts_py.contract.accessors import text, value_at, walk
+from charts_py.contract.accessors import text, value_at
 from charts_py.contract.cron import longest_gap, parse_duration
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.program.wording import short_duration
-from charts_py.validation.checks.cluster_view import ClusterView
+from charts_py.validation.checks.cluster_view import ClusterView, object_id
 from charts_py.validation.checks.rule import Problem, RuleSeverity, rule
 
 _ALERT: Final = "NovaCronBackupLate"
@@ -23,11 +23,21 @@ _SETTINGS: Final = {
 }
 _AGE_COMPARISON: Final = r'time\(\) - [^>{]*\{schedule=~?"([^"]+)"\}[^>]*> ([0-9]{1,9})(?= or |\s*$)'
 """A term of the alert, with its schedules and its threshold in seconds."""
+_ABSENCE: Final = r'absent\(\w+\{schedule="([^"]+)"\}\)'
+"""A term that fires without its schedule. The other terms ignore a schedule that does not exist."""
+
+
+class _Alert(NamedTuple):
+    owner: ObjectId
+    field: str
+    expression: str
 
 
 @rule("backup-alert-mismatch", RuleSeverity.ADVICE)
 def backup_alert_mismatch(view: ClusterView) -> Iterator[Problem]:
     """Each of NovaCron's backup schedules runs as often as the alert `NovaCronBackupLate` expects."""
+    yield from _missing_schedules(view)
+
     thresholds = _alert_thresholds(view)
     for identity, manifest in _schedules(view):
         threshold = thresholds.get(identity.name)
@@ -76,16 +86,31 @@ def _schedules(view: ClusterView) -> Iterator[tuple[ObjectId, Manifest]]:
             yield identity, manifest
 
 
+def _alerts(view: ClusterView) -> Iterator[_Alert]:
+    for owner, field, alert in view.fields("PrometheusRule.monitoring.coreos.com", "spec.groups[].rules[]"):
+        if text(alert, "alert") == _ALERT:
+            yield _Alert(owner, f"{field}.expr", text(alert, "expr"))
+
+
+def _missing_schedules(view: ClusterView) -> Iterator[Problem]:
+    for alert in _alerts(view):
+        for name in re.findall(_ABSENCE, alert.expression):
+            schedule = object_id("Schedule.velero.io", names.VELERO_NAMESPACE, name)
+            if name in _SETTINGS and not view.exists(schedule):
+                message = (
+                    f"{_ALERT} fires permanently without the Schedule {name}. Keep the Schedule, and set "
+                    f"{_SETTINGS[name]}.schedule to back up less often."
+                )
+                yield alert.owner, alert.field, message
+
+
 def _alert_thresholds(view: ClusterView) -> dict[str, timedelta]:
     """Read each schedule's threshold from the alert itself, because a patch may have adjusted it too."""
     thresholds = {}
-    for _, manifest in view.of_kinds("PrometheusRule.monitoring.coreos.com"):
-        for _, alert in walk(manifest, "spec.groups[].rules[]"):
-            if text(alert, "alert") != _ALERT:
-                continue
-            for schedules, seconds in re.findall(_AGE_COMPARISON, text(alert, "expr")):
-                for name in schedules.split("|"):
-                    thresholds[name] = timedelta(seconds=int(seconds))
+    for alert in _alerts(view):
+        for schedules, seconds in re.findall(_AGE_COMPARISON, alert.expression):
+            for name in schedules.split("|"):
+                thresholds[name] = timedelta(seconds=int(seconds))
     return thresholds
 
 
