@@ -70,6 +70,17 @@ export function isUnpinned(release: IConstruct): boolean {
   return !(isLocal || isArchive || hasTagOrDigest || /^=?v?\d+\.\d+\.\d+([-+]\S+)?$/.test(version));
 }
 
+/** Long enough to download a chart. cdk8s itself would wait forever. */
+const TIMEOUT_SECONDS = 300;
+
+export function withDeadline(spawn: (limits: object) => any): any {
+  const result = spawn({ timeout: TIMEOUT_SECONDS * 1000, killSignal: 'SIGKILL' });
+  if (result.error?.code === 'ETIMEDOUT') {
+    throw new Error(`helm did not finish within ${TIMEOUT_SECONDS} seconds. Check that the chart's repository is reachable`);
+  }
+  return result;
+}
+
 /** Helm 4.2.1 prints its report of an OCI download before the manifests, where it would be read as an object. */
 export function withoutPullReport(result: any): any {
   const report = /^Pulled: .*\nDigest: .*\n(?:(?!---).*\n)*/.exec(result.stdout?.toString('latin1') ?? '');

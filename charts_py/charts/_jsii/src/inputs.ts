@@ -1,7 +1,7 @@
 /** How `Include` and `Helm` read their input: without changing values, and once per run. */
 import { Yaml } from 'cdk8s';
 import { IConstruct } from 'constructs';
-import { HELM_PROPS, withDefaults, withoutPullReport, withoutValues } from './helm';
+import { HELM_PROPS, withDeadline, withDefaults, withoutPullReport, withoutValues } from './helm';
 import { isAnyAppExtended, isInExtendedApp } from './scope';
 import { ESCAPE } from './values';
 
@@ -122,9 +122,10 @@ export function extendInputs(): void {
 
   const processes = requireFromCdk8s('./_child_process')._child_process;
   const { spawnSync } = processes;
-  processes.spawnSync = (program: string, args: string[], options: unknown) => {
+  processes.spawnSync = (program: string, args: string[], options: object) => {
+    const spawn = (limits: object) => spawnSync(program, args, { ...options, ...limits });
     // The values are in a new temporary file each time, so the key holds the content of files.
     const key = args.map((arg) => fs.existsSync(arg) && fs.statSync(arg).isFile() ? fs.readFileSync(arg, 'base64') : arg);
-    return cached(run?.helmResults, JSON.stringify([program, key]), () => withoutPullReport(spawnSync(program, args, options)));
+    return cached(run?.helmResults, JSON.stringify([program, key]), () => withoutPullReport(isExtendedInput ? withDeadline(spawn) : spawn({})));
   };
 }
