@@ -1,4 +1,4 @@
-"""Trace a finding to the fleet patch or the team image that replaced the value of its field."""
+"""Trace a finding to the fleet patch, team image or `pods.env` entry that set the value of its field."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.additions import patch_keys
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.image_files import ImageFile, read_image_files
+from charts_py.fleet.merge import setting_path
 from charts_py.fleet.problem import format_path
+from charts_py.resources.additions import environment, variable_setting
 from charts_py.validation.finding import Cause, Finding, cause_at
 
 _LIST_INDEX: Final = re.compile(r"\[\d+\]")
@@ -38,7 +40,7 @@ class FleetOverrides:
     def with_cause(self, finding: Finding) -> Finding:
         """Return the finding with the line of the override that sets its field, if there is one."""
         region = self._regions.get(finding.cluster)
-        if region is None or not finding.field or not (region.patches or region.team_images):
+        if region is None or not finding.field:
             return finding
 
         if finding.cause and finding.cause.patch:
@@ -46,7 +48,7 @@ class FleetOverrides:
 
         value = value_at_field(self._manifest(finding), finding.field)
         cause = self._patch_cause(finding, region, value) or self._image_cause(finding, region, value)
-        return replace(finding, cause=cause or finding.cause)
+        return replace(finding, cause=cause or self._variable_cause(finding, region, value) or finding.cause)
 
     def _manifest(self, finding: Finding) -> Manifest | None:
         if finding.cluster not in self._objects_by_id:
@@ -63,6 +65,17 @@ class FleetOverrides:
                 if patched == value and ".".join(step for step in steps if isinstance(step, str)) == field:
                     return patch_cause(file, region, key, steps)
         return None
+
+    def _variable_cause(self, finding: Finding, region: Region, value: object) -> Cause | None:
+        if value is None or not _LIST_INDEX.sub("", finding.field).endswith(".env.value"):
+            return None
+        name = str(value_at_field(self._manifest(finding), finding.field.removesuffix("value") + "name"))
+        if environment(region, finding.object.name).get(name) != value:
+            return None
+
+        file = self._files[region.environment]
+        path = setting_path(file.root, region.position, variable_setting(region, finding.object.name, name))
+        return cause_at(file.source.file, file.root.mark_of(path), format_path(path))
 
     def _image_cause(self, finding: Finding, region: Region, value: object) -> Cause | None:
         if not finding.field.endswith(".image"):

@@ -282,6 +282,7 @@ class FleetRegion(FleetSettings):
         "NovaCron version that this region runs. Set it to upgrade or hold back a single region.",
         "the top-level `version`",
         pattern=SEMVER,
+        only_if=(conditions.RUNTIME,),
     )
     images: Images = setting(
         "Container image settings of this region. They override the top-level `images`.",

@@ -114,6 +114,14 @@ def environment(region: Region, app: str) -> dict[str, str]:
     return {**region.pods.env, **(getattr(region.pods, key).env if key else {})}
 
 
+def variable_setting(region: Region, app: str, name: str) -> tuple[str, ...]:
+    """Return the path of the setting that defines a variable of `environment`."""
+    key = _PODS_KEYS.get(app)
+    if key and name in getattr(region.pods, key).env:
+        return ("pods", key, "env", name)
+    return ("pods", "env", name)
+
+
 def user_manifests(region: Region) -> list[Manifest]:
     return [dict(each) for each in region.manifests]
 

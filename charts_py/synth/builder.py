@@ -63,6 +63,7 @@ class BuildResult:
     charts: Mapping[ObjectId, str] = field(default_factory=dict)
     """The value of `Finding.chart` for each object that has one."""
     unpinned_releases: Sequence[str] = ()
+    app_warnings: Sequence[str] = ()
     helm_calls: Sequence[HelmCall] = ()
     ignored_dependencies: Sequence[Problem] = ()
     application_dependencies: frozenset[tuple[str, str]] = frozenset()
@@ -146,6 +147,7 @@ class Builder:
             app_manifests=placement.app_manifests,
             charts=charts_of(objects, output.structure.releases),
             unpinned_releases=output.structure.unpinned,
+            app_warnings=output.warnings,
             helm_calls=[structs.replace(call, kubernetes=kubernetes) for call in output.structure.helm_calls],
             ignored_dependencies=ordering.problems,
             application_dependencies=ordering.application_dependencies,

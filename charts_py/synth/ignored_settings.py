@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from charts_py.contract.grouping import group_by
 from charts_py.contract.region import Region
+from charts_py.contract.repository import APP
 from charts_py.contract.schema.json_schema import field_types, strip_optional
 from charts_py.contract.schema.setting import (
     Condition,
@@ -70,6 +71,20 @@ def ignored_setting_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem
                 yield file.source.problem(entry.mark, path, message)
 
 
+def unread_values_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Warn about `values` in a repository without an app."""
+    message = (
+        f"this setting has no effect, because only an app reads it and {APP} does not exist. "
+        "Run novacron init --app, or remove the setting"
+    )
+    for file in sources:
+        paths: list[KeyPath] = [("defaults", "values")]
+        paths += [("regions", region.position, "values") for region in file.environment.regions]
+        for path in paths:
+            if (entry := file.root.find(path)) and entry.node.value:
+                yield file.source.problem(entry.mark, path, message)
+
+
 def _messages(file: FleetSource) -> dict[KeyPath, str]:
     values = _values(FleetFile, file.root.value, (), None, ())
     ignored: dict[KeyPath, _Ignored] = {}
@@ -111,7 +126,7 @@ def _why_ignored(value: _Value, file: FleetSource) -> _Ignored | None:
         if not remaining:
             where = f" in {_names(regions)}" if value.path[0] == "defaults" else ""
             reason = f"it applies only if {condition.text.replace('`', '')}"
-            fix = f"{condition.fix}, or remove the setting"
+            fix = f"{condition.fix}, or remove the setting" if condition.fix else "Remove the setting"
             return _Ignored(path, f"this setting has no effect{where}, because {reason}. {fix}")
         regions = remaining
     return None

@@ -11,7 +11,7 @@ from typing import Final
 from charts_py.causes.findings import with_causes
 from charts_py.causes.fleet_overrides import FleetOverrides
 from charts_py.contract.region import Region
-from charts_py.contract.repository import ARGOCD, GENERATED, HELM_RECORD_SUFFIX
+from charts_py.contract.repository import APP, ARGOCD, GENERATED, HELM_RECORD_SUFFIX
 from charts_py.contract.settings.environment import Environment
 from charts_py.fleet import warnings as fleet_warnings
 from charts_py.fleet.check import FleetSource
@@ -39,7 +39,7 @@ from charts_py.synth.committed import Committed, read_committed
 from charts_py.synth.editor_schema import create_editor_schema, update_editor_schema
 from charts_py.synth.fleet_build import Tree, build_tree
 from charts_py.synth.ignored_files import find_ignored, ignored_warning
-from charts_py.synth.ignored_settings import ignored_setting_warnings
+from charts_py.synth.ignored_settings import ignored_setting_warnings, unread_values_warnings
 from charts_py.synth.model import HelmReviewer, PlanReviewer, Request, SynthResult
 from charts_py.synth.overrides import OverrideError, Overrides
 from charts_py.synth.parallelism import region_processes
@@ -266,6 +266,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
     problems = [
         *empty_key_warnings(sources),
         *ignored_setting_warnings(sources),
+        *(() if (request.root / APP).exists() else unread_values_warnings(sources)),
         *fleet_warnings.private_balancer_warnings(sources),
         *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),
         *fleet_warnings.unpinned_warnings(sources, lambda region: find_images(files(region).values())),
@@ -280,6 +281,7 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *team_image_warnings(request.root / "fleet", sources, tree.units),
     ]
     lines = unpinned_chart_warnings(request.root, tree.unpinned_releases)
+    lines += [warning for build in tree.builds.values() for warning in build.app_warnings]
     lines += [problem.headline() for problem in problems]
     for source in sources:
         lines += expiry_warnings(source.environment, request.today)

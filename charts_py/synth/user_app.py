@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 from charts_py.causes.app_sources import Line
 from charts_py.causes.attribution import last_line, line_of_construct, line_of_error
 from charts_py.causes.recording import Call, reading_from, recording
+from charts_py.charts.empty import reporting_empty
 from charts_py.charts.manifests import RenderError, Structure, Synthesized, structure_of, synthesize
 from charts_py.charts.region import RegionApp
 from charts_py.contract.region import Region
@@ -36,6 +37,7 @@ class AppOutput(NamedTuple):
     calls: Sequence[Call] = ()
     """The recorded calls of the user's code. Empty if the fleet has no app."""
     structure: Structure = Structure()
+    warnings: Sequence[str] = ()
 
     def error(self, path: str, message: str) -> AppError:
         """Return an error about the construct at `path`, at the line that last patched or created it."""
@@ -67,8 +69,14 @@ class UserApp:
 
     def run(self, region: Region) -> AppOutput:
         """Build and synthesize the app of one region. Raises AppError."""
+        warnings: list[str] = []
+
+        def warn(message: str) -> None:
+            line = self._current_line()
+            warnings.append(f"{line.file}:{line.number}: {message}")
+
         with self.running(region):
-            with recording(lambda: self._user_line(traceback.walk_stack(sys._getframe()))) as calls:
+            with reporting_empty(warn), recording(self._current_line) as calls:
                 app = self._build(region)
             if not isinstance(app, RegionApp):
                 message = f"build() must return the RegionApp, but it returned {type(app).__name__}"
@@ -80,7 +88,7 @@ class UserApp:
                 )
                 raise AppError.at(line_of_construct(calls, ""), message, region)
             try:
-                return AppOutput(app, synthesize(app), calls, structure_of(app))
+                return AppOutput(app, synthesize(app), calls, structure_of(app), warnings)
             except RenderError as error:
                 raise AppError.at(*line_of_error(calls, str(error)), region) from error
 
@@ -121,6 +129,9 @@ class UserApp:
                 if (self._root / path).exists() and not any(map(self._relative, locations)):
                     return path.as_posix()
         return None
+
+    def _current_line(self) -> Line:
+        return self._user_line(traceback.walk_stack(sys._getframe()))
 
     def _raised_at(self, error: BaseException) -> Line:
         return self._user_line(reversed(list(traceback.walk_tb(error.__traceback__))))

@@ -14,7 +14,7 @@ import yaml
 from charts_py.charts import workloads
 from charts_py.synth.user_app import user_app
 from tests.in_process_cli import novacron, novacron_output
-from tests.repository import ROOT, Repository, changed_paths, git, program_output, write_program
+from tests.repository import ROOT, Repository, changed_paths, git, program_output, run_program, write_program
 
 EXAMPLE = ROOT / "examples" / "fleet_app"
 REGION = "generated/lab/lab-1"
@@ -470,3 +470,58 @@ def test_package_without_an_init_file_is_unloaded_with_the_app(tmp_path):
     with user_app(tmp_path):
         assert "imports.com" in sys.modules
     assert not {"imports", "imports.com"} & sys.modules.keys()
+
+
+def warnings(fleet):
+    return json.loads(novacron(fleet, "synth", "--json", "--all-warnings").stdout)["warnings"]
+
+
+def write_defaults(fleet, defaults):
+    text = f"environment: lab\nversion: 3.6.0\nregions: [{{name: lab-1}}]\ndefaults: {defaults}\n"
+    (fleet.root / "fleet/lab.yaml").write_text(text)
+
+
+@pytest.mark.slow
+def test_empty_construct_is_among_the_warnings_of_every_run(quick):
+    write_app(quick, "from charts_py import Drill", 'Drill(chart, "drill", region=region)')
+    for _ in range(2):
+        (warning,) = (each for each in warnings(quick) if "has no objects: lab/lab-1" in each)
+        assert warning.startswith("fleet/app/main.py:7: Drill shop/drill ")
+
+
+@pytest.mark.slow
+def test_values_get_a_warning_until_the_fleet_has_an_app(quick):
+    write_defaults(quick, "{values: {size: 1}}")
+    assert any(
+        "lab.yaml:4:12: defaults.values: this setting has no effect" in each for each in warnings(quick)
+    )
+
+    write_app(quick)
+    assert not any("defaults.values" in each for each in warnings(quick))
+
+
+@pytest.mark.slow
+def test_finding_about_a_variable_names_its_entry_in_pods(quick):
+    write_defaults(quick, "{pods: {env: {TOKEN: hunter2secret}, api: {env: {TOKEN: hunter3secret}}}}")
+    paths = {finding["cause"]["path"] for finding in findings(quick)}
+    assert paths == {"defaults.pods.env.TOKEN", "defaults.pods.api.env.TOKEN"}
+
+
+FAST_TIMEOUTS = """
+const processes = require('child_process');
+const { spawnSync } = processes;
+processes.spawnSync = (program, args, options) =>
+  spawnSync(program, args, { ...options, timeout: options?.timeout && options.timeout / 1000 });
+"""
+
+
+@pytest.mark.slow
+def test_helm_that_hangs_fails_at_its_line(fleet, monkeypatch):
+    (fleet.root / "fast.cjs").write_text(FAST_TIMEOUTS)
+    monkeypatch.setenv("NODE_OPTIONS", f"--require={fleet.root / 'fast.cjs'}")
+    write_program(fleet.root / "helm", "exec sleep 20")
+    write_app(fleet, 'cdk8s.Helm(chart, "a", chart="c", helm_executable="./helm")')
+
+    result = run_program(sys.executable, "-m", "charts_py", "synth", cwd=fleet.root)
+    assert result.returncode == 2
+    assert re.search(r"main\.py:6:.* helm did not finish within 300 seconds", result.stderr)

@@ -123,3 +123,20 @@ def test_starter_gets_no_warning(tmp_path, provider, runtime, url):
     )
     (tmp_path / "lab.yaml").write_text(files["fleet/lab.yaml"])
     assert headlines(tmp_path) == []
+
+
+def test_plain_keys_in_a_mesh_get_no_advice_that_opens_etcd(warnings):
+    (warning,) = warnings("serviceMesh: {enabled: true}, consensus: {plainKeys: true}").values()
+    assert warning.message.endswith("serviceMesh.enabled is false. Remove the setting")
+
+
+def test_versions_without_the_runtime_get_no_advice_to_deploy_it(warnings):
+    found = warnings(east="version: 3.5.0", top="runtime: false")
+    assert list(found) == ["version", "regions[0].version"]
+    assert all(each.message.endswith("runtime is true. Remove the setting") for each in found.values())
+
+
+def test_add_on_that_is_not_managed_gets_no_advice_to_install_it_again(warnings):
+    add_ons = "addOns: {certManager: {managed: false, version: 1.2.3}}"
+    found = warnings(add_ons, top=f"runtime: false\nargocd: {{mode: hub, repoURL: '{URL}'}}")
+    assert "is managed. Move the value to your own" in found["defaults.addOns.certManager.version"].message

@@ -30,7 +30,7 @@ class Condition:
     text: str
     """Completes the sentence "It applies only if", in Markdown."""
     fix: str
-    """Precedes "or remove the setting" in the warning."""
+    """Precedes "or remove the setting" in the warning. Empty if meeting the condition is bad advice."""
     is_met: Callable[[Use], object]
     includes_default: bool = False
     """Whether writing down the default also gets the warning, because that value asks for something too."""

@@ -42,7 +42,11 @@ class AddOnSettings:
 
 
 def _add_on(doc: str, *, needed_by: str) -> Any:
-    return setting(doc, default_factory=AddOnSettings, only_if=(conditions.add_on_installed(needed_by),))
+    return setting(
+        doc,
+        default_factory=AddOnSettings,
+        only_if=(conditions.MANAGED, conditions.add_on_installed(needed_by)),
+    )
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,7 +6,8 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from charts_py.contract.schema.setting import Condition
+from charts_py.contract.accessors import value_at
+from charts_py.contract.schema.setting import Condition, to_plain_data
 
 if TYPE_CHECKING:
     from charts_py.contract.region import Region
@@ -40,7 +41,7 @@ def _is_unset(key: str, is_set: Callable[[Use], object]) -> Condition:
     return Condition(text=f"`{key}` is not set", fix=f"Remove {key}", is_met=lambda use: not is_set(use))
 
 
-RUNTIME: Final = _equals("runtime", "true", lambda use: use.region.runtime)
+RUNTIME: Final = Condition(text="`runtime` is `true`", fix="", is_met=lambda use: use.region.runtime)
 REGISTRY: Final = _is_set("images.registry", lambda use: use.region.images.registry)
 ARGOCD: Final = Condition(
     text="`argocd.mode` is not `none`",
@@ -132,6 +133,8 @@ NO_MESH: Final = Condition(
     fix="In a mesh, every client that may connect to etcd can read and write all keys. Disable the mesh",
     is_met=lambda use: not MESH.is_met(use),
 )
+PLAIN_HTTP: Final = replace(NO_MESH, fix="")
+"""Disabling the mesh for `consensus.plainKeys` would open etcd to clients without a certificate."""
 API_HOST: Final = _is_set("api.host", lambda use: use.region.api.host)
 
 PUBLISHED_NAMES: Final = Condition(
@@ -230,10 +233,23 @@ def _configures_add_on(use: Use) -> bool:
     return describes_cluster or use.path[-2:] == ("global", "platform") or use.installs(use.path[1])
 
 
+def _is_managed(use: Use) -> bool:
+    add_ons = to_plain_data(use.region.add_ons) or {}
+    return _configures_add_on(use) or value_at(add_ons, str(use.path[1]), "managed") is not False
+
+
+MANAGED: Final = Condition(
+    text="the add-on is `managed`",
+    fix="Move the value to your own installation of the add-on",
+    is_met=_is_managed,
+    includes_default=True,
+)
+
+
 def add_on_installed(needed_by: str) -> Condition:
     return Condition(
-        text=f"the add-on is `managed`, is not built into the provider, and is needed by {needed_by}",
-        fix="Enable that feature and let Argo CD install the add-on",
+        text=f"the add-on is not built into the provider and is needed by {needed_by}",
+        fix="Enable that feature",
         is_met=_configures_add_on,
         includes_default=True,
     )

@@ -177,7 +177,7 @@ class Consensus:
         "Whether clients without a certificate can read and change keys and members over plain HTTP. If "
         "enabled, only the network restricts access.",
         default=False,
-        only_if=(conditions.NO_MESH,),
+        only_if=(conditions.PLAIN_HTTP,),
     )
     rights: tuple[KeyRight, ...] | None = optional(
         "Access control list for etcd keys, by client certificate. If it is set, clients that it does not "
