@@ -164,7 +164,7 @@ def _inherits(own: Node, inherited: Any, setting: KeyPath) -> bool:
 
 
 class _Field(NamedTuple):
-    settings_class: type[Any] | None
+    settings_class: type | None
     """The class of the value, or of the items if it is a list."""
     default: Any
     conditions: tuple[Condition, ...]
@@ -174,7 +174,7 @@ _FREE_FORM: Final = _Field(None, None, ())
 
 
 def _values(
-    cls: type[Any] | None, data: Any, path: KeyPath, default: Any, dependencies: tuple[_Dependency, ...]
+    cls: type | None, data: Any, path: KeyPath, default: Any, dependencies: tuple[_Dependency, ...]
 ) -> Iterator[_Value]:
     if isinstance(data, Mapping) and data:
         for key, entry in data.items():
@@ -191,7 +191,7 @@ def _values(
 
 
 @cache
-def _field(cls: type[Any], key: str) -> _Field:
+def _field(cls: type, key: str) -> _Field:
     declared = next(each for each in dataclasses.fields(cls) if setting_key(each) == key)
     annotation, _ = strip_optional(field_types(cls)[declared.name])
     if typing.get_origin(annotation) is tuple:

@@ -103,7 +103,9 @@ PROMETHEUS_OR_JAEGER: Final = Condition(
     fix=PROMETHEUS.fix,
     is_met=lambda use: PROMETHEUS.is_met(use) or (use.region.traces and JAEGER.is_met(use)),
 )
-JAEGER: Final = _is_unset("traces.endpoint", lambda use: use.region.traces and use.region.traces.endpoint)
+JAEGER: Final[Condition] = _is_unset(
+    "traces.endpoint", lambda use: use.region.traces and use.region.traces.endpoint
+)
 
 
 def _sets_autoscaler(use: Use) -> bool:
@@ -127,7 +129,7 @@ def _has_gateway(region: Region) -> bool:
     return region.service_mesh.enabled and region.api.host is not None
 
 
-MESH: Final = _equals("serviceMesh.enabled", "true", lambda use: use.region.service_mesh.enabled)
+MESH: Final[Condition] = _equals("serviceMesh.enabled", "true", lambda use: use.region.service_mesh.enabled)
 NO_MESH: Final = Condition(
     text="`serviceMesh.enabled` is `false`",
     fix="In a mesh, every client that may connect to etcd can read and write all keys. Disable the mesh",
@@ -164,13 +166,15 @@ def routed_by(policy: str) -> Condition:
 
 RESTRICTED_DNS: Final = _is_unset("network.dnsAnywhere", lambda use: use.region.network.dns_anywhere)
 
-DWCP: Final = _equals("dwcp.enabled", "true", lambda use: use.region.dwcp.enabled)
+DWCP: Final[Condition] = _equals("dwcp.enabled", "true", lambda use: use.region.dwcp.enabled)
 DWCP_OR_NODE_GROUPS: Final = Condition(
     text="`dwcp.enabled` is `true` or `nodes.groups` is set",
     fix=DWCP.fix,
     is_met=lambda use: DWCP.is_met(use) or (use.region.nodes and use.region.nodes.groups),
 )
-DWCP_ENDPOINT: Final = _is_set("network.dwcpEndpoint", lambda use: use.region.network.dwcp_endpoint)
+DWCP_ENDPOINT: Final[Condition] = _is_set(
+    "network.dwcpEndpoint", lambda use: use.region.network.dwcp_endpoint
+)
 NO_AGENT_PVC: Final = _is_unset("agent.volume.size", lambda use: use.region.agent.volume.size)
 
 
