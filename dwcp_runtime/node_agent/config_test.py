@@ -14,10 +14,8 @@ from dwcp_runtime.node_agent.config import ConfigError, config_path, load_config
 
 GENERATED = Path(__file__).parents[2] / "generated"
 RUNTIME = Path(__file__).parents[1]
-UNREAD = {"algorithm", "min_streams"}
-"""`algorithm` has only one allowed value. `min_streams` only bounds `max_streams`; no program keeps streams
-open for it.
-"""
+UNREAD = {"algorithm"}
+"""`algorithm` has only one allowed value."""
 VALID_CONFIG = "environment: lab\nregion: lab-1\n"
 
 

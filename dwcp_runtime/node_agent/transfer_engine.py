@@ -96,6 +96,7 @@ class TransferEngine:
             name=request.name,
             peer=request.region or request.endpoint,
             streams=(1, self._config.amst.max_streams),
+            lossy_start_streams=self._config.amst.min_streams,
             level=self._config.hde.compression_level,
             rate_limit=self._config.networking.rate_limit,
             baseline=request.baseline,

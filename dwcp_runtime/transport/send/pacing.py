@@ -81,6 +81,11 @@ _PEAK_HALF_LIFE_SECONDS: Final = 35.0
 """Half-life of the best smoothed rate."""
 
 
+def target_queue_seconds(min_rtt: float) -> float:
+    """Return the queueing delay at which a path is just full."""
+    return max(QUEUE_SHARE * min_rtt, MIN_QUEUE_SECONDS)
+
+
 class PacingCaps:
     """Computes a pacing cap for each stream from its delivered rate.
 
@@ -130,7 +135,7 @@ class PacingCaps:
         self._best = max(total, before * 0.5 ** (seconds / _BEST_HALF_LIFE_SECONDS))
         self._smooth += (total - self._smooth) * (1 - 0.5 ** (seconds / _SMOOTH_HALF_LIFE_SECONDS))
         self._peak = max(self._smooth, self._peak * 0.5 ** (seconds / _PEAK_HALF_LIFE_SECONDS))
-        target_queue = max(QUEUE_SHARE * rtt, MIN_QUEUE_SECONDS)
+        target_queue = target_queue_seconds(rtt)
         self.queued = queue > target_queue / 2
         self._empty_seconds = self._empty_seconds + seconds if queue < target_queue / 4 else 0.0
         self._long_queue_seconds = self._long_queue_seconds + seconds if queue > 2 * target_queue else 0.0

@@ -58,6 +58,8 @@ class SendRequest:
     """The receiver's name in messages."""
     streams: tuple[int, int] = (1, 64)
     """The minimum and maximum number of data connections."""
+    lossy_start_streams: int = 1
+    """Without BBR, grow to this many data connections at once if packet loss slows the transfer's start."""
     level: int = 9
     """The maximum zstd level; 0 sends everything uncompressed."""
     rate_limit: int | None = None

@@ -18,6 +18,7 @@ from dwcp_runtime.encoding.level_selector import LevelSelector
 from dwcp_runtime.transport.connection import socket_options, tcp_info
 from dwcp_runtime.transport.connection.socket_options import SocketOptions
 from dwcp_runtime.transport.progress import Limit
+from dwcp_runtime.transport.send import lossy_start
 from dwcp_runtime.transport.send.block_feed import WORKERS, BlockFeed, ReadyBlock
 from dwcp_runtime.transport.send.bottleneck import Interval, LimitedTime
 from dwcp_runtime.transport.send.endgame import StreamLoad
@@ -25,7 +26,12 @@ from dwcp_runtime.transport.send.file_state import FileState
 from dwcp_runtime.transport.send.pacing import Pacer, RandomLossDetector
 from dwcp_runtime.transport.send.request import SendRequest
 from dwcp_runtime.transport.send.stream import STALL_SECONDS, SendStream
-from dwcp_runtime.transport.send.stream_controller import Sample, StreamBounds, StreamController
+from dwcp_runtime.transport.send.stream_controller import (
+    LIFTABLE_LIMITS,
+    Sample,
+    StreamBounds,
+    StreamController,
+)
 from dwcp_runtime.transport.send.stream_readings import Reading, StreamReadings
 from dwcp_runtime.transport.wire.frames import Report
 from dwcp_runtime.transport.wire.limits import MAX_STREAMS
@@ -235,6 +241,7 @@ class SendSteering:
             self._check_random_loss(now, reading)
             self._link_rate = max(reading.acked / seconds, 0.9 * self._link_rate)
             self._learn_link(reading.acked / seconds, seconds)
+            self._check_lossy_start(now, reading, file)
         if self._is_warming_up(now) or self._nearly_done(file):
             return self._desired
         desired = self._controller.decide(
@@ -287,6 +294,26 @@ class SendSteering:
         desired = self._bounds().high
         self._controller = StreamController(start=desired)
         self._on_demand(desired)
+
+    def _check_lossy_start(self, now: float, reading: Reading, file: FileState) -> None:
+        """Without BBR, restart the controller with more streams if packet loss slows the first ones."""
+        # Pacing to a rate limit keeps the queue empty, so an empty queue does not call for more streams.
+        if self.congestion == "bbr" or self.rate_limit is not None:
+            return
+        if self._began is None or now - self._began > lossy_start.WINDOW_SECONDS:
+            return
+        if self.limited.last not in LIFTABLE_LIMITS or not lossy_start.is_slowed_by_loss(reading):
+            return
+
+        useful = lossy_start.useful_streams(
+            remaining_bytes=file.size - file.durable,
+            bytes_per_second=self._link_rate,
+            block_size=file.block_size,
+        )
+        desired = min(self._request.lossy_start_streams, useful, self._bounds().high)
+        if desired > self._controller.desired:
+            self._controller = StreamController(start=desired)
+            self._on_demand(desired)
 
     def _bounds(self) -> StreamBounds:
         low, high = self._request.streams

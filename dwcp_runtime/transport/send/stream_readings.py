@@ -46,6 +46,8 @@ class Reading:
     """Seconds of `busy` in which the send buffer was too small."""
     rtt: float | None = None
     """The current median RTT in seconds; None if there are no streams."""
+    min_rtt: float = 0.0
+    """The lowest RTT that any of the streams has observed, in seconds; 0 if there are no streams."""
     loads: list[StreamLoad] = field(default_factory=list)
     """The load of each stream."""
 
@@ -76,6 +78,7 @@ class StreamReadings:
         reading.loads = [self._load(stream, info, block_size) for stream, info in infos.items()]
         rtts = sorted(info.rtt for info in infos.values())
         reading.rtt = rtts[len(rtts) // 2] if rtts else None
+        reading.min_rtt = min((info.min_rtt or info.rtt for info in infos.values()), default=0.0)
         return reading
 
     def _add(self, reading: Reading, stream: SendStream, info: TcpInfo, before: TcpInfo) -> None:
