@@ -287,6 +287,7 @@ class FleetRegion(FleetSettings):
     images: Images = setting(
         "Container image settings of this region. They override the top-level `images`.",
         default_factory=Images,
+        only_if=(conditions.RUNTIME,),
     )
 
 

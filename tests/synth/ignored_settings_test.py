@@ -102,6 +102,16 @@ def test_rollout_setting_without_effect_gets_a_warning(warnings, settings, keys)
     assert list(warnings(top=f"argocd: {{repoURL: '{URL}', {settings}}}")) == keys
 
 
+def test_min_streams_under_a_rate_limit_gets_a_warning_unless_max_streams_needs_it(warnings):
+    limit = "dwcp: {networking: {rateLimit: 5000000}}"
+    assert list(warnings(limit, "dwcp: {amst: {minStreams: 64}}")) == ["regions[0].dwcp.amst.minStreams"]
+    assert not warnings(limit, "dwcp: {amst: {minStreams: 2, maxStreams: 4}}")
+
+
+def test_registry_without_the_runtime_gets_a_warning(warnings):
+    assert "images" in warnings(top="runtime: false\nimages: {registry: example.com}")
+
+
 def headlines(location):
     sources = read_sources(location)
     return [each.headline() for each in (*ignored_setting_warnings(sources), *empty_key_warnings(sources))]

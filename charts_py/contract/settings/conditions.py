@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from charts_py.contract.region import Region
     from charts_py.contract.settings.environment import Environment
 
+DEFAULT_MIN_STREAMS: Final = 32
+
 
 class Use(NamedTuple):
     """One value of a fleet file in one of the regions that it applies to."""
@@ -174,6 +176,13 @@ DWCP_OR_NODE_GROUPS: Final = Condition(
 )
 DWCP_ENDPOINT: Final[Condition] = _is_set(
     "network.dwcpEndpoint", lambda use: use.region.network.dwcp_endpoint
+)
+NO_RATE_LIMIT: Final = _is_unset(
+    "dwcp.networking.rateLimit",
+    # A `maxStreams` below the default of `minStreams` is valid only if both are set.
+    lambda use: (
+        use.region.dwcp.networking.rate_limit and use.region.dwcp.amst.max_streams >= DEFAULT_MIN_STREAMS
+    ),
 )
 NO_AGENT_PVC: Final = _is_unset("agent.volume.size", lambda use: use.region.agent.volume.size)
 

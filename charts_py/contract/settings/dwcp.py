@@ -44,11 +44,13 @@ class Amst:
     )
 
     min_streams: int = setting(
-        "Has no effect, except that it must not exceed `maxStreams`. Agents reduce a transfer to a single "
-        "stream when that is enough.",
-        default=32,
+        "Number of parallel TCP streams that an agent switches to when packet loss slows the start of a "
+        "transfer without BBR congestion control or a rate limit. Transfers start with up to 8 streams, and "
+        "close those that add no throughput.",
+        default=conditions.DEFAULT_MIN_STREAMS,
         minimum=1,
         maximum=512,
+        only_if=(conditions.NO_RATE_LIMIT,),
     )
     max_streams: int = setting(
         "Maximum number of parallel TCP streams that an agent opens. More streams need more agent memory.",

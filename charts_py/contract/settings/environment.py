@@ -68,7 +68,11 @@ class FleetFile:
         pattern=SEMVER,
         only_if=(conditions.RUNTIME,),
     )
-    images: Images = setting("Registry, tags and digests of the container images.", default_factory=Images)
+    images: Images = setting(
+        "Registry, tags and digests of the container images.",
+        default_factory=Images,
+        only_if=(conditions.RUNTIME,),
+    )
     argocd: ArgoCd = setting(
         "How Argo CD deploys the generated manifests.", default_factory=ArgoCd, only_if=(conditions.ARGOCD,)
     )

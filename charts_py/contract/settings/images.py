@@ -68,22 +68,12 @@ class Images:
         default="public",
         only_if=(conditions.REGISTRY,),
     )
-    api: ImagePin = setting(
-        "Tag and digest of the regional API's image.", default_factory=ImagePin, only_if=(conditions.RUNTIME,)
-    )
-    consensus: ImagePin = setting(
-        "Tag and digest of the consensus (etcd) image.",
-        default_factory=ImagePin,
-        only_if=(conditions.RUNTIME,),
-    )
+    api: ImagePin = setting("Tag and digest of the regional API's image.", default_factory=ImagePin)
+    consensus: ImagePin = setting("Tag and digest of the consensus (etcd) image.", default_factory=ImagePin)
     dwcp_network: ImagePin = setting(
-        "Tag and digest of the image of the DWCP node agents and the replica store.",
-        default_factory=ImagePin,
-        only_if=(conditions.RUNTIME,),
+        "Tag and digest of the image of the DWCP node agents and the replica store.", default_factory=ImagePin
     )
-    operator: ImagePin = setting(
-        "Tag and digest of the operator image.", default_factory=ImagePin, only_if=(conditions.RUNTIME,)
-    )
+    operator: ImagePin = setting("Tag and digest of the operator image.", default_factory=ImagePin)
 
     def of_others(self, image: str) -> str:
         """Return the reference to pull a third-party image from, which is in the mirror if one is configured.

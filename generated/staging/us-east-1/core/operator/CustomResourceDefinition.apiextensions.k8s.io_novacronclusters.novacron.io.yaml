@@ -201,7 +201,7 @@ spec:
                         type: integer
                         minimum: 1
                         maximum: 512
-                        description: Has no effect, except that it must not exceed `maxStreams`. Agents reduce a transfer to a single stream when that is enough.
+                        description: Number of parallel TCP streams that an agent switches to when packet loss slows the start of a transfer without BBR congestion control or a rate limit. Transfers start with up to 8 streams, and close those that add no throughput.
                         default: 32
                       maxStreams:
                         type: integer
