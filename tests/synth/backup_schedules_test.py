@@ -46,6 +46,9 @@ def test_schedules_on_the_hour_get_their_own_minutes_and_retention(tmp_path):
         "1 3 * * 0": "8760h0m0s",
     }
     assert "Schedule.velero.io" not in output
+    # The CRD of an earlier release would reject the key.
+    (region,) = tmp_path.glob("generated/**/NovaCronRegion.*")
+    assert "schedules" not in yaml.safe_load(region.read_text())["spec"]["backup"]
 
 
 @pytest.mark.parametrize(

@@ -188,7 +188,7 @@ def pod(region: Region) -> dict[str, Any]:
 def novacron_region(region: Region) -> Manifest:
     settings = {field.name: getattr(region, field.name) for field in dataclasses.fields(RegionSettings)}
     # The operator does not need these keys, and the images of earlier releases do not know them.
-    settings["backup"] = dataclasses.replace(region.backup, namespaces=None, recovering=None)
+    settings["backup"] = dataclasses.replace(region.backup, namespaces=None, recovering=None, schedules=None)
     # The operator does not need the classes, and the CRD of an earlier release would reject them.
     settings["network"] = dataclasses.replace(region.network, dwcp_balancer_class=None)
     settings["service_mesh"] = dataclasses.replace(region.service_mesh, load_balancer_class=None)
