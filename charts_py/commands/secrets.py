@@ -18,7 +18,7 @@ from charts_py.fleet.read import read_regions
 from charts_py.resources import external_secrets
 from charts_py.resources.argocd.add_ons import helm_releases
 from charts_py.resources.prerequisites.add_on_credentials import add_on_secrets, required_identities
-from charts_py.resources.prerequisites.externals import user_provided_secrets
+from charts_py.resources.prerequisites.externals import required_issuers, user_provided_secrets
 from charts_py.synth.streams import print_json, print_output
 
 HELP = "list the passwords and keys that you must provide, and where to store them"
@@ -100,6 +100,9 @@ def _format_region(region: Region) -> str:
     if identities := required_identities(region):
         table = _align_columns([("PROGRAM", "MUST BE ABLE TO"), *identities.items()])
         sections.append(f"give each of these programs an identity, such as an IAM role\n{table}")
+    if issuers := [(str(each.identity), each.owner) for each in required_issuers(region)]:
+        table = _align_columns([("ISSUER", "PROVIDED BY"), *issuers])
+        sections.append(f"give each of these issuers its credential, such as a CA key or DNS token\n{table}")
     return "\n".join(f"{region.path}: {section}" for section in sections)
 
 

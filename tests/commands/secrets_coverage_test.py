@@ -84,3 +84,12 @@ def test_list_has_exactly_the_referenced_secrets_that_nothing_creates(tmp_path, 
 
     listed = json.loads(novacron_output(repository, "secrets", "--json"))
     assert {f"{each['namespace']}/{each['name']}" for each in listed} == referenced - created
+
+
+def test_list_names_the_issuer_that_needs_a_credential(tmp_path):
+    (tmp_path / "fleet").mkdir()
+    (tmp_path / "fleet/lab.yaml").write_text(
+        "environment: lab\nversion: 3.6.0\n"
+        "regions: [{name: east, security: {certificates: cert-manager, issuer: {name: company}}}]\n"
+    )
+    assert "ClusterIssuer.cert-manager.io company" in novacron_output(Repository(root=tmp_path), "secrets")

@@ -72,7 +72,7 @@ def _all_dependencies(region: Region) -> tuple[ExternalObject, ...]:
         *redis.externals(region),
         *nodes.externals(region),
         *vms.externals(region),
-        *_issuers(region),
+        *required_issuers(region),
         *_platform_dependencies(region),
         *_pull_secrets(region),
     }
@@ -128,7 +128,7 @@ def _pull_secrets(region: Region) -> Iterator[ExternalObject]:
             yield ExternalObject.secret(name, owner, ".dockerconfigjson", namespace=namespace, type=kind)
 
 
-def _issuers(region: Region) -> Iterator[ExternalObject]:
+def required_issuers(region: Region) -> Iterator[ExternalObject]:
     internal = region.security.issuer if region.security.certificates == "cert-manager" else None
     has_gateway = region.api.host is not None and region.service_mesh.enabled
     public = region.dns.issuer if region.dns is not None and has_gateway else None
