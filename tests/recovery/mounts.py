@@ -55,7 +55,12 @@ class Mounts:
                 return
             volume_name = claim["spec"]["volumeName"]
             disks[name] = self._storage.disk(volume_name)
-            link(directory / "kubernetes.io~csi" / volume_name / "mount", disks[name])
+            # A kubelet creates no directory for a hostPath volume.
+            source = self._storage.persistent_volume(volume_name)["spec"]
+            if "csi" in source:
+                link(directory / "kubernetes.io~csi" / volume_name / "mount", disks[name])
+            elif "local" in source:
+                link(directory / "kubernetes.io~local-volume" / volume_name, disks[name])
             link(self.claims / claim["metadata"]["uid"], disks[name])
 
         for volume in pod["spec"].get("volumes", []):

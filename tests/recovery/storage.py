@@ -1,4 +1,10 @@
-"""Simulate a CSI driver with its provisioner and snapshotter. Disks and snapshots are local directories."""
+"""Simulate a CSI driver with its provisioner and snapshotter. Disks and snapshots are local directories.
+
+Two parameters of a StorageClass imitate other provisioners:
+
+- `volumeType`, which is `local` or `hostPath`, creates volumes without CSI, as local-path-provisioner does.
+- `subDir`, such as `{namespace}-{name}`, names the directory after the PVC, as csi-driver-nfs does.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +19,8 @@ from tests.harness.kubectl import Object, run
 from tests.recovery.cache import Cache
 
 _DRIVER = "simulated.novacron.io"
+_NFS_DRIVER = "nfs.csi.k8s.io"
+"""This driver has no VolumeSnapshotClass."""
 _SNAPSHOT_API = "snapshot.storage.k8s.io/v1"
 _SNAPSHOT_CONTENTS = f"/apis/{_SNAPSHOT_API}/volumesnapshotcontents"
 _VOLUMES = "/api/v1/persistentvolumes"
@@ -41,6 +49,10 @@ OBJECTS: list[Object] = [
 ]
 
 
+def storage_class(name: str, policy: str = "Retain", **parameters: str) -> Object:
+    return {**OBJECTS[0], "metadata": {"name": name}, "reclaimPolicy": policy, "parameters": parameters}
+
+
 class Storage:
     def __init__(self, cluster: ControlPlane, directory: Path) -> None:
         self._cluster = cluster
@@ -48,6 +60,7 @@ class Storage:
         self.disks = directory / "disks"
         self._snapshots = directory / "snapshots"
         self._scratch = directory / "scratch"
+        self._provisioned: set[str] = set()
         self.full_claims: set[str] = set()
         """The names of the PVCs whose downloads fail."""
         self.slow_claims: set[str] = set()
@@ -63,10 +76,16 @@ class Storage:
         return self.disk(self.claim(namespace, claim)["spec"]["volumeName"])
 
     def disk(self, volume_name: str) -> Path:
-        return self._disk_of(self._cluster.request(f"{_VOLUMES}/{volume_name}"))
+        return self._disk_of(self.persistent_volume(volume_name))
+
+    def persistent_volume(self, name: str) -> Object:
+        return dict(self._cluster.request(f"{_VOLUMES}/{name}"))
 
     def _disk_of(self, volume: Object) -> Path:
-        return self.disks / str(volume["spec"]["csi"]["volumeHandle"])
+        spec = volume["spec"]
+        if "csi" in spec:
+            return self.disks / str(spec["csi"]["volumeHandle"]).partition("#")[0]
+        return Path((spec.get("local") or spec["hostPath"])["path"])
 
     def scratch_volume(self, pod_uid: str) -> Path:
         directory = self._scratch / pod_uid
@@ -90,31 +109,46 @@ class Storage:
 
     def _provision(self, claim: Object) -> None:
         name, requested = f"pvc-{claim['metadata']['uid']}", claim["spec"]
-        disk = self.disks / name
-        if disk.exists():
+        if name in self._provisioned:
             return
         class_name = requested["storageClassName"]
         storage_class = self._cluster.request(f"/apis/storage.k8s.io/v1/storageclasses/{class_name}")
         node = self._cluster.request(f"/api/v1/nodes/{claim['metadata']['annotations'][_SELECTED_NODE]}")
+        zone = node["metadata"]["labels"][labels.ZONE]
+        source = self._source(name, claim, storage_class.get("parameters", {}), zone)
+        disk = self._disk_of({"spec": source})
         if "dataSource" in requested:
             _copy(self._snapshot_data(claim["metadata"]["namespace"], requested["dataSource"]["name"]), disk)
         else:
-            disk.mkdir(parents=True)
+            disk.mkdir(parents=True, exist_ok=True)
 
-        in_zone = {"key": labels.ZONE, "operator": "In", "values": [node["metadata"]["labels"][labels.ZONE]]}
         metadata = {"name": name, "annotations": {_PROVISIONED_BY: _DRIVER}}
         spec = {
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [in_zone]}]}},
             "accessModes": requested["accessModes"],
             "capacity": requested["resources"]["requests"],
             "storageClassName": class_name,
             "persistentVolumeReclaimPolicy": storage_class["reclaimPolicy"],
             "claimRef": {key: claim["metadata"][key] for key in ("namespace", "name", "uid")},
-            "csi": {"driver": _DRIVER, "volumeHandle": name},
+            **source,
         }
         self._apply(
             _VOLUMES, {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
         )
+        self._provisioned.add(name)
+
+    def _source(self, name: str, claim: Object, parameters: dict[str, str], zone: str) -> Object:
+        """Return the fields of a new PersistentVolume that say where its data is."""
+        if "subDir" in parameters:
+            directory = parameters["subDir"].format(**claim["metadata"])
+            attributes = {"server": "nfs", "share": "/", "subdir": directory}
+            handle = f"{directory}#{name}#"
+            return {"csi": {"driver": _NFS_DRIVER, "volumeHandle": handle, "volumeAttributes": attributes}}
+
+        in_zone = {"key": labels.ZONE, "operator": "In", "values": [zone]}
+        affinity = {"nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [in_zone]}]}}}
+        if "volumeType" in parameters:
+            return {**affinity, parameters["volumeType"]: {"path": str(self.disks / name)}}
+        return {**affinity, "csi": {"driver": _DRIVER, "volumeHandle": name}}
 
     def _reclaim(self, volume: Object) -> None:
         """Follow the CSI external-provisioner: deleting a volume without its finalizer leaks the disk."""
