@@ -6,9 +6,10 @@ from charts_py.contract.processes.bootstrap_lease import EPOCH_ANNOTATION
 from charts_py.restore import operations, steps
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.decisions.errors import KubectlError
+from charts_py.restore.decisions.inventory import uid
 from charts_py.restore.decisions.progress import Request
 from tests.restore.model import postgresql
-from tests.restore.model.objects import clone, labels_of, phase
+from tests.restore.model.objects import PVC, clone, labels_of, phase
 from tests.restore.world import ETCD, LEASE, REGION
 
 
@@ -108,7 +109,8 @@ class Terminal(Cluster):
         if stdin is not None:
             self._copies[world.disk_of(ETCD)] = stdin.read().decode()
         if command[0] == "python3":
-            disk = command[3].replace("/restores/", "pvc-")
+            (claim,) = [each for each in world.all(PVC) if command[3] == f"/restores/{uid(each)}"]
+            disk = claim["spec"]["volumeName"]
             world.measured.add(disk)
             return json.dumps({"bytes": len(world.disks[disk]), "link_bytes": 0})
         return json.dumps(self._consensus(command))

@@ -14,7 +14,7 @@ from tests.restore.model.objects import (
     labels_of,
     phase,
 )
-from tests.restore.model.storage import waits_for_consumer
+from tests.restore.model.storage import available_volumes, bind_to, has_provisioner, waits_for_consumer
 
 
 def schedule(world):
@@ -41,7 +41,11 @@ def _assign(world, pod):
         return ", ".join(f"1 node(s) {problem}" for problem in problems.values())
 
     for claim in claims:
-        if waits_for_consumer(world, claim):
+        if not waits_for_consumer(world, claim):
+            continue
+        if available := _available_on(world, claim, world.objects["nodes"][chosen]):
+            bind_to(world, claim, available[0])
+        elif has_provisioner(world, claim):
             world.patch(claim, metadata={"annotations": {SELECTED_NODE: chosen}})
     unbound = [world.find(claim) for claim in claims if phase(claim) != "Bound"]
     if any(SELECTED_NODE not in annotations_of(claim) for claim in unbound):
@@ -65,12 +69,23 @@ def node_problem(world, pod, claims, node):
         return "didn't match Pod's node affinity/selector"
     for claim in claims:
         volume = world.objects[PV].get(claim["spec"].get("volumeName"))
-        if not _matches(node, mappings(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")):
+        if not _can_mount(node, volume):
             return "didn't match PersistentVolume's node affinity"
+        needs_existing = waits_for_consumer(world, claim) and not has_provisioner(world, claim)
+        if needs_existing and not _available_on(world, claim, node):
+            return "didn't find available persistent volumes to bind"
     for rule in mappings(spec, "affinity", "podAntiAffinity", REQUIRED):
         if _has_neighbor(world, pod, node, rule):
             return "didn't match pod anti-affinity rules"
     return None
+
+
+def _can_mount(node, volume):
+    return _matches(node, mappings(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"))
+
+
+def _available_on(world, claim, node):
+    return [volume for volume in available_volumes(world, claim) if _can_mount(node, volume)]
 
 
 def _tolerates(toleration, taint):

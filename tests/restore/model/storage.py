@@ -1,5 +1,7 @@
 """The PersistentVolume controller and a CSI provisioner. A disk has the name of its PersistentVolume."""
 
+from charts_py.contract import selectors
+from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.restore.decisions.inventory import is_terminating, uid
 from tests.restore.model.objects import (
     PV,
@@ -25,6 +27,8 @@ def reconcile_claims(world):
                 world.remove(claim)
         elif "volumeName" in claim["spec"]:
             _bind(world, claim)
+        elif not _is_delayed(world, claim) and (available := available_volumes(world, claim)):
+            bind_to(world, claim, available[0])
         elif "selector" not in claim["spec"] and not waits_for_consumer(world, claim):
             provision(world, claim, "")
 
@@ -37,9 +41,53 @@ def _class_of(world, claim):
     return world.objects["storageclasses"].get(claim["spec"].get("storageClassName"), {})
 
 
+def _is_delayed(world, claim):
+    return _class_of(world, claim).get("volumeBindingMode") == "WaitForFirstConsumer"
+
+
+def has_provisioner(world, claim):
+    return _class_of(world, claim).get("provisioner") not in (None, "kubernetes.io/no-provisioner")
+
+
 def waits_for_consumer(world, claim):
-    is_delayed = _class_of(world, claim).get("volumeBindingMode") == "WaitForFirstConsumer"
-    return is_delayed and "volumeName" not in claim["spec"] and SELECTED_NODE not in annotations_of(claim)
+    is_placed = "volumeName" in claim["spec"] or SELECTED_NODE in annotations_of(claim)
+    return _is_delayed(world, claim) and not is_placed
+
+
+def available_volumes(world, claim):
+    """Return the unclaimed volumes that fit, smallest first. Kubernetes prefers them to a new volume."""
+    wanted, matches = claim["spec"], []
+    for volume in world.all(PV):
+        spec = volume["spec"]
+        if phase(volume) != "Available" or "claimRef" in spec or is_terminating(volume):
+            continue
+        if (
+            spec.get("storageClassName", "") == wanted.get("storageClassName", "")
+            and spec.get("volumeMode", "Filesystem") == wanted.get("volumeMode", "Filesystem")
+            and set(wanted["accessModes"]) <= set(spec["accessModes"])
+            and _capacity(volume) >= parse_quantity(wanted["resources"]["requests"]["storage"])
+            and selectors.matches(wanted.get("selector", {}), labels_of(volume))
+        ):
+            matches.append(volume)
+    return sorted(matches, key=_capacity)
+
+
+def _capacity(volume):
+    return parse_quantity(volume["spec"]["capacity"]["storage"])
+
+
+def bind_to(world, claim, volume):
+    _bind(world, world.patch(claim, spec={"volumeName": key_of(volume)}))
+
+
+def move_data(world, claim, content):
+    """Act as Velero's data mover, whose own PVC has no selector and thus also takes an Available volume."""
+    available = available_volumes(world, {"spec": claim["spec"] | {"selector": {}}})
+    if available and not _is_delayed(world, claim):
+        world.disks[key_of(available[0])] = content
+        bind_to(world, claim, available[0])
+    else:
+        provision(world, claim, content)
 
 
 def _reference(claim):
@@ -60,7 +108,7 @@ def _bind(world, claim):
 
 def provision(world, claim, content):
     storage_class = _class_of(world, claim)
-    if not storage_class:
+    if not has_provisioner(world, claim):
         return
     name = f"pvc-{uid(claim)}"
     node = world.objects["nodes"].get(annotations_of(claim).get(SELECTED_NODE)) or world.all("nodes")[0]

@@ -112,7 +112,7 @@ def _download(world, request):
     if "pod" in spec:
         world.disks[claim["spec"]["volumeName"]] = content
     else:
-        storage.provision(world, claim, content)
+        storage.move_data(world, claim, content)
     return "Completed"
 
 
