@@ -97,6 +97,13 @@ def test_update_waits_for_a_membership_change(state):
     assert next_update_step(state) == Wait("a membership change is in progress")
 
 
+def test_member_that_votes_again_is_kept_although_its_pod_status_still_shows_a_crash():
+    state = cluster("Cuh")
+    recovered = replace(state.pods[1], running=False, stuck=True)
+    step = next_update_step(replace(state, pods=[state.pods[0], recovered, state.pods[2]]))
+    assert isinstance(step, Wait)
+
+
 def test_wait_points_to_the_probes_only_if_etcd_works_in_the_unready_pod():
     unready = cluster("Uhh")
     assert f"probes with `kubectl describe pod {name(0)} -n novacron`" in next_update_step(unready).reason
