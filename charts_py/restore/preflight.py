@@ -8,6 +8,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 from charts_py import contexts
 from charts_py.contract import names
@@ -22,16 +23,14 @@ from charts_py.restore.decisions import (
     consequences,
     history,
     lifecycle,
+    offers,
     scope,
     selection,
     survivors,
-    switching,
-    targets,
-    workloads,
 )
 from charts_py.restore.decisions.errors import RestoreError
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, by_name, namespaces_of, uid
-from charts_py.restore.decisions.progress import Progress, Request, existing_volumes
+from charts_py.restore.decisions.inventory import by_name
+from charts_py.restore.decisions.progress import Progress, Request
 from charts_py.restore.decisions.selection import Backup
 from charts_py.synth.streams import print_diagnostic
 
@@ -54,18 +53,25 @@ def plan_and_confirm(
     selection.check_key_consent(request, candidates, live_id, lease is not None)
 
     situation = _observe(cluster, request, backup)
+    storage = history.including(operations, situation.storage)
+    parts, known = scope.requested_parts(situation), [each.id for each in operations]
+    found = survivors.find(
+        situation.backup, backup.started_at, storage, parts, record, backup.name, operations=known
+    )
+    situation = replace(situation, attached=offers.attached(situation, found))
+    # The user also needs these lines if the backup has nothing to restore, or if a check fails.
+    for line in offers.describe(situation, found):
+        print_diagnostic(contexts.in_advice(line, cluster.context))
+
     progress = _new_progress(request, backup, scope.decide(situation), lease)
     progress.incident = incident
-    storage = history.including(operations, situation.storage)
-    claims = [] if request.is_into_other_region else list(progress.targets)
-    known = [each.id for each in operations]
-    found = survivors.find(
-        situation.backup, backup.started_at, storage, claims, record, backup.name, operations=known
-    )
-    notes = _use_survivors(progress, situation, found)
+    offers.record(progress, situation, found)
+    notes, is_retry = [], False
     for previous in operations:
         if previous.overlaps(progress.reserved):
-            notes += consequences.for_previous(previous, lifecycle.how_to_start(request, previous, incident))
+            start = lifecycle.how_to_start(request, previous, incident, storage)
+            notes += consequences.for_previous(previous, start)
+            is_retry = is_retry or start == "replace"
 
     lifecycle.check_capacity(progress, operations)
     admission.require(cluster, progress.all_targets, progress.claims)
@@ -76,52 +82,15 @@ def plan_and_confirm(
         database.select(cluster, request.target, progress, candidates)
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
-    lines = [title, *notes, *consequences.of_restore(request, progress, storage)]
+    lines = [title, *notes, *consequences.of_restore(request, progress, storage, is_retry=is_retry)]
     lines = [contexts.in_advice(line, cluster.context) for line in lines]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
     return progress
 
 
-def _use_survivors(
-    progress: Progress, situation: scope.Situation, found: Sequence[survivors.Survivor]
-) -> list[str]:
-    """Put the disks of --use-volume in the place of their downloads. Return lines that offer the others."""
-    request, storage = situation.request, situation.storage
-    chosen = survivors.choose(found, request.use_volumes)
-    if any(claim in MEMBER_CLAIMS for claim in chosen):
-        chosen = {each.claim: each for each in found if each.claim in MEMBER_CLAIMS} | chosen
-    used = {claim: each.uid for claim, each in chosen.items()}
-    used = targets.with_all_members(used, request.target.dwcp.acp.nodes)
-
-    progress.use_volumes = sorted(request.use_volumes)
-    progress.volumes = [each for each in progress.volumes if each.claim not in used]
-    for volume in existing_volumes(used):
-        volume.replaces = uid(storage.volume_of(volume.claim))
-        progress.volumes.append(volume)
-        progress.new_volumes.append(volume.checked)
-        if template := workloads.claim_from_template(volume.claim, situation.workloads):
-            progress.claims.setdefault(volume.claim, switching.claim_manifest(template))
-
-    store = f"{names.NAMESPACE}/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
-    if any(each.claim == store for each in progress.downloads):
-        progress.not_restored.append("older recovery points: a backup has only the latest of each VM")
-
-    lines = [f"{each.description}. It is used instead of the backup." for each in chosen.values()]
-    progress.survivors = {each.claim: each.uid for each in found if each.claim not in used}
-    preferred = {*used.values(), *progress.survivors.values()}
-    progress.other_survivors = {each.uid: each.claim for each in found if each.uid not in preferred}
-    usable = targets.without_minority(progress.survivors, request.target.dwcp.acp.nodes)
-    for survivor in found:
-        if survivor.claim in usable:
-            lines.append(f"{survivor.description}. To use it instead, add --use-volume {survivor.name}")
-        elif survivor.claim not in used:
-            lines.append(f"{survivor.description}, but too few of etcd's volumes survived for a quorum.")
-    return lines
-
-
 def _observe(cluster: Cluster, request: Request, backup: Backup) -> scope.Situation:
     contents = backup_files.read_contents(cluster, backup.name)
-    namespaces = namespaces_of(request.parts or [names.NAMESPACE, *scope.backed_up_namespaces(contents)])
+    namespaces = scope.candidate_namespaces(request, contents)
     return scope.Situation(
         request=request,
         backup=contents,
@@ -155,6 +124,9 @@ def _new_progress(request: Request, backup: Backup, chosen: scope.Scope, lease: 
         progress.not_restored.append("Secrets, volumes and PostgreSQL: --into restores only the etcd keys")
     if request.loss is not None and request.target.redis is not None:
         progress.not_restored.append("Redis: it has no backup")
+    store = f"{names.NAMESPACE}/{names.DWCP_DATA}-{names.DWCP_STORE}-0"
+    if any(each.claim == store for each in progress.downloads):
+        progress.not_restored.append("older recovery points: a backup has only the latest of each VM")
     return progress
 
 

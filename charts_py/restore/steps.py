@@ -113,10 +113,11 @@ def _become_owner(request: Request, cluster: Cluster) -> Owner:
     region.check_access(cluster)
     incident = region.wait_until_synced(cluster, request)
     operations = read_operations(cluster, may_be_unreadable=request.start_over)
+    storage = cluster.storage([])
     for previous in operations:
         if not previous.overlaps(request.parts or MEMBER_CLAIMS):
             continue
-        start = lifecycle.how_to_start(request, previous, incident)
+        start = lifecycle.how_to_start(request, previous, incident, storage)
         if start == "continue":
             print_diagnostic(f"The {previous.title} continues. For a new one, pass --start-over.")
             owner = Owner.take_over(cluster, previous, incident)
@@ -128,7 +129,7 @@ def _become_owner(request: Request, cluster: Cluster) -> Owner:
 
     progress = _plan(request, cluster, incident, operations)
     overlapping = [each for each in operations if each.overlaps(progress.reserved)]
-    starts = {each.id: lifecycle.how_to_start(request, each, incident) for each in overlapping}
+    starts = {each.id: lifecycle.how_to_start(request, each, incident, storage) for each in overlapping}
     replaced = free_claims(cluster, progress, overlapping)
     for ended in replaced:
         if starts[ended.progress.id] == "replace":

@@ -20,6 +20,7 @@ from tests.recovery import (
     backup_checks,
     claims,
     data,
+    disk_scenario,
     kills,
     team_scenario,
     undo_scenario,
@@ -373,6 +374,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
     "undo": undo_scenario.STEPS,
     "workloads": workload_scenario.STEPS,
     "teams": team_scenario.STEPS,
+    "disks": disk_scenario.STEPS,
     "terminals": {
         "a forgotten terminal changes nothing in a region in service": _forget_terminal,
         "a half-restored backup is not the default, and etcd gets its surviving disks": _merge_too_early,

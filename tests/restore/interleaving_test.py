@@ -7,6 +7,7 @@ Set RESTORE_SEEDS to try more seeds.
 import io
 import os
 import random
+from functools import partial
 
 import pytest
 
@@ -107,6 +108,9 @@ def test_one_undo_reverses_all_attempts_at_a_restore(world, seed):
     parts = SHOP if seed % 2 else WHOLE_REGION
     original = bindings(world)
     users = Simulation(world, seed, [parts, parts])
+    if parts:
+        # Outside recovery mode, a finished restore is no longer an attempt.
+        users.restore = partial(users.restore, until="clean-up")
     users.interleave({users.resume: 6, users.start_over: 2, users.cancel: 1}, turns=12)
 
     world.set_recovering(True)

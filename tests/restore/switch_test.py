@@ -2,17 +2,18 @@
 
 import json
 import re
+from dataclasses import replace
 
 import pytest
 
 from charts_py.commands.restore_output import restore_json, rollback_lines
 from charts_py.contract import names
 from charts_py.contract.program.user_error import UserError
-from charts_py.restore.decisions import history
+from charts_py.restore.decisions import history, targets
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, qualified_name
 from tests.restore.model.objects import CLAIM_SPEC, PV, PVC, clone, make
 from tests.restore.terminal import Terminal, leftovers
-from tests.restore.world import CLAIMS, ETCD, STORE, with_backups
+from tests.restore.world import CLAIMS, ETCD, REGION, STORE, with_backups
 
 LIVE = dict.fromkeys(CLAIMS, "live")
 GOOD = dict.fromkeys(CLAIMS, "good")
@@ -247,3 +248,35 @@ def test_undo_that_3_5_0_left_unfinished_can_be_ended(world, command, expected):
     store_as_3_5_0(world, restore | {"state": "undoing"})
     getattr(Terminal(world), command)()
     assert (leftovers(world), world.contents()) == ([], expected)
+
+
+@pytest.mark.parametrize("nodes", [3, 7])
+def test_quorum_of_retained_volumes_does_not_depend_on_the_current_size_of_etcd(tmp_path, nodes):
+    world = with_backups(tmp_path, members=5)
+    disks = world.member_disks()
+    Terminal(world).restore()
+    resized = replace(REGION, dwcp=replace(REGION.dwcp, acp=replace(REGION.dwcp.acp, nodes=nodes)))
+
+    def switch_without(deleted):
+        storage = Terminal(world).storage(["novacron"])
+        remaining = {name: each for name, each in storage.volumes.items() if name not in deleted}
+        return targets.for_switch(resized, disks[:1], replace(storage, volumes=remaining)).targets
+
+    assert sum(map(bool, switch_without(disks[3:]).values())) == 3
+    with pytest.raises(UserError, match="at least 3 of its 5 members, but would get 2"):
+        switch_without(disks[2:])
+
+
+@pytest.mark.parametrize(("scope", "is_deleted"), [({"parts": ("shop",)}, False), ({}, True)])
+def test_start_over_does_not_adopt_a_restore_of_the_past(world, capsys, scope, is_deleted):
+    first = world.disk_of("shop/uploads")
+    Terminal(world).restore(**scope)
+    if is_deleted:
+        world.delete(world.objects[PV][first])
+        world.settle()
+    world.write("in no backup")
+
+    Terminal(world).restore(**scope, start_over=True)
+    assert "both restores" not in capsys.readouterr().err
+    Terminal(world).undo()
+    assert world.contents()["shop/uploads"] == "in no backup"

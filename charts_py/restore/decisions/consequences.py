@@ -15,7 +15,7 @@ from charts_py.restore.decisions.progress import Progress, Request, Volume, exis
 from charts_py.restore.decisions.scope import requested_bytes
 
 
-def of_restore(request: Request, progress: Progress, storage: Storage) -> list[str]:
+def of_restore(request: Request, progress: Progress, storage: Storage, *, is_retry: bool) -> list[str]:
     claims = [each.claim for each in progress.volumes]
     undo = lifecycle.command("undo", request.target.path, progress)
     lines = [
@@ -27,7 +27,8 @@ def of_restore(request: Request, progress: Progress, storage: Storage) -> list[s
         *_finalizer_lines(progress.all_targets, storage),
     ]
     if any(storage.volume_of(claim) for claim in claims):
-        lines.append(f"The current volumes are retained. `{undo}` returns to them.")
+        earlier = "the data from before both restores" if is_retry else "them"
+        lines.append(f"The current volumes are retained. `{undo}` returns to {earlier}.")
     permanent = [
         *(f"Namespace {name} is created." for name in progress.new_namespaces),
         *(f"Secret {name} is recreated." for name in progress.secrets),
@@ -59,8 +60,6 @@ def for_previous(previous: Progress, start: lifecycle.Start) -> list[str]:
     if previous.has_ended and start == "new":
         return []
     lines = [f"The {previous.title}, which began at {timestamp(previous.started_at)}, is abandoned."]
-    if start == "replace":
-        lines.append("An undo returns to the data from before both restores.")
     if previous.switching:
         lines += ["First, this data returns to its previous volumes:", *_data_lines(previous.switching)]
     return lines

@@ -18,7 +18,7 @@ Start = Literal["new", "continue", "replace"]
 """With `replace`, the previous restore is canceled, and an undo returns to the state before both."""
 
 
-def how_to_start(request: Request, previous: Progress, incident: str) -> Start:
+def how_to_start(request: Request, previous: Progress, incident: str, storage: Storage) -> Start:
     """Raise UserError if the user must choose."""
     region, title = request.target.path, f"{previous.title} of {previous.source}"
     if previous.kind != "restore" or previous.state == "undone":
@@ -29,8 +29,11 @@ def how_to_start(request: Request, previous: Progress, incident: str) -> Start:
     has_same_parts = previous.parts == list(request.parts)
     is_same_incident = previous.incident == incident and has_same_parts
     if request.start_over:
-        is_retry = is_same_incident or (previous.state == "canceled" and has_same_parts)
-        return "replace" if is_retry or not previous.has_ended else "new"
+        if not previous.has_ended:
+            return "replace"
+        # A region in service has no incident, and may have used a finished restore's data for months.
+        is_retry = has_same_parts if previous.state == "canceled" else is_same_incident and bool(incident)
+        return "replace" if is_retry and _has_all_previous_volumes(previous, storage) else "new"
     is_same_request = _is_same_request(request, previous)
     if previous.state == "finished" and is_same_request and is_same_incident and request.loss is not None:
         raise UserError(
@@ -106,6 +109,10 @@ def operation_to_cancel(region: str, parts: Collection[str], operations: Sequenc
 
 def has_previous_volumes(progress: Progress) -> bool:
     return any(origin(progress).volumes.values())
+
+
+def _has_all_previous_volumes(progress: Progress, storage: Storage) -> bool:
+    return all(storage.volume_with_uid(each) for each in origin(progress).volumes.values() if each)
 
 
 def check_capacity(progress: Progress, operations: Sequence[Progress]) -> None:

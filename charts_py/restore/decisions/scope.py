@@ -22,8 +22,8 @@ from charts_py.restore.decisions.inventory import (
     namespaces_of,
     uid,
 )
-from charts_py.restore.decisions.progress import Request, Volume
-from charts_py.restore.decisions.switching import claim_manifest
+from charts_py.restore.decisions.progress import Request, Volume, existing_volumes
+from charts_py.restore.decisions.switching import claim_for, claim_manifest
 from charts_py.restore.decisions.workloads import claim_from_template
 
 MAX_VOLUMES: Final = 300
@@ -41,6 +41,8 @@ class Situation:
     storage_classes: Collection[str]
     workloads: Sequence[Manifest] = ()
     secrets: Mapping[str, Manifest] = field(default_factory=dict)
+    attached: Mapping[str, str] = field(default_factory=dict)
+    """The UID of the existing volume that each claim gets instead of a download, or "" for an empty one."""
 
 
 @dataclass(kw_only=True)
@@ -67,13 +69,14 @@ def decide(situation: Situation) -> Scope:
         UserError: The request names something that the backup lacks, or a volume cannot be created.
     """
     request, scope = situation.request, Scope()
-    if not request.parts:
+    if not request.parts and MEMBER_CLAIMS[0] not in situation.attached:
         # The snapshot is loaded into the first member. The others start empty and copy its data.
         _add_volume(scope, situation, MEMBER_CLAIMS[0], None)
     if not request.is_into_other_region:
         _check_names(situation)
         _select_namespaces(scope, situation)
         _select_volumes(scope, situation)
+        _attach_volumes(scope, situation)
         _select_secrets(scope, situation)
         _note_uncovered_volumes(scope, situation)
 
@@ -86,13 +89,37 @@ def decide(situation: Situation) -> Scope:
     return scope
 
 
+def requested_parts(situation: Situation) -> list[str]:
+    """Return the claims and namespaces that the user wants back, whether or not the backup has them."""
+    request = situation.request
+    if request.parts or request.is_into_other_region:
+        return list(request.parts)
+    namespaces = candidate_namespaces(request, situation.backup)
+    return [*MEMBER_CLAIMS, *(each for each in namespaces if not _is_unaffected(situation, each))]
+
+
+def candidate_namespaces(request: Request, backup: BackupContents) -> list[str]:
+    """A team's namespace can be newer than the backup."""
+    teams = request.target.backup.namespaces or ()
+    return namespaces_of(request.parts or [names.NAMESPACE, *teams, *backed_up_namespaces(backup)])
+
+
+def has_data(backup: BackupContents, claim: str) -> bool:
+    record = _volume_records(backup).get(claim)
+    return claim in MEMBER_CLAIMS or (record is not None and record.get("result") != "failed")
+
+
+def _volume_records(backup: BackupContents) -> dict[str, Manifest]:
+    return {f"{each.get('pvcNamespace')}/{each.get('pvcName')}": each for each in backup.volumes}
+
+
 def _check_names(situation: Situation) -> None:
     claims = sorted(situation.backup.of("persistentvolumeclaims"))
     for name in (*situation.request.parts, *situation.request.skipped):
         kind, known = (
             ("PVC", claims) if "/" in name else ("namespace", backed_up_namespaces(situation.backup))
         )
-        if name not in known:
+        if name not in (*known, *situation.attached, *namespaces_of(situation.attached)):
             raise UserError(f"the backup has no {kind} {name}; it has: {join_truncated(known, 20) or 'none'}")
 
 
@@ -102,16 +129,18 @@ def _has_survived(situation: Situation, namespace: str) -> bool:
     return live is not None and (stored is None or uid(live) == uid(stored))
 
 
+def _is_unaffected(situation: Situation, namespace: str) -> bool:
+    if situation.request.loss != "namespace" or namespace == names.NAMESPACE:
+        return False
+    return namespace in backed_up_namespaces(situation.backup) and _has_survived(situation, namespace)
+
+
 def _select_namespaces(scope: Scope, situation: Situation) -> None:
     request = situation.request
     for namespace in backed_up_namespaces(situation.backup):
         if request.parts and namespace not in request.parts:
             continue
-        if (
-            request.loss == "namespace"
-            and namespace != names.NAMESPACE
-            and _has_survived(situation, namespace)
-        ):
+        if _is_unaffected(situation, namespace):
             scope.not_restored.append(f"namespace {namespace}: it was not lost")
         else:
             scope.namespaces.append(namespace)
@@ -119,13 +148,13 @@ def _select_namespaces(scope: Scope, situation: Situation) -> None:
 
 def _select_volumes(scope: Scope, situation: Situation) -> None:
     request = situation.request
-    records = {f"{each.get('pvcNamespace')}/{each.get('pvcName')}": each for each in situation.backup.volumes}
+    records = _volume_records(situation.backup)
     for claim, stored in sorted(situation.backup.of("persistentvolumeclaims").items()):
         is_requested = claim in request.parts or namespace_of(claim) in scope.namespaces
-        if not is_requested or claim in MEMBER_CLAIMS:
+        if not is_requested or claim in MEMBER_CLAIMS or claim in situation.attached:
             continue
         record = records.get(claim)
-        if _is_ephemeral(stored) or _is_ephemeral(situation.storage.claims.get(claim)):
+        if is_ephemeral(situation, claim):
             scope.not_restored.append(f"PVC {claim}: it is an ephemeral volume of a pod")
         elif request.keep_volumes:
             scope.not_restored.append(f"PVC {claim}: you passed --keep-volumes")
@@ -147,17 +176,43 @@ def skipped_note(claim: str) -> str:
     return f"PVC {claim}: you passed --skip-volume"
 
 
-def _is_ephemeral(claim: Manifest | None) -> bool:
-    return any(owner["kind"] == "Pod" for owner in mappings(claim, "metadata", "ownerReferences"))
+def is_ephemeral(situation: Situation, claim: str) -> bool:
+    live, stored = (
+        situation.storage.claims.get(claim),
+        situation.backup.of("persistentvolumeclaims").get(claim),
+    )
+    owners = [
+        *mappings(live, "metadata", "ownerReferences"),
+        *mappings(stored, "metadata", "ownerReferences"),
+    ]
+    return any(owner["kind"] == "Pod" for owner in owners)
+
+
+def _attach_volumes(scope: Scope, situation: Situation) -> None:
+    storage = situation.storage
+    for volume in existing_volumes(situation.attached):
+        claim = volume.claim
+        volume.replaces = uid(storage.volume_of(claim))
+        scope.volumes.append(volume)
+        if disk := storage.volume_with_uid(volume.checked):
+            current = _current_claim(situation, claim) or claim_for(disk)
+            scope.claims[claim] = claim_manifest(current, keep_owners=claim in storage.claims)
+
+
+def _current_claim(situation: Situation, claim: str) -> Manifest | None:
+    """The PVC may have grown or changed its class since the backup, so its current definition applies."""
+    return (
+        situation.storage.claims.get(claim)
+        or claim_from_template(claim, situation.workloads)
+        or situation.backup.of("persistentvolumeclaims").get(claim)
+    )
 
 
 def _add_volume(scope: Scope, situation: Situation, claim: str, record: Manifest | None) -> None:
-    """The PVC may have grown or changed its class since the backup, so its current definition applies."""
-    live = situation.storage.claims.get(claim)
     stored = situation.backup.of("persistentvolumeclaims").get(claim)
-    current = live or claim_from_template(claim, situation.workloads) or stored
+    current = _current_claim(situation, claim)
     assert current is not None
-    scope.claims[claim] = claim_manifest(current, keep_owners=live is not None)
+    scope.claims[claim] = claim_manifest(current, keep_owners=claim in situation.storage.claims)
 
     spec = {key: current["spec"][key] for key in _STAGED_FIELDS if key in current["spec"]}
     spec["resources"] = {"requests": {"storage": _largest_size(current, stored)}}
@@ -226,9 +281,11 @@ def is_reissued(manifest: Manifest) -> bool:
 
 def _note_uncovered_volumes(scope: Scope, situation: Situation) -> None:
     for claim, live in sorted(situation.storage.claims.items()):
+        if claim in situation.attached or is_ephemeral(situation, claim):
+            continue
         is_covered = claim in situation.backup.of("persistentvolumeclaims") or claim in MEMBER_CLAIMS
         is_excluded = text(live, "metadata", "labels", "velero.io/exclude-from-backup") == "true"
-        if namespace_of(claim) in scope.namespaces and not (is_covered or is_excluded or _is_ephemeral(live)):
+        if namespace_of(claim) in scope.namespaces and not (is_covered or is_excluded):
             scope.not_restored.append(f"PVC {claim}: it is not in the backup, and keeps its current data")
 
     for record in situation.backup.volumes:

@@ -1,4 +1,4 @@
-"""Find the disks that outlived their PVCs, and whose data is newer than a backup's.
+"""Find the disks that outlived their PVCs.
 
 The name of a PVC does not identify its data. A namespace that is lost twice leaves two disks for each name,
 one of them empty, and another team may have used the same names.
@@ -13,7 +13,6 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.contract.program.user_error import UserError
 from charts_py.restore.decisions import history
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
@@ -21,6 +20,7 @@ from charts_py.restore.decisions.inventory import (
     Storage,
     claim_reference,
     is_terminating,
+    namespace_of,
     qualified_name,
     uid,
 )
@@ -39,77 +39,61 @@ class Survivor:
     size: str
     released_at: str
     """The time at which the volume lost its PVC, or "" if Kubernetes did not record it."""
-
-    @property
-    def description(self) -> str:
-        usage = f", in use until {self.released_at}" if self.released_at else ""
-        return (
-            f"PersistentVolume {self.name} ({self.size}{usage}) survived the loss of PVC {self.claim}, and "
-            "is newer than the backup"
-        )
+    is_identified: bool
+    """Whether the disk provably continues the data that the claim had at the time of the backup."""
 
 
 def find(
     backup: BackupContents,
     recovery_point: str,
     storage: Storage,
-    claims: Collection[str],
+    parts: Collection[str],
     etcd_record: Manifest | None = None,
     backup_name: str = "",
     *,
     operations: Collection[str] = (),
 ) -> list[Survivor]:
-    """Return the surviving disks of these claims, by claim. One etcd member's claim stands for all members.
+    """Return the surviving disks of these claims and namespaces, by claim.
 
     `recovery_point` is the time at which the backup started. `etcd_record` is the live ConfigMap in which
     the operator records the members' volumes. `operations` has the IDs of the ledger's operations.
     """
-    in_scope = set(claims)
-    if in_scope.intersection(MEMBER_CLAIMS):
-        in_scope.update(MEMBER_CLAIMS)
-
     voters = _voters_at(recovery_point, etcd_record, storage)
     survivors = []
     for name, volume in storage.volumes.items():
-        claim = claim_reference(volume)
-        if claim not in in_scope or not _has_outlived_its_claim(volume, storage):
+        claim = _last_claim(volume, backup)
+        is_in_scope = claim in parts or (namespace_of(claim) in parts and claim not in MEMBER_CLAIMS)
+        if not is_in_scope or not _has_outlived_its_claim(volume, storage):
             continue
+        if _was_replaced(volume, backup, operations):
+            continue
+
         is_older = released_at(volume) and released_at(volume) < recovery_point
-        if is_older or _was_replaced(volume, backup, operations):
-            continue
-        if (
+        is_identified = not is_older and (
             name in voters
             or _was_backed_up(volume, backup)
             or _is_successor(volume, backup, backup_name, storage)
-        ):
-            size = text(volume, "spec", "capacity", "storage")
-            survivors.append(
-                Survivor(name=name, uid=uid(volume), claim=claim, size=size, released_at=released_at(volume))
+        )
+        if is_identified or text(volume, "status", "phase") == "Released":
+            survivor = Survivor(
+                name=name,
+                uid=uid(volume),
+                claim=claim,
+                size=text(volume, "spec", "capacity", "storage"),
+                released_at=released_at(volume),
+                is_identified=is_identified,
             )
+            survivors.append(survivor)
     return sorted(survivors, key=lambda each: (each.claim, each.released_at))
 
 
-def choose(survivors: Collection[Survivor], volume_names: Collection[str]) -> dict[str, Survivor]:
-    """Return the survivors that --use-volume names, by claim.
-
-    Raises:
-        UserError: A volume is not among the survivors, or two volumes belong to one claim.
-    """
-    offered = {each.name: each for each in survivors}
-    chosen: dict[str, Survivor] = {}
-    for name in volume_names:
-        survivor = offered.get(name)
-        if survivor is None:
-            raise UserError(
-                f"--use-volume {name}: this is not a surviving disk of a PVC in this restore; allowed: "
-                f"{', '.join(offered) or 'none'}. For another volume, use `novacron restore switch`"
-            )
-        first = chosen.setdefault(survivor.claim, survivor)
-        if first != survivor:
-            raise UserError(
-                f"--use-volume: {first.name} and {name} both belong to PVC {first.claim}; pass one"
-            )
-    return chosen
+def _last_claim(volume: Manifest, backup: BackupContents) -> str:
+    """If an administrator has cleared the volume's claimRef, only the backup still has it."""
+    if not volume["spec"].get("claimRef"):
+        for stored in backup.of("persistentvolumes").values():
+            if is_same_disk(stored, volume):
+                return claim_reference(stored)
+    return claim_reference(volume)
 
 
 def mark(volume: Manifest, restore_id: str) -> Manifest:
@@ -177,8 +161,7 @@ def _was_replaced(volume: Manifest, backup: BackupContents, operations: Collecti
 
 def _was_backed_up(volume: Manifest, backup: BackupContents) -> bool:
     """Return whether the volume's claim used this disk when the backup was taken."""
-    claim = claim_reference(volume)
-    stored_claim = backup.of("persistentvolumeclaims").get(claim)
+    stored_claim = backup.of("persistentvolumeclaims").get(_last_claim(volume, backup))
     if stored_claim is None:
         return False
 

@@ -129,8 +129,10 @@ def switch_command(region: str, targets: Mapping[str, str], storage: Storage) ->
 def for_switch(region: Region, volume_names: Sequence[str], storage: Storage) -> Choice:
     """Return the named volumes that are not in use. One etcd volume stands for those of all members."""
     named: dict[str, str] = {}
+    voters = region.dwcp.acp.nodes
     for name in volume_names:
         volume = _named_volume(region.path, name, storage)
+        voters = _recorded_voters(volume) or voters
         for claim, target in _volume_set(volume, storage).items():
             if named.setdefault(claim, target) != target:
                 raise UserError(f"--to {name}: another of the volumes also belongs to PVC {claim}; pass one")
@@ -142,9 +144,13 @@ def for_switch(region: Region, volume_names: Sequence[str], storage: Storage) ->
                 raise UserError(f"PVC {claim}: {problem}; see `novacron restore volumes {region.path}`")
             targets[claim] = target
 
-    # The history lists all members. The size of any other etcd cluster is known only from the fleet file.
-    is_recorded = all(claim in named for claim in MEMBER_CLAIMS)
-    return Choice(targets=with_all_members(targets, 1 if is_recorded else region.dwcp.acp.nodes))
+    return Choice(targets=with_all_members(targets, voters))
+
+
+def _recorded_voters(volume: Manifest) -> int:
+    """Return the size of a retained volume's etcd cluster, or 0. The region may have been resized since."""
+    recorded = history.read(volume)
+    return sum(map(bool, recorded.members.values())) if recorded else 0
 
 
 def _named_volume(region: str, name: str, storage: Storage) -> Manifest:
@@ -155,13 +161,24 @@ def _named_volume(region: str, name: str, storage: Storage) -> Manifest:
     claim = claim_reference(volume)
     if claim.startswith(("/", f"{names.RESTORE_NAMESPACE}-")):
         raise UserError(f"--to {name}: the volume belongs to no workload's PVC; {listing}")
-    if claim.startswith(f"{names.NAMESPACE}/{names.POSTGRESQL}-"):
-        raise UserError(f"--to {name}: CloudNativePG manages PVC {claim}; see docs/guides/postgresql.md")
+    if problem := attachment_problem(volume, storage):
+        raise UserError(f"--to {name}: {problem}")
+    return volume
 
+
+def attachment_problem(volume: Manifest, storage: Storage) -> str | None:
+    """Return why a volume that the user names cannot return to its claim, if there is a reason."""
+    claim = claim_reference(volume)
+    if is_database_claim(claim):
+        return f"CloudNativePG manages PVC {claim}; see docs/guides/postgresql.md"
     mode = text(volume, "spec", "volumeMode") or "Filesystem"
     if claim in storage.claims and mode != storage.claims[claim]["spec"].get("volumeMode", "Filesystem"):
-        raise UserError(f"--to {name}: its volumeMode is {mode}, unlike that of PVC {claim}; {listing}")
-    return volume
+        return f"its volumeMode is {mode}, unlike that of PVC {claim}; choose another volume"
+    return None
+
+
+def is_database_claim(claim: str) -> bool:
+    return claim.startswith(f"{names.NAMESPACE}/{names.POSTGRESQL}-")
 
 
 def _volume_set(volume: Manifest, storage: Storage) -> dict[str, str]:
