@@ -110,6 +110,9 @@ class Cluster(Kubectl):
             volumes=by_name(self.items("persistentvolumes")),
         )
 
+    def storage_classes(self) -> dict[str, Manifest]:
+        return by_name(self.items("storageclasses.storage.k8s.io"))
+
     def workloads(self, namespaces: Iterable[str]) -> list[Manifest]:
         return self.items_in("statefulsets.apps,deployments.apps,cronjobs.batch", namespaces)
 

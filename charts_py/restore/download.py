@@ -15,9 +15,9 @@ from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.node_filters import Node
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
-from charts_py.restore import disk_snapshots, measure, temporary, velero
+from charts_py.restore import disk_snapshots, measure, retention, temporary, velero
 from charts_py.restore.cluster import Cluster, Container
-from charts_py.restore.decisions import controllers, node_agent, placement, staging, workloads
+from charts_py.restore.decisions import controllers, node_agent, placement, reclaim, staging, workloads
 from charts_py.restore.decisions.errors import RestoreError, VolumeError
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
@@ -73,6 +73,8 @@ def download(recovery: Recovery) -> None:
                     failures.append(f"PVC {volume.claim}: {error}")
         owner.save()
         if failures:
+            # The user may delete the staging namespace instead of canceling.
+            owner.retry_until_done(lambda: retention.protect_staged(owner, _read_staged(recovery)))
             raise RestoreError(
                 f"{'; '.join(failures)}. This restore has changed no live data. Run the command again to "
                 "retry, add --skip-volume NAMESPACE/NAME, or run `novacron restore cancel`"
@@ -115,7 +117,7 @@ def _plan_helpers(cluster: Cluster, progress: Progress, backup: BackupContents) 
     usable = placement.usable_nodes(manifests.values())
     nodes = [Node.of(manifests[name]) for name in sorted(usable)]
     unserved = _unserved_nodes(cluster, nodes)
-    classes = by_name(cluster.items("storageclasses.storage.k8s.io"))
+    classes = cluster.storage_classes()
 
     helpers = []
     for volumes in placement.helper_groups(progress.downloads, users):
@@ -146,10 +148,14 @@ def _unserved_nodes(cluster: Cluster, nodes: Sequence[Node]) -> dict[str, str]:
 def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
     owner, progress = recovery.owner, recovery.progress
     storage = _read_staged(recovery)
+    retention.protect_staged(owner, storage)
+    classes = owner.cluster.storage_classes()
     # An earlier run may have chosen a node that can no longer be used.
     outdated = [pod for pod in storage.pods.values() if "nodeName" not in pod["spec"]]
     for volume in progress.downloads:
         name = staging.staged_name(volume.claim, progress.id)
+        if reclaim.is_deleting_directory(name, storage, classes):
+            return f"the provisioner is deleting the directory of an earlier download of PVC {volume.claim}"
         live = storage.claims.get(name)
         if live is None:
             volume.checked = ""

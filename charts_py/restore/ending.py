@@ -28,6 +28,10 @@ def end(owner: Owner, state: State) -> None:
         if progress.is_format_1:
             retention.label_unused(owner)
 
+    if not progress.has_ended:
+        owner.retry_until_done(
+            lambda: retention.retain_successors(owner, read_storage(owner.cluster, progress))
+        )
     if not progress.has_history:
         owner.retry_until_done(write_history)
     progress.state, progress.has_history = state, True

@@ -11,7 +11,7 @@ Either the deletion sees the record or gets a conflict, or the switch sees the p
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from charts_py import contexts
@@ -26,7 +26,14 @@ from charts_py.restore.cluster import Cluster
 from charts_py.restore.confirmation import confirm
 from charts_py.restore.decisions import history, unused_volumes
 from charts_py.restore.decisions.errors import RestoreError
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, by_name, claim_reference, uid
+from charts_py.restore.decisions.inventory import (
+    MEMBER_CLAIMS,
+    Storage,
+    by_name,
+    claim_reference,
+    provisioner,
+    uid,
+)
 from charts_py.restore.decisions.unused_volumes import Situation, UnusedVolume
 from charts_py.restore.ownership import read_operations
 from charts_py.restore.polling import poll
@@ -85,7 +92,7 @@ def delete_volumes(
         )
 
     situation = _observe(cluster, volumes, chosen)
-    _check_deletable(chosen, situation)
+    _check_deletable(chosen, situation, cluster.context)
     lines = [
         f"This permanently deletes these volumes and disks in {target.path} (context {cluster.context}):"
     ]
@@ -109,7 +116,8 @@ def _check_context(cluster: Cluster, target: Region) -> None:
 def _observe(cluster: Cluster, volumes: Mapping[str, Manifest], chosen: Mapping[str, Manifest]) -> Situation:
     namespaces = {text(each, "spec", "claimRef", "namespace") for each in chosen.values()} - {""}
     claims = by_name(cluster.items_in("persistentvolumeclaims", sorted(namespaces)))
-    return _read_records(cluster, Storage(claims=claims, volumes=volumes))
+    situation = _read_records(cluster, Storage(claims=claims, volumes=volumes))
+    return replace(situation, storage_classes=cluster.storage_classes())
 
 
 def _read_records(cluster: Cluster, storage: Storage) -> Situation:
@@ -121,11 +129,11 @@ def _read_records(cluster: Cluster, storage: Storage) -> Situation:
     )
 
 
-def _check_deletable(volume_names: Collection[str], situation: Situation) -> None:
+def _check_deletable(volume_names: Collection[str], situation: Situation, context: str) -> None:
     problems = []
     for name in volume_names:
         if problem := unused_volumes.deletion_problem(situation.storage.volumes[name], situation):
-            problems.append(f"cannot delete PersistentVolume {name}: {problem}.")
+            problems.append(f"cannot delete PersistentVolume {name}: {contexts.in_advice(problem, context)}.")
     if problems:
         raise UserError("\n".join([*problems, f"No volume was deleted; see {GUIDE}"]))
 
@@ -161,7 +169,7 @@ def _start_deletions(
         if text(live, "spec", "claimRef", "uid") != text(shown, "spec", "claimRef", "uid"):
             problem = problem or "a PVC has used it since the confirmation was shown"
         if problem and not unused_volumes.is_deleting(live):
-            result.not_deleted[name] = problem
+            result.not_deleted[name] = contexts.in_advice(problem, cluster.context)
             started.pop(name, None)
             continue
 
@@ -194,7 +202,7 @@ def _wait_until_gone(cluster: Cluster, started: Mapping[str, Manifest], result: 
     except RestoreError:
         for name, volume in remaining.items():
             result.not_deleted[name] = (
-                f"the provisioner {unused_volumes.provisioner(volume)} did not delete it within "
+                f"the provisioner {provisioner(volume)} did not delete it within "
                 f"{cluster.timeout:.0f} s ({errors.get(name, 'check that the provisioner is running')}). The "
                 "volume stays marked for deletion"
             )

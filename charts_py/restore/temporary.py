@@ -65,6 +65,7 @@ def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
         objects += _left_by_format_1(owner)
         if progress.kind == "restore" and progress.loss is None and not progress.parts and not keep_locations:
             objects += backups.foreign_objects(cluster, progress.source)
+        _prepare_claims(owner, [qualified_name(each) for each in namespaces if each in objects])
         for each in objects:
             owner.delete(each)
         # An unavailable API can delay the deletion of a namespace forever, but not that of its PVCs.
@@ -74,6 +75,16 @@ def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
 
     owner.retry_until_done(delete_objects)
     owner.retry_until_done(lambda: retention.release_used_and_delete_staged(owner))
+
+
+def _prepare_claims(owner: Owner, namespaces: list[str]) -> None:
+    """Make sure that deleting these staging namespaces deletes only the disks that were created for them."""
+    staged = owner.cluster.storage(namespaces)
+    retention.protect_staged(owner, staged)
+    for name, claim in staged.claims.items():
+        if staged.volume_of(name) is None:
+            # Unlike the namespace's deletion, this request fails if the PVC has been bound in the meantime.
+            owner.delete(claim)
 
 
 def _not_of_others(owner: Owner, policies: list[Manifest], labeled: list[Manifest]) -> list[Manifest]:

@@ -7,6 +7,7 @@ from charts_py.restore.decisions import lifecycle, survivors
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, namespaces_of, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, Volume
+from charts_py.restore.decisions.staging import staged_name
 from charts_py.restore.decisions.switching import target_problem
 from charts_py.restore.decisions.targets import switch_command, without_minority
 from charts_py.restore.ownership import Owner
@@ -19,6 +20,9 @@ def retain(recovery: Recovery) -> None:
     objects.create_namespaces(recovery)
     if not progress.switching:
         admission.require(owner.cluster, progress.all_targets, progress.claims)
+    staged = [staged_name(each.claim, progress.id) for each in progress.downloads]
+    retention.protect_staged(owner, recovery.cluster.storage(namespaces_of(staged)))
+
     storage = recovery.cluster.storage(namespaces_of(progress.reserved))
     _check_still_valid(owner, storage)
     marker.add(owner, [claim for claim in progress.targets if claim not in MEMBER_CLAIMS[1:]])
@@ -40,6 +44,8 @@ def retain(recovery: Recovery) -> None:
 
     for survivor in filter(None, map(storage.volume_with_uid, _unused_survivors(progress))):
         owner.update(survivor, survivors.mark(survivor, progress.id))
+    has_own_backup = progress.kind == "restore" and not recovery.request.is_into_other_region
+    retention.pass_on_retain(owner, recovery.backup if has_own_backup else None)
 
 
 def replace(recovery: Recovery) -> None:

@@ -88,6 +88,10 @@ def claim_reference(volume: Manifest) -> str:
     return f"{text(volume, 'spec', 'claimRef', 'namespace')}/{text(volume, 'spec', 'claimRef', 'name')}"
 
 
+def provisioner(volume: Manifest) -> str:
+    return text(volume, "metadata", "annotations", "pv.kubernetes.io/provisioned-by")
+
+
 def mounted_claims(pod: Manifest) -> list[str]:
     claims = []
     for volume in mappings(pod, "spec", "volumes"):

@@ -135,26 +135,8 @@ def retention(volume: Manifest, restore_id: str, *, is_temporary: bool = True) -
     """Return the changes with which a PersistentVolume outlives its PVC."""
     metadata: Manifest = {"labels": {RETAINED_LABEL: restore_id}}
     policy = volume["spec"]["persistentVolumeReclaimPolicy"]
-    if is_temporary and policy != "Retain":
+    is_own_retain = policy == "Retain" and not text(volume, "metadata", "labels", RETAINED_LABEL)
+    # A permanent retention never returns to Delete, but records a Retain for the volume's successor.
+    if (is_temporary and policy != "Retain") or (not is_temporary and is_own_retain):
         metadata["annotations"] = {POLICY_ANNOTATION: policy}
     return {"metadata": metadata, "spec": {"persistentVolumeReclaimPolicy": "Retain"}}
-
-
-def end_of_retention(volume: Manifest, storage: Storage, restore_id: str) -> Manifest | None:
-    """Return the changes for one of the restore's volumes at its end, or None if it stays retained."""
-    claim = claim_reference(volume)
-    if is_staged(claim, restore_id):
-        # No workload has ever used this copy. Without a provisioner, only an administrator can delete it.
-        if not text(volume, "metadata", "annotations", "pv.kubernetes.io/provisioned-by"):
-            return None
-        policy = "Delete"
-    elif storage.is_bound(claim, uid(volume)):
-        current = volume["spec"]["persistentVolumeReclaimPolicy"]
-        policy = text(volume, "metadata", "annotations", POLICY_ANNOTATION) or current
-    else:
-        return None
-    metadata = {
-        "labels": {RETAINED_LABEL: None},
-        "annotations": {POLICY_ANNOTATION: None},
-    }
-    return {"metadata": metadata, "spec": {"persistentVolumeReclaimPolicy": policy}}

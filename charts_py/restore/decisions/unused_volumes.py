@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
-from typing import Final, Literal
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
 
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.restore.decisions import history, survivors
+from charts_py.restore.decisions import history, shared_storage, survivors
 from charts_py.restore.decisions.inventory import (
     Storage,
     claim_reference,
     is_terminating,
     namespace_of,
+    provisioner,
     qualified_name,
     uid,
 )
@@ -23,15 +24,6 @@ from charts_py.restore.decisions.switching import RETAINED_LABEL
 
 Origin = Literal["replaced", "download", "replacement", "survivor", "unknown"]
 
-_IN_TREE_SOURCES: Final = (
-    "local",
-    "hostPath",
-    "nfs",
-    "awsElasticBlockStore",
-    "gcePersistentDisk",
-    "azureDisk",
-)
-
 
 @dataclass(frozen=True, kw_only=True)
 class Situation:
@@ -39,6 +31,7 @@ class Situation:
     """With the history of `operations`."""
     operations: Sequence[Progress] = ()
     etcd_record: Manifest | None = None
+    storage_classes: Mapping[str, Manifest] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -114,9 +107,11 @@ def deletion_problem(volume: Manifest, situation: Situation) -> str | None:
     if _origin(volume, situation) == "unknown":
         return "no restore has recorded it, so it may hold someone else's data"
 
-    for other_name, other in storage.volumes.items():
-        if other_name != name and _shares_disk(volume, other):
-            return f"PersistentVolume {other_name} refers to the same disk"
+    if shared := shared_storage.problem(volume, storage.volumes.values(), situation.storage_classes):
+        return (
+            f"{shared}. To remove only the object and keep the data, check that its reclaim policy is "
+            f"Retain, and run `kubectl delete pv {name}`"
+        )
     if is_deleting(volume):
         return None
 
@@ -129,10 +124,6 @@ def deletion_problem(volume: Manifest, situation: Situation) -> str | None:
             "disk in your storage system, and then the PersistentVolume"
         )
     return None
-
-
-def provisioner(volume: Manifest) -> str:
-    return text(volume, "metadata", "annotations", "pv.kubernetes.io/provisioned-by")
 
 
 def is_deleting(volume: Manifest) -> bool:
@@ -152,6 +143,8 @@ def _origin(volume: Manifest, situation: Situation) -> Origin:
 
     claim = claim_reference(volume)
     if claim != record.claim:
+        if survivors.is_marked(volume):
+            return "survivor"
         return "download" if is_staged(claim, record.switch.operation) else "unknown"
     if not record.retained_at:
         return "survivor"
@@ -195,11 +188,3 @@ def _needed_by(volume: Manifest, operations: Sequence[Progress]) -> str | None:
         ):
             return progress.title
     return None
-
-
-def _shares_disk(volume: Manifest, other: Manifest) -> bool:
-    if survivors.is_same_disk(volume, other):
-        return True
-    spec, other_spec = volume["spec"], other["spec"]
-    has_same_source = any(key in spec and spec[key] == other_spec.get(key) for key in _IN_TREE_SOURCES)
-    return has_same_source and spec.get("nodeAffinity") == other_spec.get("nodeAffinity")
