@@ -105,6 +105,13 @@ def longest_gap(schedule: str) -> timedelta:
     return max([between_days, *within_day])
 
 
+def overdue_after(schedule: str) -> timedelta:
+    """Return the age at which the newest backup is overdue. A rarer backup has more changes to upload."""
+    gap = longest_gap(schedule)
+    time_to_finish = min(max(gap / 4, timedelta(hours=1)), timedelta(hours=6))
+    return gap + time_to_finish
+
+
 def _longest_gap_in_days(cron: Cron) -> int:
     repeats_weekly = len(cron.days) == 31 and len(cron.months) == 12
     cycle = 7 if repeats_weekly else _CALENDAR_CYCLE_DAYS

@@ -113,6 +113,7 @@ RESTORE_NAMESPACE: Final = "novacron-restore"
 
 DRILL: Final = "novacron-drill"
 """The restore test: its CronJob, its Velero Restore, and the ConfigMap with the latest result."""
+BACKUP_COVERAGE: Final = "novacron-backup-coverage"
 DRILL_NAMESPACE: Final = "novacron-drill"
 """The namespace into which restore tests restore a backup, separate from the running workloads."""
 

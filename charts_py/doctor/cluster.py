@@ -16,6 +16,7 @@ from charts_py.contract.program.wording import join_truncated
 from charts_py.contract.region import Region
 from charts_py.contract.scheduling import Object
 from charts_py.doctor import (
+    backup_coverage,
     backup_probe,
     load_balancers,
     network_probe,
@@ -59,6 +60,10 @@ def check_cluster(root: Path, region: Region, kubectl: Kubectl, *, probe: bool) 
         yield from _check_manifests(region, manifests, kubectl, responses)
         cluster = Cluster(root, kubectl.context, backup_probe.VELERO_TIMEOUT_SECONDS)
         yield from backup_probe.check_locations(region, manifests, cluster, probe=probe)
+        if region.runtime and region.backup.enabled:
+            pods = responses[placement.PODS_PATH]
+            yield from backup_coverage.check_volumes(region, manifests, cluster, pods)
+            yield from backup_coverage.check_alerts(region, manifests)
     yield from (
         network_probe.run_probe(region, kubectl) if probe else [to_prerequisite(ProbeResult.NOT_TESTED)]
     )

@@ -16,7 +16,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.prerequisites.externals import externals, user_provided_secrets
 from charts_py.resources.prerequisites.prerequisites import api_path
-from charts_py.restore import admission, backup_files, backups, database, download, region
+from charts_py.restore import admission, backup_files, backups, coverage, database, download, region
 from charts_py.restore.cluster import Cluster
 from charts_py.restore.confirmation import confirm
 from charts_py.restore.decisions import (
@@ -83,6 +83,7 @@ def plan_and_confirm(
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
     lines = [title, *notes, *consequences.of_restore(request, progress, storage, is_retry=is_retry)]
+    lines += coverage.missing_volume_lines(cluster, situation, progress)
     lines = [contexts.in_advice(line, cluster.context) for line in lines]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
     return progress

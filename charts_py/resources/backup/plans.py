@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Final
 
 from charts_py.contract import names
-from charts_py.contract.cron import longest_gap, parse_cron
+from charts_py.contract.cron import longest_gap, overdue_after, parse_cron
 from charts_py.contract.region import Region
 from charts_py.contract.settings.backup_schedules import BackupSchedules, CrossRegionBackup
 
@@ -33,9 +33,7 @@ class BackupPlan:
 
     @property
     def overdue_after(self) -> timedelta:
-        """The age at which the newest backup is overdue. A rarer backup has more changes to upload."""
-        time_to_finish = min(max(self.longest_gap / 4, timedelta(hours=1)), timedelta(hours=6))
-        return self.longest_gap + time_to_finish
+        return overdue_after(self.cron)
 
 
 @dataclass(frozen=True, kw_only=True)
