@@ -14,7 +14,7 @@ class Invariants:
     """Acts as the workloads, which write to their disks and expect to find that data again.
 
     Attributes:
-        written: The content of each disk that a workload has used.
+        written: The content of each disk or directory that a workload has used, by its location.
         used: For each pod, the sets of disks with which it has run.
         deletable: The claim of each disk whose deletion a user has confirmed.
         late: The objects that former owners created. No precondition can prevent that (see `ownership.py`).
@@ -23,7 +23,7 @@ class Invariants:
 
     def __init__(self, world, *, are_teams_separate):
         self.world = world
-        self.written = dict(world.disks)
+        self.written = dict(world.disks.data)
         self.used = defaultdict(list)
         self.deletable = {}
         self.late = set()
@@ -36,10 +36,7 @@ class Invariants:
 
     def check_data(self):
         world = self.world
-        for disk, content in self.written.items():
-            if disk in world.disks or disk not in self.deletable:
-                assert world.disks.get(disk) == content, f"the data on {disk} is lost"
-                assert disk in world.objects[PV], f"{disk} has lost its PersistentVolume"
+        self._check_only_confirmed_data_disappears()
         for claim in CLAIMS:
             if disk := world.disk_of(claim):
                 assert disk in world.disks, f"the disk of {claim} was deleted while it was bound"
@@ -54,10 +51,26 @@ class Invariants:
         if phase(world.objects["pods"].get(DATABASE)) == "Running" and world.disks[world.disk_of(DATABASE)]:
             self._write(world.disk_of(DATABASE))
 
+    def _check_only_confirmed_data_disappears(self):
+        """A user must have named each remaining volume that refers to the data."""
+        disks, existing = self.world.disks, self.world.objects[PV].keys()
+        for location, content in list(self.written.items()):
+            if location in disks.data:
+                assert disks.data[location] == content, f"the data on {location} was overwritten"
+                has_volume = location in existing or disks.volumes_at(location) & existing
+                assert has_volume, f"{location} has lost its PersistentVolume"
+                continue
+            volumes = disks.volumes_at(location)
+            confirmed = volumes & self.deletable.keys()
+            assert confirmed and volumes & existing <= confirmed, f"the data on {location} is lost"
+            del self.written[location]
+
     def _use(self, pod):
         world = self.world
         disks = [world.disk_of(claim) for claim in PODS[pod]]
-        for disk in set(disks) - self.written.keys():
+        for disk in disks:
+            if world.disks.locations[disk] in self.written:
+                continue
             assert disk in world.measured, f"{pod} runs on {disk}, which was not checked"
             if ETCD in PODS[pod] and disk not in world.epochs:
                 return  # The member is waiting for the snapshot.
@@ -76,7 +89,8 @@ class Invariants:
         return self.world.disks[disk].partition("+")[0]
 
     def _write(self, disk):
-        self.written[disk] = self.world.disks[disk] = f"{self._origin(disk)}+{self.world.revision}"
+        disks = self.world.disks
+        self.written[disks.locations[disk]] = disks[disk] = f"{self._origin(disk)}+{self.world.revision}"
 
     def check_request(self, command, verb, manifest):
         name = key_of(manifest)

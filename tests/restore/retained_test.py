@@ -163,6 +163,15 @@ def test_disk_that_a_second_volume_refers_to_is_refused(world):
     check_refused(world, "imported refers to the same disk", name)
 
 
+@pytest.mark.parametrize("source", ["nfs", "local", "hostPath"])
+def test_directory_that_a_live_volume_without_csi_uses_is_refused(world, source):
+    name = restore_uploads(world)
+    directory = {"path": "/data/uploads"} | ({"server": "nas"} if source == "nfs" else {})
+    for each in (name, world.disk_of(UPLOADS)):
+        world.patch(world.objects[PV][each], spec={"csi": None, source: directory})
+    check_refused(world, "may also use its directory /data/uploads", name)
+
+
 def test_unfinished_restore_protects_only_its_own_volumes(world):
     unrelated, needed = restore_uploads(world), world.disk_of(STORE)
     Terminal(world).restore(parts=(STORE,), until="volumes")

@@ -16,6 +16,7 @@ from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, uid
 from tests.lab import lab
 from tests.restore.model import admission, postgresql, scheduler, storage, velero, workloads
 from tests.restore.model.api import ApiServer
+from tests.restore.model.disks import Disks
 from tests.restore.model.objects import CLAIM_SPEC, PV, PVC, ZONE, backup_pod, clone, make, phase
 from tests.restore.model.postgresql import DATABASE
 
@@ -46,13 +47,25 @@ class World(ApiServer):
         rules: Admission rules. Each takes a new object, and returns the reason for a denial or None.
     """
 
-    def __init__(self, directory, *, teams=("shop",), reclaim_policy="Delete", has_database=False, members=1):
-        """Only the `teams` are backed up. One etcd member stands for all, unless you pass `members`."""
+    def __init__(
+        self,
+        directory,
+        *,
+        teams=("shop",),
+        reclaim_policy="Delete",
+        has_database=False,
+        members=1,
+        subdirectory="",
+    ):
+        """Only the `teams` are backed up. One etcd member stands for all, unless you pass `members`.
+
+        With a `subdirectory` pattern, such as `{namespace}-{name}`, the volumes are directories on NFS.
+        """
         super().__init__()
         self.directory = directory
         self.teams = teams
         self.region = postgresql.region(REGION.backup, 0) if has_database else REGION
-        self.disks = {}
+        self.disks = Disks()
         self.epochs = {}
         self.marks = {}
         self.measured = set()
@@ -68,7 +81,11 @@ class World(ApiServer):
         self.create({**location, "status": {"lastSyncedTime": "2026-01-01T00:00:00Z"}})
         self.create(make("Schedule", SCHEDULE, "velero.io/v1", {"generation": 1}, spec={"paused": True}))
         self.objects["storageclasses"]["ssd"] = make(
-            "StorageClass", "ssd", provisioner=storage.DRIVER, reclaimPolicy=reclaim_policy
+            "StorageClass",
+            "ssd",
+            provisioner=storage.DRIVER,
+            reclaimPolicy=reclaim_policy,
+            parameters={"subDir": subdirectory} if subdirectory else {},
         )
         self.add_node("node", "a")
         self.create(bootstrap_lease("novacron", holder="first", epoch=1, mark="original", bootstrapped=True))
@@ -139,6 +156,12 @@ class World(ApiServer):
         if is_recreated:
             self.create(make("Namespace", name))
             self.settle()
+
+    def set_policy(self, volume, policy):
+        self.patch(self.objects[PV][volume], spec={"persistentVolumeReclaimPolicy": policy})
+
+    def make_available(self, volume):
+        self.patch(self.objects[PV][volume], spec={"claimRef": None}, status={"phase": "Available"})
 
     def add_node(self, name, zone, taints=()):
         labels = {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", ZONE: zone}

@@ -1,4 +1,4 @@
-"""The PersistentVolume controller and a CSI provisioner. A disk has the name of its PersistentVolume."""
+"""The PersistentVolume controller and a CSI provisioner."""
 
 from charts_py.contract import selectors
 from charts_py.contract.schema.quantity import parse_quantity
@@ -30,7 +30,7 @@ def reconcile_claims(world):
         elif not _is_delayed(world, claim) and (available := available_volumes(world, claim)):
             bind_to(world, claim, available[0])
         elif "selector" not in claim["spec"] and not waits_for_consumer(world, claim):
-            provision(world, claim, "")
+            provision(world, claim)
 
 
 def _is_in_use(world, claim):
@@ -84,10 +84,15 @@ def move_data(world, claim, content):
     """Act as Velero's data mover, whose own PVC has no selector and thus also takes an Available volume."""
     available = available_volumes(world, {"spec": claim["spec"] | {"selector": {}}})
     if available and not _is_delayed(world, claim):
-        world.disks[key_of(available[0])] = content
-        bind_to(world, claim, available[0])
+        volume = available[0]
+    elif has_provisioner(world, claim):
+        own = {"namespace": "velero", "name": f"novacron-files-{uid(claim)}", "uid": f"uid-{world.revision}"}
+        volume = _create_volume(world, claim, own)
     else:
-        provision(world, claim, content)
+        return
+    world.disks[key_of(volume)] = content
+    labels = claim["spec"]["selector"]["matchLabels"]
+    bind_to(world, claim, world.patch(volume, metadata={"labels": labels}))
 
 
 def _reference(claim):
@@ -106,11 +111,15 @@ def _bind(world, claim):
         world.set_status(claim, phase="Bound", capacity=volume["spec"]["capacity"])
 
 
-def provision(world, claim, content):
+def provision(world, claim):
+    if has_provisioner(world, claim):
+        bind_to(world, claim, _create_volume(world, claim, _reference(claim)))
+
+
+def _create_volume(world, claim, requester):
+    """The volume and its directory are named after the PVC that `requester` refers to."""
     storage_class = _class_of(world, claim)
-    if not has_provisioner(world, claim):
-        return
-    name = f"pvc-{uid(claim)}"
+    name = location = f"pvc-{requester['uid']}"
     node = world.objects["nodes"].get(annotations_of(claim).get(SELECTED_NODE)) or world.all("nodes")[0]
     in_zone = {"matchExpressions": [{"key": ZONE, "operator": "In", "values": [labels_of(node)[ZONE]]}]}
     spec = {
@@ -123,11 +132,13 @@ def provision(world, claim, content):
         "csi": {"driver": DRIVER, "volumeHandle": name},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [in_zone]}},
     }
-    world.create(
+    if pattern := storage_class.get("parameters", {}).get("subDir"):
+        location = pattern.format(volume=name, **requester)
+        spec["csi"]["volumeAttributes"] = {"server": "nas", "share": "/export", "subDir": location}
+    world.disks.attach(name, location)
+    return world.create(
         make("PersistentVolume", name, metadata={"annotations": {_PROVISIONED_BY: DRIVER}}, spec=spec)
     )
-    world.disks[name] = content
-    _bind(world, world.patch(claim, spec={"volumeName": name}))
 
 
 def reconcile_volumes(world):
