@@ -141,6 +141,8 @@ class Cloud:
     ssd_parameters: Mapping[str, str] = field(default_factory=dict)
     """The CSI parameters for encrypted SSDs. Latency matters, because every commit waits for its write."""
     disk_type_parameter: str = "type"
+    usual_storage_classes: tuple[str, ...] = ()
+    """The built-in or customary names of the StorageClasses for the provider's disks."""
     in_tree_provisioner: str = ""
     """The provisioner of old StorageClasses, whose volumes Kubernetes hands to `csi_driver`."""
     virtual_nodes: NodeLabel | None = None
@@ -232,6 +234,7 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         in_tree_provisioner="kubernetes.io/aws-ebs",
         csi_driver="ebs.csi.aws.com",
         ssd_parameters={"type": "gp3", "encrypted": "true"},
+        usual_storage_classes=("auto-ebs-sc", "ebs-csi-default-sc", "ebs-sc", "gp2", "gp3"),
         # aws/amazon-cloudwatch-agent-operator#183.
         virtual_nodes=NodeLabel(EKS_AUTO_NODES.key, "fargate"),
         # EKS guide, managed-node-groups.adoc and create-node-pool.adoc.
@@ -264,6 +267,7 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         in_tree_provisioner="kubernetes.io/gce-pd",
         csi_driver="pd.csi.storage.gke.io",
         ssd_parameters={"type": "pd-ssd"},
+        usual_storage_classes=("premium-rwo", "standard-rwo"),
         # gce_price_model.go in kubernetes/autoscaler.
         spot_labels=(
             NodeLabel("cloud.google.com/gke-spot", "true"),
@@ -298,6 +302,7 @@ CLOUDS: Final[Mapping[str, Cloud]] = {
         csi_driver="disk.csi.azure.com",
         ssd_parameters={"skuName": "Premium_LRS"},
         disk_type_parameter="skuName",
+        usual_storage_classes=("default", "managed", "managed-csi", "managed-csi-premium", "managed-premium"),
         # AKS docs, virtual-nodes-cli.md.
         virtual_nodes=NodeLabel("type", "virtual-kubelet"),
         # AKS docs, localdns-custom.md: Cilium does not match LocalDNS by its address.

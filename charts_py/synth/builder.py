@@ -35,6 +35,7 @@ from charts_py.synth.placement import (
 )
 from charts_py.synth.sync_waves import with_sync_waves
 from charts_py.synth.user_app import AppOutput, UserApp
+from charts_py.synth.volume_policy import with_final_volume_policy
 from charts_py.validation.checks.custom_rules import custom_findings
 from charts_py.validation.checks.rule import Problem
 from charts_py.validation.finding import Finding
@@ -132,6 +133,7 @@ class Builder:
         dependencies = output.structure.dependencies
         objects = with_customized_rolling_update(objects)
         objects = with_consensus_checksum(with_config_checksums(objects))
+        objects = with_final_volume_policy(output.app.region, objects)
         ordering = with_sync_waves(output.app.region, objects, dependencies)
         objects = ordering.objects
         placed = _by_file(objects)

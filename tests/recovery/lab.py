@@ -138,6 +138,8 @@ class Lab:
             "drill": {},
             "dwcp": {"acp": {"nodes": MEMBERS}},
             "addOns": {name: {"managed": False} for name in _ADD_ONS},
+            # Synth does not know the driver of this class, so the pods' annotations select the backup method.
+            "existing": {"VolumeSnapshotClass.snapshot.storage.k8s.io standard": "the lab"},
             "dns": {"provider": "route53"},
             "network": {"dwcpEndpoint": f"dwcp.{REGION}.novacron.example:8888"},
             "pods": {"imagePullSecrets": [PULL_SECRET]},

@@ -15,6 +15,7 @@ from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.backup import locations as backup_locations
+from charts_py.resources.backup import volume_policy
 from charts_py.resources.backup.locations import snapshot_location_names, velero_object
 from charts_py.resources.backup.plans import BackupPlan, region_plans
 
@@ -25,6 +26,7 @@ def manifests(region: Region) -> list[Manifest]:
     return [
         *backup_locations.manifests(region),
         *consensus_backup.manifests(region),
+        volume_policy.config_map(region),
         *schedules(region),
     ]
 
@@ -60,6 +62,7 @@ def _schedule(region: Region, plan: BackupPlan) -> Manifest:
         "snapshotMoveData": True,
         # The server may default to file system backups of all volumes, including pods' scratch space.
         "defaultVolumesToFsBackup": False,
+        "resourcePolicy": {"kind": "configmap", "name": names.VOLUME_POLICY},
         "storageLocation": plan.location,
         **({"volumeSnapshotLocations": locations} if locations else {}),
         "ttl": f"{plan.retention_days * 24}h0m0s",

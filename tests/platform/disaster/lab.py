@@ -155,10 +155,6 @@ def _create_fleet(directory: Path) -> Fleet:
         region["network"] = {"dwcpEndpoint": GATEWAY}
         region["store"] = {"hosts": [{"name": HOST}]}
         region["backup"]["namespaces"] = [TEAM_NAMESPACE]
-        metadata = {"annotations": {"backup.velero.io/backup-volumes": names.DWCP_DATA}}
-        region["patches"] = {
-            f"StatefulSet/{names.DWCP_STORE}": {"spec": {"template": {"metadata": metadata}}}
-        }
 
     manifests = fleet.root / "fleet" / "manifests" / ENVIRONMENT
     manifests.mkdir(parents=True)

@@ -1,4 +1,4 @@
-# A team's volume. There is no CSI driver, so the pod asks for a file system backup.
+# A team's volume. There is no CSI driver, so the volume policy selects a file system backup.
 apiVersion: v1
 kind: Namespace
 metadata: {name: shop}
@@ -20,7 +20,6 @@ spec:
   template:
     metadata:
       labels: {app: photos}
-      annotations: {backup.velero.io/backup-volumes: uploads}
     spec:
       terminationGracePeriodSeconds: 1
       securityContext:

@@ -38,6 +38,9 @@ spec:
     snapshotVolumes: true
     snapshotMoveData: true
     defaultVolumesToFsBackup: false
+    resourcePolicy:
+      kind: configmap
+      name: novacron-volume-policy
     storageLocation: novacron
     volumeSnapshotLocations:
     - novacron
