@@ -48,6 +48,7 @@ _SETTINGS: Final = (
     ("Schedule.velero.io *", "spec.schedule", "backup.schedules"),
     ("Schedule.velero.io *", "spec.template.ttl", "backup.schedules"),
     ("*.velero.io *", "*", "backup"),
+    (f"ConfigMap */{names.VOLUME_POLICY}", "*", "backup"),
     (f"* */{names.CONSENSUS_BACKUP}", "*", "backup"),
     ("*.monitoring.coreos.com *", "*", "monitoring"),
     ("*.cert-manager.io *", "*", "security"),

@@ -105,3 +105,17 @@ def test_deleted_schedule_is_reported_at_its_patch_if_the_alert_would_fire(tmp_p
     result = novacron(Repository(root=tmp_path), "synth", "--all-warnings")
     assert result.returncode == 0, result.stderr
     assert ("fleet/lab.yaml:13: backup-alert-mismatch" in result.stdout) == fires
+
+
+@pytest.mark.parametrize(
+    ("setting", "has_snapshots"),
+    [
+        ("snapshotVolumes: true", True),
+        ("snapshotVolumes: false", False),
+        ("defaultVolumesToFsBackup: true", False),
+    ],
+)
+def test_volume_policy_does_not_override_a_patched_backup_method(tmp_path, setting, has_snapshots):
+    synth(tmp_path, patch=f"template: {{{setting}}}")
+    (policy,) = tmp_path.glob("generated/**/ConfigMap_velero_*")
+    assert ("type: snapshot" in policy.read_text()) == has_snapshots

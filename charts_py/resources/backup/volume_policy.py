@@ -11,7 +11,7 @@ Velero rejects the whole backup if it does not know a condition. Use only those 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Literal
 
 from charts_py.contract import labels, names
@@ -65,6 +65,12 @@ def policy_data(region: Region, objects: Sequence[Manifest]) -> dict[str, str]:
     return {"policy.yaml": "version: v1\nvolumePolicies:\n" + "".join(rules)}
 
 
+def lacks_snapshots(volume_spec: Mapping[str, object]) -> bool:
+    """Return whether the policy selects a file system backup for a PersistentVolume with this spec."""
+    has_type = any(each in volume_spec for each in _TYPES_WITHOUT_SNAPSHOTS)
+    return has_type or text(volume_spec, "csi", "driver") in _DRIVERS_WITHOUT_SNAPSHOTS
+
+
 def _rule(action: Literal["skip", "snapshot", "fs-backup"], **conditions: object) -> str:
     return f"- conditions: {json.dumps(conditions)}\n  action: {{type: {action}}}\n"
 
@@ -75,14 +81,14 @@ def _snapshot_rules(region: Region, objects: Sequence[Manifest]) -> Iterator[str
     They name StorageClasses, because Velero cannot take a snapshot of a static volume that has none.
     """
     provisioners = _provisioners(region, objects)
-    drivers = {text(each, "driver") for each in _of_kind(objects, "VolumeSnapshotClass") if _is_chosen(each)}
+    drivers = {text(each, "driver") for each in _of_kind(objects, "VolumeSnapshotClass") if is_chosen(each)}
     for driver in sorted(filter(None, drivers)):
         classes = sorted(name for name, provisioner in provisioners.items() if provisioner in (driver, None))
         if classes:
             yield _rule("snapshot", csi={"driver": driver}, storageClass=classes)
 
 
-def _is_chosen(snapshot_class: Manifest) -> bool:
+def is_chosen(snapshot_class: Manifest) -> bool:
     """Return whether Velero finds this VolumeSnapshotClass even if its driver has others."""
     is_labeled = volumes.VELERO_SNAPSHOT_CLASS in mapping(snapshot_class, "metadata", "labels")
     return is_labeled or _DEFAULT_SNAPSHOT_CLASS in mapping(snapshot_class, "metadata", "annotations")

@@ -26,6 +26,7 @@ from charts_py.validation.checks.rules import (
     argocd,
     backup,
     backup_intervals,
+    backup_volumes,
     blocked_traffic,
     config,
     consensus,
@@ -81,7 +82,7 @@ RULES: Final = (
     *_rules_in(uniqueness, config, workloads, scaling, network, mesh, monitoring, rbac, api_server, backup),
     *references.RULES,
     *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
-    *_rules_in(blocked_traffic, lifetimes, sizing, routes, backup_intervals),
+    *_rules_in(blocked_traffic, lifetimes, sizing, routes, backup_intervals, backup_volumes),
     # This rule must run last, because the other rules record which external objects are referenced.
     external_unused,
 )

@@ -95,6 +95,15 @@ scale-target-shared:
 secret-in-plain-text: [[Secret shop/web, {stringData: *password}]]
 self-deleting-object: [[Job.batch shop/once, {spec: {ttlSecondsAfterFinished: 60}}]]
 toleration-invalid: [[Pod shop/web, {spec: {tolerations: [{operator: Exists, value: a}]}}]]
+backup-skips-volume:
+  - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {excludedResources: [pvc]}}}]
+  - [PersistentVolumeClaim shop/data, {}]
+backup-exclusion-ignored:
+  - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [shop]}}}]
+  - - StatefulSet.apps shop/cache
+    - spec:
+        template: {metadata: {annotations: {backup.velero.io/backup-volumes-excludes: data}}, spec: {containers: []}}
+        volumeClaimTemplates: [{metadata: {name: data}}]
 volume-not-backed-up:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [novacron]}}}]
   - [PersistentVolumeClaim shop/data, {}]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Set
+from fnmatch import fnmatchcase
 from typing import Any, Final
 
 from charts_py.contract import names, selectors
@@ -16,7 +17,7 @@ BACKUPS: Final = {"Schedule.velero.io": "spec.template", "Backup.velero.io": "sp
 """The path of the backup spec in each kind."""
 
 
-def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
+def backup_specs(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
     return (backup for kind, field in BACKUPS.items() for backup in view.fields(kind, field))
 
 
@@ -24,7 +25,7 @@ def _backups(view: ClusterView) -> Iterator[tuple[ObjectId, str, Any]]:
 def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
     """Every namespace that a backup or its hooks include or exclude exists."""
     lists = "includedNamespaces|excludedNamespaces[]"
-    for owner, base, spec in _backups(view):
+    for owner, base, spec in backup_specs(view):
         for field, name in walk(spec, f"{lists} hooks.resources[].{lists}", base):
             if isinstance(name, str) and "*" not in name:
                 yield from view.check_reference(owner, field, "Namespace", "", name)
@@ -33,7 +34,7 @@ def backup_namespace_missing(view: ClusterView) -> Iterator[Problem]:
 @rule("backup-selects-nothing", RuleSeverity.REFERENCE)
 def backup_selects_nothing(view: ClusterView) -> Iterator[Problem]:
     """Every label selector of a backup matches objects or pods in the included namespaces."""
-    for identity, base, spec in _backups(view):
+    for identity, base, spec in backup_specs(view):
         namespaces = _included_namespaces(spec)
         for field, value in walk(spec, "labelSelector orLabelSelectors[]", base):
             selector = mapping(value)
@@ -54,9 +55,9 @@ def backup_copies_members(view: ClusterView) -> Iterator[Problem]:
 
     Snapshots taken at different times cannot be restored as one etcd cluster.
     """
-    for identity, base, spec in _backups(view):
+    for identity, base, spec in backup_specs(view):
         for owner, pvc_labels in _member_pvcs(view):
-            if _includes_pvc(spec, pvc_labels, owner.namespace):
+            if _includes(spec, "Namespaces", {owner.namespace}) and includes_pvc(spec, pvc_labels):
                 message = (
                     f"the backup includes the PVCs of {owner}. Their snapshots are taken at different "
                     "times and cannot be restored as one etcd cluster. Exclude them with the selector "
@@ -74,32 +75,16 @@ def _member_pvcs(view: ClusterView) -> Iterator[tuple[ObjectId, dict[str, str]]]
                 yield identity, {**string_map(template, "metadata", "labels"), **selector_labels}
 
 
-@rule("volume-not-backed-up", RuleSeverity.ADVICE)
-def volume_not_backed_up(view: ClusterView) -> Iterator[Problem]:
-    """In a region with `backup.enabled`, a backup includes the namespace of every PVC."""
-    backups = list(_backups(view))
-    if not any(identity.name == names.HOURLY_BACKUP for identity, _, _ in backups):
-        return
-    claims = [
-        *view.fields("PersistentVolumeClaim", "metadata"),
-        *view.fields("StatefulSet.apps", "spec.volumeClaimTemplates[].metadata"),
-    ]
-    for owner, field, metadata in claims:
-        if text(metadata, "labels", NO_BACKUP) == "true":
-            continue
-        if not any(_includes(spec, "Namespaces", {owner.namespace}) for _, _, spec in backups):
-            message = (
-                f"no backup includes this volume, so it is lost with the cluster. Add {owner.namespace} to "
-                f'backup.namespaces, or label the PVC {NO_BACKUP}: "true".'
-            )
-            yield owner, field, message
+def includes_namespace(spec: Mapping[str, Any], namespace: str) -> bool:
+    patterns = {each for each in texts(spec, "includedNamespaces") if fnmatchcase(namespace, each)}
+    return _includes(spec, "Namespaces", {namespace, *patterns})
 
 
-def _includes_pvc(spec: Mapping[str, Any], labels: Mapping[str, str], namespace: str) -> bool:
+def includes_pvc(spec: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    """Return whether a backup selects a PVC with these labels in the namespaces that it includes."""
     or_selectors = mappings(spec, "orLabelSelectors")
     return (
-        _includes(spec, "Namespaces", {namespace})
-        and _includes(spec, "Resources", _PVC_RESOURCE_NAMES)
+        _includes(spec, "Resources", _PVC_RESOURCE_NAMES)
         and labels.get(NO_BACKUP) != "true"
         and selectors.matches(mapping(spec, "labelSelector"), labels)
         and (not or_selectors or any(selectors.matches(selector, labels) for selector in or_selectors))
@@ -185,7 +170,7 @@ def _parse_cron_field(field: str, size: int) -> set[int]:
 
 def _hooks(view: ClusterView) -> Iterator[tuple[ObjectId, str, Mapping[str, Any], list[str] | None]]:
     """Yield each hook's owner, field and spec, and the namespaces in which the hook runs."""
-    for identity, base, spec in _backups(view):
+    for identity, base, spec in backup_specs(view):
         for field, hook in walk(spec, "hooks.resources[]", base):
             yield identity, field, mapping(hook), _included_namespaces(hook) or _included_namespaces(spec)
 

@@ -17,17 +17,3 @@ from charts_py.validation.checks.rules.backup import start_times
 )
 def test_cron_schedule_is_parsed_into_start_times(schedule, starts: set[tuple[int, int]]):
     assert start_times(schedule) == starts
-
-
-@pytest.mark.parametrize(
-    ("namespace", "labels", "findings"),
-    [("shop", "{}", 1), ("novacron", "{}", 0), ("shop", "{velero.io/exclude-from-backup: 'true'}", 0)],
-)
-def test_volume_outside_the_backups_is_reported_unless_it_opts_out(baseline, namespace, labels, findings):
-    for schedule in ("novacron-hourly-backup", "novacron-daily-full-backup"):
-        baseline.put(
-            f"Schedule.velero.io velero/{schedule}", "spec.template.includedNamespaces", ["novacron"]
-        )
-    metadata = f"{{name: files, namespace: {namespace}, labels: {labels}}}"
-    baseline.add(f"{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {metadata}}}")
-    assert len(baseline.locations("volume-not-backed-up")) == findings
