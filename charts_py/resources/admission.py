@@ -45,18 +45,22 @@ def validating_policy(
     conditions: Mapping[str, str] | None = None,
     variables: Mapping[str, str] | None = None,
     namespaces: Sequence[str] = (names.NAMESPACE,),
+    failure_policy: str = "Fail",
     **metadata: Any,
 ) -> list[Manifest]:
     """Return a policy and binding that deny `requests` in `namespaces` unless all `validations` pass.
 
     `conditions` and `variables` map names to CEL expressions. `metadata` is passed to `manifest`.
+    Cluster-scoped resources need no `namespaces`.
     """
     policy = {
+        "failurePolicy": failure_policy,
         "matchConstraints": requests,
         **_expressions(matchConditions=conditions, variables=variables),
         "validations": list(validations),
     }
-    binding = {"validationActions": ["Deny"], "matchResources": _match_namespaces(namespaces)}
+    scope = {"matchResources": _match_namespaces(namespaces)} if namespaces else {}
+    binding = {"validationActions": ["Deny"], **scope}
     return _with_binding("Validating", name, policy, binding, **metadata)
 
 
@@ -100,7 +104,7 @@ def mutating_policy(
 def _with_binding(
     prefix: str, name: str, policy: Mapping[str, Any], binding: Mapping[str, Any], **metadata: Any
 ) -> list[Manifest]:
-    specs = {"Policy": {"failurePolicy": "Fail", **policy}, "PolicyBinding": {"policyName": name, **binding}}
+    specs = {"Policy": policy, "PolicyBinding": {"policyName": name, **binding}}
     return [
         manifest("admissionregistration.k8s.io/v1", f"{prefix}Admission{kind}", name, spec=spec, **metadata)
         for kind, spec in specs.items()

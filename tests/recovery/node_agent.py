@@ -54,7 +54,7 @@ def objects(pod_directories: Path) -> list[Object]:
         "name": _NAME,
         "image": velero.IMAGE,
         "command": ["/velero"],
-        "args": [_NAME, "server", f"--node-agent-configmap={_NAME}"],
+        "args": [_NAME, "server", f"--node-agent-configmap={_NAME}", "--data-mover-prepare-timeout=4m"],
         "volumeMounts": [{"name": "host-pods", "mountPath": "/host_pods"}],
     }
     pod = {

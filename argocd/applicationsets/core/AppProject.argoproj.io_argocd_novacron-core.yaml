@@ -105,6 +105,9 @@ spec:
     name: novacron-access-rollout
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
+    name: novacron-backup-claims
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicy
     name: novacron-consensus-scale
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicy
@@ -127,6 +130,9 @@ spec:
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-access-rollout
+  - group: admissionregistration.k8s.io
+    kind: ValidatingAdmissionPolicyBinding
+    name: novacron-backup-claims
   - group: admissionregistration.k8s.io
     kind: ValidatingAdmissionPolicyBinding
     name: novacron-consensus-scale

@@ -15,7 +15,7 @@ from charts_py.contract.processes.commands import SAVE_COMMAND
 from charts_py.contract.region import Region
 from charts_py.resources.backup import consensus as consensus_backup
 from charts_py.resources.backup import locations as backup_locations
-from charts_py.resources.backup import volume_policy
+from charts_py.resources.backup import temporary_claims, volume_policy
 from charts_py.resources.backup.locations import snapshot_location_names, velero_object
 from charts_py.resources.backup.plans import BackupPlan, region_plans
 
@@ -27,6 +27,7 @@ def manifests(region: Region) -> list[Manifest]:
         *backup_locations.manifests(region),
         *consensus_backup.manifests(region),
         volume_policy.config_map(region),
+        *temporary_claims.manifests(),
         *schedules(region),
     ]
 
