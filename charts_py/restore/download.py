@@ -1,23 +1,30 @@
 """Fill a new volume for each claim in the staging namespaces, and check it. No live object changes.
 
 A *helper* pod mounts the new volumes of one pod of a workload. It makes the scheduler choose their zone,
-receives the file system downloads, and measures the result.
+shows that they are empty, receives the downloads, and measures the result.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from charts_py.contract import names
 from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.node_filters import Node
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
-from charts_py.restore import disk_snapshots, measure, retention, temporary, velero
-from charts_py.restore.cluster import Cluster, Container
-from charts_py.restore.decisions import controllers, node_agent, placement, reclaim, staging, workloads
+from charts_py.restore import available, disk_snapshots, inspection, measure, retention, temporary, velero
+from charts_py.restore.cluster import Cluster
+from charts_py.restore.decisions import (
+    binding,
+    controllers,
+    node_agent,
+    placement,
+    reclaim,
+    staging,
+    workloads,
+)
 from charts_py.restore.decisions.errors import RestoreError, VolumeError
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
@@ -43,49 +50,84 @@ class _Helper:
     pull_secrets: Sequence[str] = ()
 
 
-def check_nodes(cluster: Cluster, progress: Progress, backup: BackupContents) -> None:
-    """Raise RestoreError if a volume can be used only on nodes where Velero cannot download it."""
+def check(cluster: Cluster, progress: Progress, backup: BackupContents) -> None:
+    """Raise RestoreError if a download has no node with Velero's agent, or could overwrite a volume."""
     _plan_helpers(cluster, progress, backup)
+    available.require_reserved(cluster, progress.downloads)
 
 
 def download(recovery: Recovery) -> None:
-    owner, cluster, progress = recovery.owner, recovery.cluster, recovery.progress
+    owner = recovery.owner
     helpers = _prepare_helpers(recovery)
-    owner.retry_until_done(lambda: _delete_rejected_and_create_claims(recovery))
-    disk_snapshots.start(recovery)
+    # Each further round has set aside one more volume that has data.
+    while True:
+        owner.retry_until_done(lambda: _delete_rejected_and_create_claims(recovery))
+        disk_snapshots.start(recovery)
+        owner.retry_until_done(lambda: _advance_volumes(recovery, helpers))
+        if all(each.checked for each in recovery.progress.downloads):
+            return
 
-    def advance_volumes() -> WaitReason | None:
-        # The requests are read first, so that the volume of a completed download is bound.
-        requests = by_name(
-            cluster.items(velero.DOWNLOADS, names.VELERO_NAMESPACE, f"{RUN_LABEL}={progress.id}")
-        )
-        storage = _read_staged(recovery)
-        obstacles, failures = {}, []
-        for helper in helpers:
-            unchecked = [each for each in helper.volumes if not each.checked]
-            pod = _ensure_pod(recovery, helper, storage) if unchecked else None
-            for volume in unchecked:
-                try:
+
+def _advance_volumes(recovery: Recovery, helpers: Sequence[_Helper]) -> WaitReason | None:
+    """Return None when all volumes are checked, or when a staged PVC must be replaced."""
+    owner, progress = recovery.owner, recovery.progress
+    inspection.record_bindings(owner)
+    # The requests are read first, so that the volume of a completed download is bound.
+    requests = _read_requests(recovery)
+    storage = _read_staged(recovery)
+
+    obstacles, failures = {}, []
+    for helper in helpers:
+        unchecked = [each for each in helper.volumes if not each.checked]
+        pod = _ensure_pod(recovery, helper, storage) if unchecked else None
+        # Replacing one volume also replaces the pod, so all inspections precede the pod's downloads.
+        uninspected = [each for each in unchecked if _needs_inspection(recovery, each, pod, storage)]
+        for volume in uninspected or unchecked:
+            staged = storage.claims.get(staging.staged_name(volume.claim, progress.id))
+            try:
+                if not uninspected:
                     if obstacle := _advance(recovery, volume, pod, storage, requests):
                         obstacles[f"PVC {volume.claim}: {obstacle.summary}"] = obstacle.details
-                except VolumeError as error:
-                    volume.rejected = uid(storage.claims.get(staging.staged_name(volume.claim, progress.id)))
-                    failures.append(f"PVC {volume.claim}: {error}")
-        owner.save()
-        if failures:
-            # The user may delete the staging namespace instead of canceling.
-            owner.retry_until_done(lambda: retention.protect_staged(owner, _read_staged(recovery)))
-            raise RestoreError(
-                f"{'; '.join(failures)}. This restore has changed no live data. Run the command again to "
-                "retry, add --skip-volume NAMESPACE/NAME, or run `novacron restore cancel`"
-            )
-        return (
-            WaitReason("; ".join(obstacles), "; ".join(filter(None, obstacles.values())))
-            if obstacles
-            else None
-        )
+                elif staged and pod and inspection.accept(owner, volume, staged, pod, storage):
+                    obstacles[f"PVC {volume.claim}: its new volume is being prepared"] = ""
+                else:
+                    volume.rejected = uid(staged)
+            except VolumeError as error:
+                volume.rejected = uid(staged)
+                failures.append(f"PVC {volume.claim}: {error}")
+    owner.save()
 
-    owner.retry_until_done(advance_volumes)
+    if failures:
+        # The user may delete the staging namespace instead of canceling.
+        owner.retry_until_done(lambda: retention.protect_staged(owner, _read_staged(recovery)))
+        raise RestoreError(
+            f"{'; '.join(failures)}. This restore has changed no live data. Run the command again to "
+            "retry, add --skip-volume NAMESPACE/NAME, or run `novacron restore cancel`"
+        )
+    rejected = {each.rejected for each in progress.downloads}
+    if not obstacles or any(uid(each) in rejected for each in storage.claims.values()):
+        return None
+    return WaitReason("; ".join(obstacles), "; ".join(filter(None, obstacles.values())))
+
+
+def _needs_inspection(recovery: Recovery, volume: Volume, pod: Manifest | None, storage: Storage) -> bool:
+    name = staging.staged_name(volume.claim, recovery.progress.id)
+    new = storage.volume_of(name)
+    return _is_mounted(pod) and storage.is_bound(name, uid(new)) and not _is_cleared(volume, name, storage)
+
+
+def _is_cleared(volume: Volume, staged: str, storage: Storage) -> bool:
+    """Return whether the staged PVC was found empty, or gets its volume from Velero."""
+    content = binding.content_of(storage.volume_of(staged))
+    if volume.method == "disk-snapshot" or staging.awaits_data_mover(storage.claims[staged]):
+        return content != "foreign"
+    return content in ("empty", "download")
+
+
+def _read_requests(recovery: Recovery) -> dict[str, Manifest]:
+    selector = f"{RUN_LABEL}={recovery.progress.id}"
+    requests = recovery.cluster.items(velero.DOWNLOADS, names.VELERO_NAMESPACE, selector)
+    return {each["metadata"]["name"]: each for each in requests}
 
 
 def _read_staged(recovery: Recovery) -> Storage:
@@ -147,9 +189,16 @@ def _unserved_nodes(cluster: Cluster, nodes: Sequence[Node]) -> dict[str, str]:
 
 def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
     owner, progress = recovery.owner, recovery.progress
-    storage = _read_staged(recovery)
+    inspection.record_bindings(owner)
+    storage, requests = _read_staged(recovery), _read_requests(recovery)
     retention.protect_staged(owner, storage)
-    classes = owner.cluster.storage_classes()
+    classes = recovery.cluster.storage_classes()
+    for volume in progress.downloads:
+        name = staging.staged_name(volume.claim, progress.id)
+        if name not in storage.claims or binding.content_of(storage.volume_of(name)) == "foreign":
+            volume.checked = ""
+    available.require_reserved(recovery.cluster, [each for each in progress.downloads if not each.checked])
+
     # An earlier run may have chosen a node that can no longer be used.
     outdated = [pod for pod in storage.pods.values() if "nodeName" not in pod["spec"]]
     for volume in progress.downloads:
@@ -157,11 +206,18 @@ def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
         if reclaim.is_deleting_directory(name, storage, classes):
             return f"the provisioner is deleting the directory of an earlier download of PVC {volume.claim}"
         live = storage.claims.get(name)
+        for_data_mover = binding.needs_data_mover(volume, classes)
         if live is None:
-            volume.checked = ""
             if volume.method != "disk-snapshot":
-                owner.create(staging.staged_claim(volume, progress.id))
-        elif uid(live) == volume.rejected or is_terminating(live):
+                owner.create(staging.staged_claim(volume, progress.id, for_data_mover=for_data_mover))
+            continue
+
+        # Releases before 3.7 also left volumes to the data mover that can be inspected.
+        avoids_inspection = (
+            volume.method == "data-mover" and staging.awaits_data_mover(live) and not for_data_mover
+        )
+        has_started = bool(volume.checked) or staging.request_name(live) in requests
+        if uid(live) == volume.rejected or is_terminating(live) or (avoids_inspection and not has_started):
             outdated += [live, *storage.pods_of(name)]
     for each in {uid(each): each for each in outdated}.values():
         owner.delete(each)
@@ -203,10 +259,16 @@ def _advance(
         raise VolumeError(f"the PVC {name} was deleted during the download")
     if staged is None or pod is None:
         return WaitReason("its new volume is being prepared")
+    if not _is_cleared(volume, name, storage):
+        reasons = [
+            _missing_volume(recovery.cluster, volume, staged, storage),
+            _mount_problem(recovery.cluster, pod),
+        ]
+        return WaitReason("its new volume is being prepared", ", and ".join(filter(None, reasons)))
 
     if volume.method in ("file-system", "data-mover"):
         desired = staging.download_request(volume, staged, pod, recovery.progress)
-        request = requests.get(qualified_name(desired)) or recovery.owner.create(desired)
+        request = requests.get(staging.request_name(staged)) or recovery.owner.create(desired)
         # A file system download is valid for only one pod, which may have been evicted.
         if request["spec"].get("pod") != desired["spec"].get("pod"):
             recovery.owner.delete(request)
@@ -225,6 +287,13 @@ def _advance(
     volume.checked = new
     recovery.progress.new_volumes.append(new)
     return None
+
+
+def _missing_volume(cluster: Cluster, volume: Volume, staged: Manifest, storage: Storage) -> str:
+    classes = cluster.storage_classes()
+    if "volumeName" in staged["spec"] or not binding.lacks_volume(volume, storage.volumes.values(), classes):
+        return ""
+    return f"PVC {volume.claim} has no provisioner, so you must create an empty PersistentVolume for it"
 
 
 def _start_download_pod(recovery: Recovery, request: Manifest, helper: Manifest) -> str:
@@ -249,9 +318,13 @@ def _start_download_pod(recovery: Recovery, request: Manifest, helper: Manifest)
     return _not_started(cluster, pod)
 
 
-def _mount_problem(cluster: Cluster, pod: Manifest) -> str:
+def _is_mounted(pod: Manifest | None) -> bool:
     statuses = mappings(pod, "status", "initContainerStatuses")
-    return "" if statuses and "waiting" not in statuses[0]["state"] else _not_started(cluster, pod)
+    return bool(statuses) and "waiting" not in statuses[0]["state"]
+
+
+def _mount_problem(cluster: Cluster, pod: Manifest) -> str:
+    return "" if _is_mounted(pod) else _not_started(cluster, pod)
 
 
 def _not_started(cluster: Cluster, pod: Manifest) -> str:
@@ -260,12 +333,7 @@ def _not_started(cluster: Cluster, pod: Manifest) -> str:
 
 
 def _check(recovery: Recovery, volume: Volume, staged: Manifest, pod: Manifest) -> None:
-    metadata = pod["metadata"]
-    container = Container(
-        namespace=metadata["namespace"], pod=metadata["name"], name=staging.HELPER_CONTAINER
-    )
-    script = Path(measure.__file__).read_text(encoding="utf-8")
-    measured = recovery.cluster.execute_json(container, "python3", "-c", script, staging.mount_path(staged))
+    measured = inspection.run_script(recovery.cluster, measure, staged, pod)
     if problem := staging.size_problem(volume, measured):
         raise VolumeError(problem)
     if volume.claim not in MEMBER_CLAIMS:

@@ -75,7 +75,7 @@ def plan_and_confirm(
 
     lifecycle.check_capacity(progress, operations)
     admission.require(cluster, progress.all_targets, progress.claims)
-    download.check_nodes(cluster, progress, situation.backup)
+    download.check(cluster, progress, situation.backup)
     if not request.parts:
         _check_dependencies(cluster, request, progress)
     if request.loss is not None:

@@ -6,7 +6,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
-from charts_py.restore import backups, holds, retention, velero
+from charts_py.restore import backups, holds, inspection, retention, velero
 from charts_py.restore.decisions import staging
 from charts_py.restore.decisions.inventory import (
     by_name,
@@ -57,6 +57,7 @@ def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
     velero.cancel_downloads(owner)
 
     def delete_objects() -> str | None:
+        inspection.record_bindings(owner)
         namespaces = cluster.items("namespaces", selector=RUN_LABEL)
         requests = cluster.items(
             f"{velero.DOWNLOADS},{velero.REPOSITORIES}", names.VELERO_NAMESPACE, RUN_LABEL
@@ -74,6 +75,7 @@ def delete_all(owner: Owner, *, keep_locations: bool = False) -> None:
         return f"Kubernetes is deleting PVC {qualified_name(claims[0])}" if claims else None
 
     owner.retry_until_done(delete_objects)
+    owner.retry_until_done(lambda: inspection.give_back(owner))
     owner.retry_until_done(lambda: retention.release_used_and_delete_staged(owner))
 
 

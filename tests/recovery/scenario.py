@@ -18,6 +18,7 @@ from tests.docs.guide_examples import example
 from tests.harness.report import check_contains, check_equal
 from tests.recovery import (
     backup_checks,
+    binding_scenario,
     claims,
     data,
     disk_scenario,
@@ -375,6 +376,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
     "workloads": workload_scenario.STEPS,
     "teams": team_scenario.STEPS,
     "disks": disk_scenario.STEPS,
+    "binding": binding_scenario.STEPS,
     "terminals": {
         "a forgotten terminal changes nothing in a region in service": _forget_terminal,
         "a half-restored backup is not the default, and etcd gets its surviving disks": _merge_too_early,

@@ -111,6 +111,8 @@ class Terminal(Cluster):
         if command[0] == "python3":
             (claim,) = [each for each in world.all(PVC) if command[3] == f"/restores/{uid(each)}"]
             disk = claim["spec"]["volumeName"]
+            if "def find_data" in command[2]:
+                return json.dumps({"data": world.disks[disk]})
             world.measured.add(disk)
             return json.dumps({"bytes": len(world.disks[disk]), "link_bytes": 0})
         return json.dumps(self._consensus(command))

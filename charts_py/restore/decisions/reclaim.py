@@ -9,7 +9,7 @@ from charts_py.contract import names
 from charts_py.contract.accessors import mapping, text
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup.restore import VELERO_RESTORE_LABEL, restore_name
-from charts_py.restore.decisions import shared_storage, survivors
+from charts_py.restore.decisions import binding, shared_storage, survivors
 from charts_py.restore.decisions.inventory import (
     BackupContents,
     Storage,
@@ -41,6 +41,8 @@ def staged_problem(
     # A directory can outlive its PersistentVolume, or belong to another cluster.
     if shared_storage.may_reuse_directory(volume, classes, namespace_of(claim), _claim_uid(volume)):
         return "its directory may have existed before this restore, and may contain other data"
+    if binding.content_of(volume) == "foreign":
+        return "it had data before this restore"
     return None
 
 

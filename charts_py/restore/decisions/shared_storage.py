@@ -52,6 +52,14 @@ def problem(volume: Manifest, volumes: Iterable[Manifest], classes: Mapping[str,
     return None
 
 
+def is_same(volume: Manifest, other: Manifest) -> bool:
+    """Return whether both volumes name exactly the same disk or directory."""
+    directory = _directory(volume)
+    if directory is None:
+        return bool(_disk(volume)) and _disk(volume) == _disk(other)
+    return directory == _directory(other) and _overlaps(volume, directory, other)
+
+
 def may_reuse_directory(volume: Manifest, classes: Mapping[str, Manifest], *unique_names: str) -> bool:
     """Return whether the provisioner may give the volume's directory to an earlier or a later PVC."""
     directory = _directory(volume)

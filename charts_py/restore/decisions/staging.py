@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from charts_py.contract import names
+from charts_py.contract.accessors import mapping
 from charts_py.contract.manifest import Manifest
 from charts_py.resources.backup.locations import velero_object
 from charts_py.resources.backup.restore import RUN_LABEL, staging_namespace
@@ -24,6 +25,8 @@ HELPER_CONTAINER: Final = "restore-wait"
 """Velero's node agent starts a file system download only while an init container of this name runs."""
 
 CLAIM_UID_LABEL: Final = "velero.io/pvc-uid"
+
+_DATA_MOVER_LABEL: Final = "velero.io/dynamic-pv-restore"
 
 _SPARSE_FILES: Final = {"WriteSparseFiles": "true"}
 """Otherwise, each disk image takes its full virtual size."""
@@ -55,13 +58,18 @@ def namespace(name: str, restore_id: str) -> Manifest:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
 
 
-def staged_claim(volume: Volume, restore_id: str) -> Manifest:
+def staged_claim(volume: Volume, restore_id: str, *, for_data_mover: bool) -> Manifest:
     spec = dict(volume.spec)
-    if volume.method == "data-mover":
+    if for_data_mover:
         # A provisioner ignores a PVC with a selector, and Velero labels its volume to match.
         value = short_digest([restore_id, volume.claim])
-        spec["selector"] = {"matchLabels": {"velero.io/dynamic-pv-restore": value}}
+        spec["selector"] = {"matchLabels": {_DATA_MOVER_LABEL: value}}
     return _claim(staged_name(volume.claim, restore_id), spec)
+
+
+def awaits_data_mover(staged: Manifest) -> bool:
+    """Return whether the PVC gets its volume only after the download."""
+    return _DATA_MOVER_LABEL in mapping(staged, "spec", "selector", "matchLabels")
 
 
 def placeholder_claim(claim: str, restore_id: str) -> Manifest:
@@ -129,9 +137,13 @@ def helper_pod(
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
+def request_name(staged: Manifest) -> str:
+    return f"{names.PRODUCT}-files-{uid(staged)}"
+
+
 def download_request(volume: Volume, staged: Manifest, helper: Manifest, progress: Progress) -> Manifest:
     """Return the request to Velero's node agent. With an owner, it would leave `.velero` in the volume."""
-    name = f"{names.PRODUCT}-files-{uid(staged)}"
+    name = request_name(staged)
     labels = {RUN_LABEL: progress.id, CLAIM_UID_LABEL: uid(staged)}
     spec: Manifest = {
         "snapshotID": volume.snapshot,
@@ -139,7 +151,7 @@ def download_request(volume: Volume, staged: Manifest, helper: Manifest, progres
         "sourceNamespace": namespace_of(volume.claim),
         "backupStorageLocation": progress.location,
     }
-    if volume.method == "data-mover":
+    if awaits_data_mover(staged):
         target = {"namespace": staged["metadata"]["namespace"], "pvc": staged["metadata"]["name"], "pv": ""}
         spec |= {"targetVolume": target, "operationTimeout": "10m", "dataMoverConfig": _SPARSE_FILES}
         request = velero_object("DataDownload", name, labels=labels, spec=spec)
@@ -149,7 +161,7 @@ def download_request(volume: Volume, staged: Manifest, helper: Manifest, progres
         "pod": {"kind": "Pod", **{key: helper["metadata"][key] for key in ("namespace", "name", "uid")}},
         "volume": uid(staged),
         "repoIdentifier": "",
-        "uploaderType": volume.uploader,
+        "uploaderType": volume.uploader or "kopia",
         "uploaderSettings": _SPARSE_FILES,
     }
     labels["velero.io/pod-uid"] = uid(helper)

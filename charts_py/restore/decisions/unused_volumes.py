@@ -8,7 +8,7 @@ from typing import Literal
 
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.restore.decisions import history, shared_storage, survivors
+from charts_py.restore.decisions import binding, history, shared_storage, survivors
 from charts_py.restore.decisions.inventory import (
     Storage,
     claim_reference,
@@ -155,7 +155,7 @@ def _origin(volume: Manifest, situation: Situation) -> Origin:
 
 def _origin_without_history(volume: Manifest, situation: Situation) -> Origin:
     """These are surviving disks, PostgreSQL's volumes, and those that releases before 3.6 retained."""
-    if survivors.is_marked(volume):
+    if survivors.is_marked(volume) or binding.content_of(volume) == "foreign":
         return "survivor"
     if text(volume, "metadata", "annotations", history.ANNOTATION):
         # The history was copied from another volume, and so was any label.
