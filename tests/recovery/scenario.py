@@ -23,6 +23,7 @@ from tests.recovery import (
     data,
     disk_scenario,
     kills,
+    policy_scenario,
     team_scenario,
     undo_scenario,
     unfinished_scenario,
@@ -401,6 +402,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "a restore test passes and cleans up": lambda lab: backup_checks.check_drill(lab.site),
         "its account cannot request other restores": lambda lab: backup_checks.check_drill_account(lab.site),
     },
+    "policy": policy_scenario.STEPS,
     "region": {
         "one region is lost, and another is healthy": _lose_region,
         "the healthy region is not changed without consent": _check_healthy_region,

@@ -20,6 +20,7 @@ _ADD_ONS = "they are in the last sync wave, so that a missing add-on blocks noth
 _STORE = "one agent stores what a region receives, on a persistent volume"
 CHANGED: dict[str, str] = {
     "generated/*/core/backup/Schedule.*": _CONSENSUS_BACKUP,
+    "generated/*/ConfigMap_velero_novacron-volume-policy.yaml": "volumes without snapshots are backed up",
     "generated/*/BackupStorageLocation.*_novacron-of-*": "other regions' backups are read on demand",
     "generated/*/Deployment.*_novacron-api.yaml": "pods restart with their CPU count and auth",
     "generated/*/Service_*_novacron-dwcp-network.yaml": "draining agents keep their addresses",
