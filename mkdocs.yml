@@ -137,10 +137,12 @@ nav:
           - runbooks/novacron-api-error-rate.md
           - runbooks/novacron-api-latency.md
           - runbooks/novacron-api-token-expiry.md
+          - runbooks/novacron-backup-check-failed.md
           - runbooks/novacron-backup-failed.md
           - runbooks/novacron-backup-late.md
           - runbooks/novacron-backup-upload-failed.md
           - runbooks/novacron-backup-without-consensus.md
+          - runbooks/novacron-backup-without-volume.md
           - runbooks/novacron-consensus-certificate-expiry.md
           - runbooks/novacron-consensus-commit-latency.md
           - runbooks/novacron-consensus-error-budget.md

@@ -50,6 +50,7 @@ _SETTINGS: Final = (
     ("*.velero.io *", "*", "backup"),
     (f"ConfigMap */{names.VOLUME_POLICY}", "*", "backup"),
     (f"* */{names.CONSENSUS_BACKUP}", "*", "backup"),
+    (f"* */{names.BACKUP_COVERAGE}", "*", "backup"),
     ("*.monitoring.coreos.com *", "*", "monitoring"),
     ("*.cert-manager.io *", "*", "security"),
     ("NetworkPolicy.* *", "*", "network"),

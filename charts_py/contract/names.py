@@ -112,9 +112,11 @@ VELERO_NODE_AGENT: Final = "node-agent"
 RESTORE_NAMESPACE: Final = "novacron-restore"
 """The namespace into which the etcd snapshot is restored, separate from the running workloads."""
 
+BACKUP_COVERAGE: Final = "novacron-backup-coverage"
+"""The ConfigMap and the Roles with which the operator and the restore test check the volumes' backups."""
+
 DRILL: Final = "novacron-drill"
 """The restore test: its CronJob, its Velero Restore, and the ConfigMap with the latest result."""
-BACKUP_COVERAGE: Final = "novacron-backup-coverage"
 DRILL_NAMESPACE: Final = "novacron-drill"
 """The namespace into which restore tests restore a backup, separate from the running workloads."""
 

@@ -26,6 +26,7 @@ from charts_py.resources.argocd import argocd
 from charts_py.resources.argocd.install import installer_settings
 from charts_py.synth.config_checksums import with_config_checksums
 from charts_py.synth.consensus_updates import with_consensus_checksum, with_customized_rolling_update
+from charts_py.synth.coverage_scope import with_final_coverage_scope
 from charts_py.synth.determinism import AppObjects, app_objects
 from charts_py.synth.placement import (
     InvalidObjectError,
@@ -131,6 +132,7 @@ class Builder:
         placement = place_objects(output.app, output.objects, self._schemas)
         objects = without_repeated_crds(placement.objects, output.structure.releases)
         dependencies = output.structure.dependencies
+        objects = with_final_coverage_scope(output.app.region, objects)
         objects = with_customized_rolling_update(objects)
         objects = with_consensus_checksum(with_config_checksums(objects))
         objects = with_final_volume_policy(output.app.region, objects)

@@ -22,6 +22,7 @@ The reconcilers:
 - `consensus` scales the etcd cluster to the desired number of members, one member at a time. It also
   replaces outdated pods through `member_updates`.
 - `volumes` expands PVCs.
+- `backup_coverage` reports the PVCs that are in no recent backup.
 - `links` polls the replica store for the state of its links to other regions.
 - `vm_replication` replicates KubeVirt VMs to other regions.
 

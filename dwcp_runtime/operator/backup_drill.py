@@ -16,8 +16,11 @@ from functools import partial
 from typing import Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.backup_coverage.decision import State
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.processes.backup_drill import BackupDrillResult, parse_drill_result
+from charts_py.contract.program.wording import join_truncated
+from dwcp_runtime.operator.backup_coverage import log_volumes, read_coverage
 from dwcp_runtime.operator.decisions import backup_drill_plan as plan
 from dwcp_runtime.operator.decisions.backup_drill_plan import SourceBackup
 from dwcp_runtime.operator.decisions.conditions import ReconcileBlockedError
@@ -66,8 +69,27 @@ async def run(
     if result.passed:
         # A failed Restore is kept until the next drill, because deleting it also deletes its logs.
         await _delete_restore(kube)
+    result = await _with_coverage(kube, result)
     await _save_result(kube, result)
     return result
+
+
+async def _with_coverage(kube: KubeClient, result: BackupDrillResult) -> BackupDrillResult:
+    """Name the volumes that the backups leave out.
+
+    They do not fail the drill, whose result stays for a month. Their own alert resolves with the next backup.
+    """
+    try:
+        volumes = await read_coverage(kube)
+    except KubeError as error:
+        return replace(result, message=f"{result.message}. The volumes were not checked: {error}")
+    log_volumes(volumes)
+
+    left_out = tuple(str(each.claim) for each in volumes if each.state is State.LEFT_OUT)
+    message = result.message
+    if left_out:
+        message += f". No recent backup has the data of {join_truncated(left_out, 10)}"
+    return replace(result, message=message, volumes_not_backed_up=left_out)
 
 
 async def _restore(kube: KubeClient, source: SourceBackup, poll_seconds: float) -> None:

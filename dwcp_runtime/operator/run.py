@@ -10,7 +10,7 @@ from typing import Final
 
 from charts_py.contract.processes import metrics as contract
 from charts_py.contract.processes.backup_drill import BackupDrillResult
-from dwcp_runtime.operator import backup_drill
+from dwcp_runtime.operator import backup_coverage, backup_drill
 from dwcp_runtime.operator.caches import ALL_PODS, Caches
 from dwcp_runtime.operator.certificates import CertificateReconciler, StoreTokenReconciler
 from dwcp_runtime.operator.consensus import ConsensusReconciler
@@ -31,11 +31,12 @@ VOLUMES: Final = "volumes"
 STORE_TOKEN: Final = "store-token"
 LINKS: Final = "links"
 VMS: Final = "vms"
+COVERAGE: Final = backup_coverage.WORK
 DRILL: Final = "drill"
 STATUS: Final = "status"
 
 RECONCILERS_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
-    "novacronregions": (CERTIFICATES, CONSENSUS, VOLUMES, VMS, STATUS),
+    "novacronregions": (CERTIFICATES, CONSENSUS, VOLUMES, VMS, COVERAGE, STATUS),
     "novacronclusters": (STATUS,),
     "statefulsets": (CERTIFICATES, CONSENSUS, VOLUMES, STATUS),
     "daemonsets": (CERTIFICATES, STORE_TOKEN, STATUS),
@@ -77,6 +78,7 @@ class RegionController:
         self._consensus = ConsensusReconciler(caches, pod_client)
         volumes, links = VolumeReconciler(caches), LinkMonitor(caches, pod_client)
         statuses = StatusReconciler(caches, self._certificates, self._consensus, volumes, links)
+        self._coverage = backup_coverage.CoverageMonitor(kube)
         self._last_drill: BackupDrillResult | None = None
         self._reconcilers: dict[str, Callable[[], Awaitable[float | None]]] = {
             CERTIFICATES: lambda: self._certificates.run(self._consensus.reports),
@@ -85,6 +87,7 @@ class RegionController:
             STORE_TOKEN: StoreTokenReconciler(caches).run,
             LINKS: links.run,
             VMS: VmReconciler(caches).run,
+            COVERAGE: lambda: self._coverage.run(caches.region),
             STATUS: statuses.run,
         }
         if options.drills:
@@ -117,6 +120,7 @@ class RegionController:
             contract.ISSUED_CERTIFICATE_EXPIRY: [
                 ((secret,), expires_at) for secret, expires_at in expiries.items() if expires_at is not None
             ],
+            **self._coverage.metric_values(),
             **backup_drill.metric_values(self._last_drill),
         }
 

@@ -105,7 +105,7 @@ class FakeKubernetes:
         return await self._write(request)
 
     def _read(self, request: web.Request) -> web.Response:
-        if request.path in COLLECTION_PATHS:
+        if request.path in COLLECTION_PATHS or request.path in self.objects:
             items = [
                 each
                 for path, match in self.objects.items()

@@ -230,6 +230,11 @@ SNAPSHOT_PODS = (
 )
 REINITIALIZED = f"novacron_region_founded_anew{{{OPERATOR}}}"
 WAITING = f"kube_pod_container_status_waiting_reason{{{POD}, "
+MISSING_VOLUME = (
+    'novacron_backup_volume_missing{job="novacron-operator", namespace="novacron-system", '
+    'claim_namespace="shop", persistentvolumeclaim="data"}'
+)
+BACKUP_CHECK = 'novacron_backup_check_timestamp_seconds{job="novacron-operator"}'
 DRILL_PASSED = 'novacron_drill_passed{job="novacron-operator"}'
 DRILL_STARTED = 'novacron_drill_begun_timestamp_seconds{job="novacron-operator"}'
 DRILLS_SINCE = 'kube_cronjob_created{namespace="novacron-drill", cronjob="novacron-drill"}'
@@ -624,6 +629,22 @@ CASES = {
         fires("its pod can't start", {SNAPSHOT_PODS: "0x40"}),
         fires("its Deployment is gone", {}),
         does_not_fire("its pod moves to another node", {SNAPSHOT_PODS: "1x20 0x5 1x20"}),
+    ),
+    "NovaCronBackupWithoutVolume": (
+        fires("a volume is left out", {MISSING_VOLUME: "1x60"}, minute=50),
+        fires(
+            "two teams use the same name",
+            {MISSING_VOLUME: "1x60", MISSING_VOLUME.replace("shop", "blog"): "1x60"},
+            minute=50,
+            firing=2,
+        ),
+        does_not_fire("the next upload is slow", {MISSING_VOLUME: "_x30 1x25"}, minute=50),
+    ),
+    "NovaCronBackupCheckFailed": (
+        fires("no check has completed", {BACKUP_CHECK: "0x60"}, minute=50),
+        fires("the checks have stopped", {BACKUP_CHECK: "0+60x20 1200x60"}, minute=70),
+        does_not_fire("the checks complete", {BACKUP_CHECK: "0+60x60"}, minute=50),
+        does_not_fire("the operator is older than the check", {}, minute=50),
     ),
     "NovaCronDrillFailed": (
         fires("the last one did not pass", {DRILL_PASSED: "0x200"}, minute=160),

@@ -20,6 +20,7 @@ from tests.recovery import (
     backup_checks,
     binding_scenario,
     claims,
+    coverage_scenario,
     data,
     disk_scenario,
     kills,
@@ -402,6 +403,7 @@ SCENARIOS: dict[str, dict[str, Callable[[Lab], None]]] = {
         "a restore test passes and cleans up": lambda lab: backup_checks.check_drill(lab.site),
         "its account cannot request other restores": lambda lab: backup_checks.check_drill_account(lab.site),
     },
+    "coverage": coverage_scenario.STEPS,
     "policy": policy_scenario.STEPS,
     "region": {
         "one region is lost, and another is healthy": _lose_region,

@@ -27,6 +27,7 @@ CHANGED: dict[str, str] = {
     "generated/*/DaemonSet.*": "the scheduler reserves the agents' disk space",
     "generated/*/DestinationRule.*_novacron-dwcp-network.yaml": "a mesh speaks to agents as it can",
     "generated/*_novacron-consensus-backup.yaml": _CONSENSUS_BACKUP,
+    "generated/*_novacron-backup-coverage.yaml": "the operator reads which volumes have a backup",
     "generated/*_novacron-dwcp-store.yaml": _STORE,
     "generated/*/NetworkPolicy.*_novacron-*.yaml": "the replica store and DNS caches are allowed",
     "generated/*/ResourceQuota_novacron_novacron-quota.yaml": "it has capacity for the new pod",

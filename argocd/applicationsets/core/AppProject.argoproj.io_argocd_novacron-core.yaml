@@ -177,6 +177,9 @@ spec:
     name: novacron-access-viewer
   - group: rbac.authorization.k8s.io
     kind: ClusterRole
+    name: novacron-drill
+  - group: rbac.authorization.k8s.io
+    kind: ClusterRole
     name: novacron-operator
   - group: rbac.authorization.k8s.io
     kind: ClusterRoleBinding
@@ -187,6 +190,9 @@ spec:
   - group: rbac.authorization.k8s.io
     kind: ClusterRoleBinding
     name: novacron-access-cluster
+  - group: rbac.authorization.k8s.io
+    kind: ClusterRoleBinding
+    name: novacron-drill
   - group: rbac.authorization.k8s.io
     kind: ClusterRoleBinding
     name: novacron-operator

@@ -37,6 +37,8 @@ class BackupDrillResult:
     """Time from requesting the restore to reading its state: the RTO if a cluster is available."""
     loss_seconds: float | None = None
     """Age of the backup when the test started: the RPO, had the region been lost then."""
+    volumes_not_backed_up: tuple[str, ...] | None = None
+    """The NAMESPACE/NAME of each PVC that is in no recent backup, or None if that was not checked."""
 
     def to_config_map_data(self) -> dict[str, str]:
         """Return the `data` of the result's ConfigMap. Unknown values are omitted."""
@@ -48,11 +50,15 @@ class BackupDrillResult:
             "recoverySeconds": _format_seconds(self.recovery_seconds),
             "lossSeconds": _format_seconds(self.loss_seconds),
         }
-        return {key: value for key, value in fields.items() if value}
+        data = {key: value for key, value in fields.items() if value}
+        if self.volumes_not_backed_up is not None:
+            data["volumesNotBackedUp"] = " ".join(self.volumes_not_backed_up)
+        return data
 
 
 def parse_drill_result(data: Mapping[str, str]) -> BackupDrillResult | None:
     """Parse the result in a ConfigMap's `data`. Return None if it does not hold a valid result."""
+    volumes = data.get("volumesNotBackedUp")
     try:
         return BackupDrillResult(
             started_at=float(data["begun"]),
@@ -61,6 +67,7 @@ def parse_drill_result(data: Mapping[str, str]) -> BackupDrillResult | None:
             backup=data.get("backup", ""),
             recovery_seconds=_optional_float(data.get("recoverySeconds")),
             loss_seconds=_optional_float(data.get("lossSeconds")),
+            volumes_not_backed_up=None if volumes is None else tuple(volumes.split()),
         )
     except (KeyError, ValueError):
         return None

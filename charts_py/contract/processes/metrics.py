@@ -52,6 +52,7 @@ _APP_BY_PREFIX: Final = {
     "novacron_dwcp": names.DWCP,
     "novacron_operator": names.OPERATOR,
     "novacron_region": names.OPERATOR,
+    "novacron_backup": names.OPERATOR,
     "novacron_drill": names.OPERATOR,
 }
 
@@ -344,6 +345,18 @@ ISSUED_CERTIFICATE_EXPIRY: Final = _gauge(
     "novacron_operator_certificate_end_timestamp_seconds",
     "Expiry time of a certificate that the operator issued.",
     "secret",
+)
+VOLUME_NOT_BACKED_UP: Final = _gauge(
+    "novacron_backup_volume_missing",
+    "1 for each bound PVC whose data is in no recent backup. Absent for a PVC that is excluded on purpose "
+    "or newer than the last backup.",
+    "claim_namespace",
+    "persistentvolumeclaim",
+)
+BACKUP_CHECK_TIME: Final = _gauge(
+    "novacron_backup_check_timestamp_seconds",
+    "Time of the last complete check of the volumes' backups, or 0 before the first. Absent if backups are "
+    "disabled.",
 )
 DRILL_PASSED: Final = _gauge(
     "novacron_drill_passed",

@@ -17,6 +17,7 @@ from charts_py.contract.region import Region
 from charts_py.contract.settings.compute import compute
 from charts_py.resources import pods, rbac
 from charts_py.resources.admission import forbid_unless, match_writes, validating_policy
+from charts_py.resources.backup import coverage
 from charts_py.resources.objects import manifest
 from charts_py.resources.rbac import rule
 
@@ -35,7 +36,11 @@ def manifests(region: Region) -> list[Manifest]:
     return [
         *rbac.service_account_with_roles(
             names.DRILL,
-            {names.DRILL_NAMESPACE: _DRILL_RULES, names.VELERO_NAMESPACE: _VELERO_RULES},
+            {
+                None: coverage.CLUSTER_RULES,
+                names.DRILL_NAMESPACE: _DRILL_RULES,
+                names.VELERO_NAMESPACE: _VELERO_RULES,
+            },
             component=COMPONENT,
             account_namespace=names.DRILL_NAMESPACE,
         ),

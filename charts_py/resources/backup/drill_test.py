@@ -25,10 +25,13 @@ def test_region_without_drill_has_no_drill_objects() -> None:
         assert "novacron-drill" not in str(objects)
 
 
-def test_drill_has_no_permissions_in_the_workload_namespaces() -> None:
+def test_drill_can_only_list_volumes_in_the_workload_namespaces() -> None:
     bound = {each["metadata"]["namespace"] for each in of_kind("RoleBinding")}
     assert bound == {"novacron-drill", "velero"}
-    assert of_kind("ClusterRole") == []
+    (role,) = of_kind("ClusterRole")
+    assert all(rule["verbs"] == ["list"] for rule in role["rules"])
+    resources = {resource for rule in role["rules"] for resource in rule["resources"]}
+    assert resources == {"namespaces", "persistentvolumeclaims", "persistentvolumes", "volumesnapshotclasses"}
     for role in of_kind("Role"):
         assert "secrets" not in str(role["rules"])
         assert "*" not in str(role["rules"])

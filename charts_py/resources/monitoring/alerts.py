@@ -592,6 +592,29 @@ ALERTS: Final = (
         triage_args=f"describe pods {triage_command.IN_NAMESPACE} -l app={names.CONSENSUS_BACKUP}",
     ),
     Alert(
+        name="NovaCronBackupWithoutVolume",
+        app=names.CONSENSUS_BACKUP,
+        # Prometheus sets `namespace` to that of the operator's pod.
+        expression="max by (namespace, persistentvolumeclaim) (label_replace("
+        f'{series(metrics.VOLUME_NOT_BACKED_UP)}, "namespace", "$1", "claim_namespace", "(.+)")) > 0',
+        for_duration="30m",
+        summary="A volume is in no recent backup",
+        description="No recent backup has the data of PVC {{ $labels.namespace }}/"
+        "{{ $labels.persistentvolumeclaim }}. If the volume is lost, its current data cannot be restored.",
+        triage_args=f"{triage_command.OPERATOR_LOGS} | grep $NAMESPACE/$CLAIM",
+    ),
+    Alert(
+        name="NovaCronBackupCheckFailed",
+        app=names.CONSENSUS_BACKUP,
+        # An absent metric is no failure, because an operator before 3.7 does not export it.
+        expression=f"time() - max({series(metrics.BACKUP_CHECK_TIME)}) > 900",
+        for_duration="30m",
+        summary="The operator cannot check the volumes' backups",
+        description="The operator cannot read the volumes or Velero's uploads. A volume could be missing "
+        "from the backups without an alert.",
+        triage_args=f"{triage_command.OPERATOR_LOGS} | grep backup-coverage",
+    ),
+    Alert(
         name="NovaCronDrillFailed",
         app=names.DRILL,
         # A running drill has not passed yet, and is stopped after two hours.

@@ -36,6 +36,7 @@ IN_NAMESPACE: Final = f"-n {names.NAMESPACE}"
 REGION: Final = f"get novacronregions {IN_NAMESPACE}"
 """Shows the operator's message for each unhealthy component, often with the command that fixes it."""
 LINKS: Final = f"{REGION} -o jsonpath='{{.items[*].status.links}}'"
+OPERATOR_LOGS: Final = f"logs -n {names.SYSTEM_NAMESPACE} -l app={names.OPERATOR} --tail=-1"
 POD: Final = "describe pod $POD -n $NAMESPACE"
 CERTIFICATES: Final = f"get certificates,certificaterequests {IN_NAMESPACE} -o wide"
 

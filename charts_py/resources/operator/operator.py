@@ -17,6 +17,7 @@ from charts_py.contract.settings.crds import ClusterMesh, ClusterMonitoring, Nov
 from charts_py.contract.settings.crds import NovaCronRegionSpec as RegionSpec
 from charts_py.contract.settings.dwcp import CONSENSUS_SIZES
 from charts_py.resources import pods, rbac
+from charts_py.resources.backup import coverage
 from charts_py.resources.consensus import consensus
 from charts_py.resources.monitoring import traces
 from charts_py.resources.nodes import lost_node
@@ -43,8 +44,7 @@ def manifests(region: Region) -> list[Manifest]:
         *rbac.service_account_with_roles(
             names.OPERATOR,
             {
-                # The only cluster-wide permission, to check whether a StorageClass allows expansion.
-                None: [rule("storage.k8s.io", ["storageclasses"], ["get"])],
+                None: _cluster_rules(region),
                 names.NAMESPACE: _workload_rules(region),
                 names.SYSTEM_NAMESPACE: _system_namespace_rules(region),
             },
@@ -69,6 +69,12 @@ def manifests(region: Region) -> list[Manifest]:
         *([novacron_cluster(region)] if region.members else []),
         novacron_region(region),
     ]
+
+
+def _cluster_rules(region: Region) -> list[dict[str, Any]]:
+    """Return the rules to check whether a StorageClass allows expansion, and which volumes have a backup."""
+    read_classes = rule("storage.k8s.io", ["storageclasses"], ["get"])
+    return [read_classes, *(coverage.CLUSTER_RULES if region.backup.enabled else ())]
 
 
 def _workload_rules(region: Region) -> list[dict[str, Any]]:

@@ -588,6 +588,32 @@ spec:
           The pod that takes the etcd snapshot for each backup is not running. Velero still marks backups as completed, but they cannot restore etcd.
           CLUSTER=ap-southeast-1; kubectl --context $CLUSTER describe pods -n novacron -l app=novacron-consensus-backup
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-without-consensus.md
+    - alert: NovaCronBackupWithoutVolume
+      expr: max by (namespace, persistentvolumeclaim) (label_replace(novacron_backup_volume_missing{job="novacron-operator"}, "namespace", "$1", "claim_namespace", "(.+)")) > 0
+      for: 30m
+      labels:
+        severity: warning
+        environment: production
+        region: ap-southeast-1
+      annotations:
+        summary: A volume is in no recent backup
+        description: |-
+          No recent backup has the data of PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }}. If the volume is lost, its current data cannot be restored.
+          CLUSTER=ap-southeast-1 NAMESPACE={{ $labels.namespace }} CLAIM={{ $labels.persistentvolumeclaim }}; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep $NAMESPACE/$CLAIM
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-without-volume.md
+    - alert: NovaCronBackupCheckFailed
+      expr: time() - max(novacron_backup_check_timestamp_seconds{job="novacron-operator"}) > 900
+      for: 30m
+      labels:
+        severity: warning
+        environment: production
+        region: ap-southeast-1
+      annotations:
+        summary: The operator cannot check the volumes' backups
+        description: |-
+          The operator cannot read the volumes or Velero's uploads. A volume could be missing from the backups without an alert.
+          CLUSTER=ap-southeast-1; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep backup-coverage
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-check-failed.md
     - alert: NovaCronDrillFailed
       expr: max(novacron_drill_passed{job="novacron-operator"}) < 1
       for: 150m

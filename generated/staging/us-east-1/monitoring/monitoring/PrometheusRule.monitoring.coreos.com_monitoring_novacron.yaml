@@ -523,6 +523,32 @@ spec:
           The pod that takes the etcd snapshot for each backup is not running. Velero still marks backups as completed, but they cannot restore etcd.
           CLUSTER=staging-us-east-1; kubectl --context $CLUSTER describe pods -n novacron -l app=novacron-consensus-backup
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-without-consensus.md
+    - alert: NovaCronBackupWithoutVolume
+      expr: max by (namespace, persistentvolumeclaim) (label_replace(novacron_backup_volume_missing{job="novacron-operator"}, "namespace", "$1", "claim_namespace", "(.+)")) > 0
+      for: 30m
+      labels:
+        severity: warning
+        environment: staging
+        region: us-east-1
+      annotations:
+        summary: A volume is in no recent backup
+        description: |-
+          No recent backup has the data of PVC {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }}. If the volume is lost, its current data cannot be restored.
+          CLUSTER=staging-us-east-1 NAMESPACE={{ $labels.namespace }} CLAIM={{ $labels.persistentvolumeclaim }}; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep $NAMESPACE/$CLAIM
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-without-volume.md
+    - alert: NovaCronBackupCheckFailed
+      expr: time() - max(novacron_backup_check_timestamp_seconds{job="novacron-operator"}) > 900
+      for: 30m
+      labels:
+        severity: warning
+        environment: staging
+        region: us-east-1
+      annotations:
+        summary: The operator cannot check the volumes' backups
+        description: |-
+          The operator cannot read the volumes or Velero's uploads. A volume could be missing from the backups without an alert.
+          CLUSTER=staging-us-east-1; kubectl --context $CLUSTER logs -n novacron-system -l app=novacron-operator --tail=-1 | grep backup-coverage
+        runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-check-failed.md
     - alert: NovaCronApiErrorBudget
       expr: ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[1h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[1h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[1h])) > 0.0144 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[5m])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[5m])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[5m])) > 0.0144) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[6h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[6h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[6h])) > 0.006 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[30m])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[30m])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[30m])) > 0.006) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[1d])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[1d])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[1d])) > 0.003 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[2h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[2h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[2h])) > 0.003) or ((sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[3d])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[3d])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[3d])) > 0.001 and (sum(rate(http_requests_total{job="novacron-api", code=~"5.."}[6h])) - (sum(rate(novacron_api_store_away_total{job="novacron-api"}[6h])) or vector(0))) / sum(rate(http_requests_total{job="novacron-api"}[6h])) > 0.001)
       for: 2m

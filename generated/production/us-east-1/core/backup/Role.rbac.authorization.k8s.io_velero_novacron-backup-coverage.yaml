@@ -1,0 +1,32 @@
+# Made by novacron from fleet/production.yaml. Do not edit: change it there, then run `novacron synth`.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: novacron-backup-coverage
+  namespace: velero
+  labels:
+    app: novacron
+    app.kubernetes.io/name: novacron
+    app.kubernetes.io/component: backup
+    app.kubernetes.io/part-of: novacron
+    app.kubernetes.io/managed-by: novacron-generator
+  annotations:
+    argocd.argoproj.io/sync-wave: "0"
+rules:
+- apiGroups:
+  - ""
+  resources:
+  - configmaps
+  verbs:
+  - get
+  resourceNames:
+  - novacron-backup-coverage
+- apiGroups:
+  - velero.io
+  resources:
+  - backups
+  - datauploads
+  - podvolumebackups
+  - schedules
+  verbs:
+  - list
