@@ -52,6 +52,7 @@ CHANGED: dict[str, str] = {
     "generated/*.snapshot.storage.k8s.io_*": _ADD_ONS,
     "generated/*.autoscaling.k8s.io_*": _ADD_ONS,
     "generated/*_novacron-consensus-scale.yaml": "its refusal names the object that the operator reads",
+    "generated/*_novacron-backup-claims.yaml": "Velero no longer binds and deletes an Available volume",
     "generated/*/PriorityClass.*": "only the description changed, which is mutable",
     "generated/*/Namespace_*": "Argo CD prunes everything else before it waits for a confirmation",
     "argocd/*": "syncs are retried indefinitely, and NovaCron's kinds have health checks",
