@@ -181,3 +181,34 @@ def test_operation_whose_namespace_is_deleted_blocks_nothing_and_can_be_canceled
     users.invariants.written |= dict.fromkeys(bindings(world, "shop").values(), "")
     users.succeed(users.restore(SHOP))
     check_way_out(users, original)
+
+
+@seeds(quick=1)
+@pytest.mark.parametrize("subdirectory", ["", "{namespace}-{name}", "{name}"])
+def test_retained_and_shared_disks_lose_only_data_that_a_user_named(tmp_path, seed, subdirectory):
+    world = with_backups(tmp_path, reclaim_policy=("Delete", "Retain")[seed % 2], subdirectory=subdirectory)
+    neighbor = world.disk_of("blog/uploads")
+    survivors = [*bindings(world, "shop").values(), neighbor]
+    for disk in survivors:
+        world.set_policy(disk, "Retain")
+    for namespace in ("shop", "blog"):
+        world.lose_namespace(namespace)
+    users = Simulation(world, seed, [SHOP, SHOP])
+    users.interleave(every_command(users), turns=6)
+
+    # An administrator clears a claimRef at any moment, even after the restore has looked for such volumes.
+    command = users.start_over(SHOP)
+    users.run_until(command, "create", "PersistentVolumeClaim")
+    world.make_available(neighbor)
+    users.run(command, users.random.randrange(200))
+    users.interleave(every_command(users), turns=6)
+    users.finish(command)
+    users.wake_former_owners()
+    users.cancel_all()
+
+    users.finish(users.switch(SHOP, survivors[:-1]))
+    users.cancel_all()
+    for each in retained.list_volumes(Terminal(world), world.region):
+        if each.name not in survivors:
+            users.finish(users.delete_volumes(SHOP, [each.name]))
+    assert world.running().keys() == PODS.keys()

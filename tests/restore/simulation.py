@@ -117,11 +117,19 @@ class Simulation:
         for _ in range(steps):
             if command.is_done:
                 break
-            command.step()
-            self.random.choice(self.world.controllers)()
-            self.invariants.check_data()
+            self._step(command)
         state = repr(command.error or "done") if command.is_done else "suspended"
         print(f"{self.world.revision}: {command.title}: {state}")
+
+    def run_until(self, command, verb, kind):
+        """Suspend the command just before such a request."""
+        while not command.is_done and command.next_request != (verb, kind):
+            self._step(command)
+
+    def _step(self, command):
+        command.step()
+        self.random.choice(self.world.controllers)()
+        self.invariants.check_data()
 
     def finish(self, command):
         self.run(command, 2000)

@@ -23,7 +23,7 @@ class Command(Terminal):
         self.title = title
         self.parts = parts
         self.is_done = self.loses_response = False
-        self.result = self.error = None
+        self.result = self.error = self.next_request = None
         self._invariants = invariants
         self._is_killed = self._has_written = False
         self._crash = None
@@ -71,6 +71,7 @@ class Command(Terminal):
         return super().items(resources, *arguments, **options)
 
     def before_write(self, verb, manifest):
+        self.next_request = (verb, manifest["kind"])
         self._pause()
 
     def after_write(self, verb, manifest):
