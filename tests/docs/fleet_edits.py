@@ -124,6 +124,10 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
     restored = edited(backed_up, "postgresql: {rebuilds: 1}")
     recovering = edited(restored, "backup: {recovering: true}", shown("guides/argocd", "lostRegions"))
 
+    new_classes = "{consensus: {volume: {storageClass: fast}}, store: {volume: {storageClass: fast}}}"
+    moving = edited(backed_up, shown(page, "recovering"), new_classes)
+    moved = edited(moving, "backup: {recovering: false}") | {"argocd": backed_up["argocd"]}
+
     settings = {"backup": backed_up["regions"][0]["backup"], "postgresql": {}}
     old_name = merged({**backed_up, "regions": [{"name": "eu-west-1"}]}, {"defaults": settings})
     new_name = {**old_name, **yaml.safe_load(shown(page, "cluster: eu-west-1"))}
@@ -142,6 +146,9 @@ def _regions(plain: Fleet) -> dict[str, Procedure]:
             waivers="load-balancer-replaced",
         ),
         "rename-region": Procedure(page=page, states=[old_name, new_name], waivers="new prefix"),
+        "move-region-and-back": Procedure(
+            page=page, states=[backed_up, moving, moved, backed_up], waivers="data-left-behind"
+        ),
         "remove-region": Procedure(
             page=page,
             states=[staffed, {**staffed, "regions": [{"name": "eu-west-1"}]}],

@@ -43,6 +43,7 @@ RUN_BY: Final = {
     "--into": "tests/recovery/scenario.py",
     "--after namespace --replace-keys\n": "tests/recovery/scenario.py",
     "delete applicationset": "tests/pods/journey/uninstall.py",
+    "rm -rf": "tests/docs/uninstall_test.py",
     "delete -R -f": "tests/pods/journey/uninstall.py",
     "argocd app delete": "tests/pods/journey/uninstall.py",
     "delete appproject": "tests/pods/journey/uninstall.py",

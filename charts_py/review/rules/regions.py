@@ -22,7 +22,8 @@ def data_left_behind(review: ObjectReview) -> Iterator[Risk]:
             f"its volumes stay in cluster {review.argocd_cluster}, and the region starts without them in "
             f"{review.other_cluster}",
             f"keep the region's cluster set to {review.argocd_cluster}, "
-            "or restore a backup in the new cluster",
+            "or restore a backup in the new cluster; see "
+            "docs/guides/manage-regions.md#move-a-region-to-another-cluster",
         )
 
 
