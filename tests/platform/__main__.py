@@ -27,7 +27,14 @@ from tests.platform.client_scenario import run_clients
 from tests.platform.deployment import run_add_ons, run_deploy
 from tests.platform.disaster import lab
 from tests.platform.disaster.data import QEMU
-from tests.platform.disaster.scenarios import cluster_loss, data_loss, namespace_loss, run_disaster
+from tests.platform.disaster.move import move_region
+from tests.platform.disaster.scenarios import (
+    cluster_loss,
+    data_loss,
+    lose_and_restore,
+    namespace_loss,
+    run_in_lab,
+)
 from tests.platform.failover_scenario import run_switchover, run_zone_loss
 from tests.platform.monitoring_scenario import run_monitoring
 from tests.platform.platform import Platform
@@ -58,8 +65,13 @@ SCENARIOS: Final[Mapping[str, Scenario]] = {
 issued. `standby` is last, because it stops the database of the region.
 """
 
-DISASTERS: Final = {"cluster-loss": cluster_loss, "namespace-loss": namespace_loss, "data-loss": data_loss}
-"""The scenarios that destroy a region. Each deploys its own, before the shared region is deployed."""
+DISASTERS: Final[Mapping[str, Callable[[lab.Lab, Report], None]]] = {
+    "cluster-loss": partial(lose_and_restore, cluster_loss),
+    "namespace-loss": partial(lose_and_restore, namespace_loss),
+    "data-loss": partial(lose_and_restore, data_loss),
+    "region-move": move_region,
+}
+"""The scenarios that destroy or move a region. Each deploys its own, before the shared region is deployed."""
 
 UPGRADE: Final = "postgresql-upgrade"
 """This scenario also has its own cluster."""
@@ -164,7 +176,7 @@ def _run(
         with supervisor.scope():
             BARE_SCENARIOS[scenario](supervisor, report)
     for scenario in _selected(options, DISASTERS):
-        run_disaster(DISASTERS[scenario], name, crds, report)
+        run_in_lab(DISASTERS[scenario], name, crds, report)
     if _selected(options, [UPGRADE]):
         run_upgrade(name, crds, report)
     if _needs_region(options):

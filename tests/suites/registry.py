@@ -511,6 +511,7 @@ PLATFORM = [
     _platform_suite("cluster-loss", "cluster-loss", seconds=1320),
     _platform_suite("namespace-loss", "namespace-loss", seconds=1200),
     _platform_suite("data-loss", "data-loss", seconds=1200),
+    _platform_suite("region-move", "region-move", seconds=1500),
     _platform_suite("postgresql-upgrade", "postgresql-upgrade", seconds=600),
     _platform_suite(
         "platform",

@@ -59,12 +59,11 @@ class Lab:
         hub = start_control_plane(supervisor, start_etcd(supervisor), "hub", controllers=False)
         self.argo = cluster.start_polling_argo(supervisor, hub.kubectl, crds)
         self.fleet = _create_fleet(directory / "fleet")
-        self._kubeconfig = directory / "kubeconfig"
+        self._kubeconfigs = {hub.name: str(hub.kubeconfig)}
         self._environment = {
             "PATH": os.pathsep.join([str(Path(sys.executable).parent), str(BINARIES), os.environ["PATH"]]),
             "HOME": str(directory),
             "CLUSTER": REGION,
-            "KUBECONFIG": f"{self._kubeconfig}{os.pathsep}{hub.kubeconfig}",
             "ARGOCD_OPTS": f"--server {self.argo.server} --plaintext",
         }
 
@@ -75,16 +74,20 @@ class Lab:
     def shell(self, script: str, typed: str = "") -> str:
         """Run commands in the fleet repository. Return their output, which also goes to `terminal.log`."""
         log = shlex.quote(str(self.supervisor.directory / "logs" / "terminal.log"))
+        kubeconfigs = os.pathsep.join(reversed(self._kubeconfigs.values()))
         return run(
             ["bash", "-euo", "pipefail", "-c", f"(\n{script}\n) 2>&1 | tee -a {log}"],
             stdin=typed,
-            environment=self._environment,
+            environment={**self._environment, "KUBECONFIG": kubeconfigs},
             cwd=self.fleet.root,
             seconds=TIMEOUT_SECONDS,
         )
 
-    def create_cluster(self) -> None:
-        """Start an empty cluster with two nodes, and install the add-ons, the issuer and Velero."""
+    def create_cluster(self, context: str = REGION) -> None:
+        """Start an empty cluster with two nodes, and install the add-ons, the issuer and Velero.
+
+        The new cluster becomes `platform`, and gets this kubeconfig context. Earlier clusters keep running.
+        """
         supervisor = self._cluster.enter_context(Supervisor(keep=True))
         number = next(_cluster_numbers)
         address = f"10.77.0.{number}"
@@ -104,7 +107,9 @@ class Lab:
         self._cluster.enter_context(FakeMetricsApi.serving(plane))
         cluster.add_zones_and_volumes(plane.kubectl, nodes, supervisor.directory / "local-volumes")
 
-        write_kubeconfig(self._kubeconfig, REGION, plane.server, plane.certificate, plane.token)
+        kubeconfig = supervisor.directory / "kubeconfig"
+        write_kubeconfig(kubeconfig, context, plane.server, plane.certificate, plane.token)
+        self._kubeconfigs[context] = str(kubeconfig)
         self.platform = Platform(
             kubectl=plane.kubectl,
             nodes=nodes,

@@ -63,47 +63,48 @@ def data_loss(lab: Lab) -> Steps:
     }
 
 
-def run_disaster(disaster: Disaster, run_name: str, crds: CrdSet, report: Report) -> None:
+def run_in_lab(scenario: Callable[[Lab, Report], None], run_name: str, crds: CrdSet, report: Report) -> None:
+    """Deploy a region in a new lab, and run the scenario there."""
     report.simulated.update(_SIMULATED)
     # The sandbox deletes the directory, unless the user passes --keep.
     with Supervisor(keep=True) as supervisor, ExitStack() as stack:
         report.log(f"logs: {supervisor.directory / 'logs'}")
         start = partial(Lab, supervisor, run_name, crds, stack)
         lab = report.step_with_result("a hub with Argo CD and an S3 server are up", start)
-        if lab is not None:
-            _lose_and_restore(lab, disaster, report)
+        if lab is None:
+            return
+        setup: Steps = {
+            "a cluster is up, with its add-ons": lab.create_cluster,
+            "every Application is Synced and Healthy": partial(_deploy, lab),
+        }
+        if run_until_failure(report, setup):
+            scenario(lab, report)
 
 
-def _lose_and_restore(lab: Lab, disaster: Disaster, report: Report) -> None:
-    setup: Steps = {
-        "a cluster is up, with its add-ons": lab.create_cluster,
-        "every Application is Synced and Healthy": partial(_deploy, lab),
-    }
-    if not _run_until_failure(report, setup):
-        return
+def lose_and_restore(disaster: Disaster, lab: Lab, report: Report) -> None:
     written = report.step_with_result(
         "Velero backs up keys, a recovery point, a Secret and a file", partial(_write_and_back_up, lab)
     )
     rows = report.step_with_result(
         "PostgreSQL takes its scheduled base backup, and archives later rows", partial(_archive_rows, lab)
     )
-    if written is None or rows is None or not _run_until_failure(report, disaster(lab)):
+    if written is None or rows is None or not run_until_failure(report, disaster(lab)):
         return
 
     kubectl = lab.kubectl
-    report.step("after the second commit, every Application is Healthy", partial(_end_recovery, lab))
+    report.step("after the second commit, every Application is Healthy", partial(end_recovery, lab))
     report.step("an undo of the region in service is refused", partial(_check_undo_refused, lab))
     report.step("the keys are back", partial(data.check_keys, kubectl, written))
     report.step("the recovery point is back", partial(data.check_recovery_point, written))
     report.step("the team's Secret is back", partial(data.check_secret, kubectl, written))
     report.step("the team's file is back", partial(data.check_file, kubectl, written))
-    report.step("the rows are back, and PostgreSQL archives new ones", partial(_check_rows, lab, rows))
+    report.step("the rows are back, and PostgreSQL archives new ones", partial(check_rows, lab, rows))
     report.step("Velero backs up the restored region", partial(velero.back_up, kubectl, "restored"))
     report.step("one command restores only the team's volume", partial(_restore_volume, lab, written))
     report.step("one command undoes that, and another redoes it", partial(_undo_and_redo, lab, written))
 
 
-def _run_until_failure(report: Report, steps: Steps) -> bool:
+def run_until_failure(report: Report, steps: Steps) -> bool:
     return all(report.step(name, action) for name, action in steps.items())
 
 
@@ -223,14 +224,14 @@ def _undo_and_redo(lab: Lab, written: data.Data) -> None:
     data.check_file(lab.kubectl, written)
 
 
-def _end_recovery(lab: Lab) -> None:
+def end_recovery(lab: Lab) -> None:
     with lab.fleet.edit() as settings:
         del settings["regions"][0]["backup"]["recovering"]
         settings["argocd"].pop("lostRegions", None)
     lab.wait_until_synced(lab.fleet.synth_and_push("End the recovery"))
 
 
-def _check_rows(lab: Lab, expected: set[int]) -> None:
+def check_rows(lab: Lab, expected: set[int]) -> None:
     # The guide tells teams to restart the pods that have the password from before the loss.
     namespace = lab.kubectl.get("namespace", names.NAMESPACE)["metadata"]
     for pod in lab.kubectl.items("pods", "-n", TEAM_NAMESPACE):
