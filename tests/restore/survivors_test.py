@@ -6,7 +6,6 @@ import json
 import shlex
 
 import pytest
-import yaml
 
 from charts_py.commands.restore_output import restore_lines
 from charts_py.contract.program.user_error import UserError
@@ -160,15 +159,16 @@ def test_unidentified_disk_is_named_in_the_result_but_is_neither_recommended_nor
     assert not survivors.is_marked(world.objects[PV][disk])
 
 
-def test_disk_without_a_claim_reference_can_be_used_after_the_printed_patch(world):
+@pytest.mark.parametrize("holder", [None, {"namespace": "reserved", "name": "reserved", "uid": None}])
+def test_disk_without_a_claim_reference_can_be_used_after_the_printed_patch(world, holder):
     disk = world.disk_of(UPLOADS)
     world.lose_namespace("shop")
-    world.patch(world.objects[PV][disk], spec={"claimRef": None}, status={"phase": "Available"})
-    with pytest.raises(UserError, match="no claimRef") as refusal:
+    world.patch(world.objects[PV][disk], spec={"claimRef": holder}, status={"phase": "Available"})
+    with pytest.raises(UserError, match="no longer names its PVC") as refusal:
         Terminal(world).restore(parts=(UPLOADS,), use_volumes=(disk,))
 
     patch = shlex.split(str(refusal.value).split("`")[1])[-1]
-    world.patch(world.objects[PV][disk], **yaml.safe_load(patch))
+    world.patch(world.objects[PV][disk], **json.loads(patch))
     Terminal(world).restore(parts=(UPLOADS,), use_volumes=(disk,))
     assert world.contents()[UPLOADS] == "live"
 

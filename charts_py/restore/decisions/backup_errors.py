@@ -13,6 +13,9 @@ from charts_py.restore.decisions.inventory import BackupContents, uid
 from charts_py.restore.decisions.selection import Gaps
 
 _UNUSED_CLAIM: Final = re.compile(r"PVC \S+ has no volume backing this claim")
+_MISSING_CLAIM: Final = re.compile(
+    r"failed to get PVC \S+ for Volume \S+ persistentvolumeclaims \S+ not found"
+)
 _FAILED_ACTION: Final = re.compile(r"error executing custom action \(groupResource=\S+, namespace=([^,]+),")
 
 
@@ -35,8 +38,8 @@ def _affected_namespaces(count: int, results: Manifest, volumes: Sequence[Manife
     for namespace, entries in messages.items():
         for message in entries:
             explained += 1
-            # A PVC that has never had a volume has no data to lose.
-            if not _UNUSED_CLAIM.search(message):
+            # A PVC that has never had a volume, or that a pod is still waiting for, has no data to lose.
+            if not _UNUSED_CLAIM.search(message) and not _MISSING_CLAIM.search(message):
                 action = _FAILED_ACTION.search(message)
                 affected.add(action[1] if action else namespace)
 

@@ -11,6 +11,7 @@ from tests.lab import lab
 NAMESPACES = {name: {"metadata": {"uid": name}} for name in ("novacron", "shop", "lost")}
 ACTION = "error executing custom action (groupResource=persistentvolumeclaims, namespace=shop, name=new): "
 UNUSED = {"velero": [f"{ACTION}PVC shop/new has no volume backing this claim"]}
+LOOKUP = "error: /failed to get PVC new for Volume lost/data: "
 
 
 @pytest.mark.parametrize(
@@ -23,6 +24,8 @@ UNUSED = {"velero": [f"{ACTION}PVC shop/new has no volume backing this claim"]}
         (1, {"velero": [f"{ACTION}timeout"]}, [], "surviving-teams"),
         (1, {"namespaces": {"lost": ["hook failed"]}}, [], "teams"),
         (1, {"velero": ["cannot list Secrets"]}, [], "unknown"),
+        (1, {"namespaces": {"lost": [f'{LOOKUP}persistentvolumeclaims "new" not found']}}, [], "none"),
+        (1, {"namespaces": {"lost": [f"{LOOKUP}timeout"]}}, [], "teams"),
         (0, {}, [], "unknown"),
     ],
 )

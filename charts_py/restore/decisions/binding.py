@@ -17,10 +17,18 @@ from charts_py.contract.accessors import mapping, text, texts
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.schema.quantity import parse_quantity
 from charts_py.restore.decisions import shared_storage
-from charts_py.restore.decisions.inventory import claim_reference, is_terminating, provisioner
+from charts_py.restore.decisions.inventory import (
+    claim_reference,
+    is_terminating,
+    name_of,
+    namespace_of,
+    provisioner,
+)
 from charts_py.restore.decisions.progress import Volume
 
 INSPECTION_ANNOTATION: Final = f"{names.API_GROUP}/restore-inspection"
+
+_NO_CLAIM: Final = "reserved/reserved"
 
 _HOST_PATH_PROVISIONER: Final = re.compile(r"/.*(local-path|hostpath)")
 """The provisioners of k3s, kind, MicroK8s and minikube. The name of a CSI driver has no slash."""
@@ -160,7 +168,11 @@ def lacks_volume(download: Volume, volumes: Iterable[Manifest], classes: Mapping
     return not _class_provisioner(download.spec, classes) and not candidates(download.spec, volumes, classes)
 
 
-def reserve_command(volume_name: str) -> str:
-    """Return a command that reserves a volume for a PVC that does not exist."""
-    patch = {"spec": {"claimRef": {"namespace": "reserved", "name": "reserved"}}}
+def has_no_claim(volume: Manifest) -> bool:
+    return claim_reference(volume) in ("/", _NO_CLAIM)
+
+
+def reserve_command(volume_name: str, claim: str = _NO_CLAIM) -> str:
+    """Return a command that reserves a volume, by default for a PVC that does not exist."""
+    patch = {"spec": {"claimRef": {"namespace": namespace_of(claim), "name": name_of(claim)}}}
     return f"kubectl patch pv {volume_name} --type=merge -p '{json.dumps(patch, separators=(',', ':'))}'"

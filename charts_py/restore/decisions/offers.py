@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.program.wording import join_truncated
-from charts_py.restore.decisions import scope, targets
-from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, name_of, namespace_of
+from charts_py.restore.decisions import binding, scope, targets
+from charts_py.restore.decisions.inventory import MEMBER_CLAIMS
 from charts_py.restore.decisions.progress import Progress
 from charts_py.restore.decisions.scope import Situation
 from charts_py.restore.decisions.survivors import Survivor
@@ -105,9 +105,8 @@ def _description(survivor: Survivor, situation: Situation) -> str:
 def _obstacle(survivor: Survivor, situation: Situation) -> str | None:
     """Return why --use-volume does not accept the disk, if there is a reason."""
     claim, volume = survivor.claim, situation.storage.volumes[survivor.name]
-    if not volume["spec"].get("claimRef"):
-        patch = f'spec: {{claimRef: {{namespace: "{namespace_of(claim)}", name: "{name_of(claim)}"}}}}'
-        return f"it has no claimRef. First reserve it with `kubectl patch pv {survivor.name} -p '{patch}'`"
+    if binding.has_no_claim(volume):
+        return f"it no longer names its PVC. First run `{binding.reserve_command(survivor.name, claim)}`"
     if claim in MEMBER_CLAIMS and not survivor.is_identified:
         return "its etcd cluster is unknown. Name the volumes of all members in `novacron restore switch`"
     if scope.is_ephemeral(situation, claim):

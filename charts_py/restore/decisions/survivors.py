@@ -13,7 +13,7 @@ from typing import Final
 from charts_py.contract import names
 from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
-from charts_py.restore.decisions import history
+from charts_py.restore.decisions import binding, history
 from charts_py.restore.decisions.inventory import (
     MEMBER_CLAIMS,
     BackupContents,
@@ -89,7 +89,7 @@ def find(
 
 def _last_claim(volume: Manifest, backup: BackupContents) -> str:
     """If an administrator has cleared the volume's claimRef, only the backup still has it."""
-    if not volume["spec"].get("claimRef"):
+    if binding.has_no_claim(volume):
         for stored in backup.of("persistentvolumes").values():
             if is_same_disk(stored, volume):
                 return claim_reference(stored)
