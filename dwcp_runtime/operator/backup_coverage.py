@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from collections.abc import Iterable
@@ -35,7 +36,8 @@ async def read_coverage(kube: KubeClient) -> list[Coverage]:
     inventory = Inventory(parse_scope(config_map), kube.now())
     for listing in inventory.listings():
         await _read_listing(kube, listing)
-    return classify(inventory)
+    # With thousands of PVCs, this takes long enough to delay the renewal of the Lease.
+    return await asyncio.to_thread(classify, inventory)
 
 
 async def _read_listing(kube: KubeClient, listing: Listing) -> None:
