@@ -194,6 +194,12 @@ def test_retained_and_shared_disks_lose_only_data_that_a_user_named(tmp_path, se
     for namespace in ("shop", "blog"):
         world.lose_namespace(namespace)
     users = Simulation(world, seed, [SHOP, SHOP])
+
+    # The first restore is abandoned before it has inspected its volumes.
+    abandoned = users.start_over(SHOP)
+    users.run_until(abandoned, "create", "Pod")
+    abandoned.kill()
+    users.finish(users.random.choice([users.cancel, users.start_over])(SHOP))
     users.interleave(every_command(users), turns=6)
 
     # An administrator clears a claimRef at any moment, even after the restore has looked for such volumes.
