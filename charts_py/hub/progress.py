@@ -140,6 +140,9 @@ def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Roll
     parent = rollout.parent
     finished: list[LiveApplication] = []
     for region in rollout.regions:
+        # Only the awaited commit counts, because a later one may have declared the region lost.
+        if parent and goal and parent.compared == goal.commit and _is_rejoining(region):
+            return region.waiting("it is no longer in argocd.lostRegions, but has not rejoined the rollout")
         if region.is_lost or region.desired_override or region in rollout.skipped:
             continue
         if region.override and not parent:
@@ -154,6 +157,13 @@ def _region_obstacle(rollout: Rollout, now: datetime, goal: Goal | None) -> Roll
             return obstacle
         finished.append(region)
     return None
+
+
+def _is_rejoining(region: LiveApplication) -> bool:
+    """Return whether the region is lost in Argo CD, but not in the checkout, and no override holds it."""
+    if region.generated is None or region.held_by:
+        return False
+    return region.is_lost and not replace(region, manifest=region.generated).is_lost
 
 
 def _awaits_source(region: LiveApplication, parent: LiveApplication, goal: Goal | None) -> bool:

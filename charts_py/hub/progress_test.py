@@ -57,6 +57,13 @@ def test_lost_region_is_not_awaited():
     assert rollout(parent(NEW, "east"), region("west"), lost).obstacle is None
 
 
+def test_region_is_awaited_by_the_commit_that_removes_it_from_the_lost_regions():
+    lost = region("east", OLD, annotations={labels.IGNORE_HEALTH: "true"})
+    assert "not rejoined" in rollout(parent(NEW, "east"), lost, generated=[region("east")]).obstacle.reason
+    assert rollout(parent(NEW, "east"), lost, generated=[lost]).obstacle is None
+    assert rollout(parent(NEWER, "east"), lost, generated=[region("east")]).obstacle is None
+
+
 def test_soak_is_reported_only_while_a_later_region_waits():
     west = region("west", annotations={labels.SOAK: "600s"})
     obstacle = rollout(parent(NEW, "east"), west, region("east", OLD)).obstacle
