@@ -41,6 +41,7 @@ def _remove(lab: Lab, namespace: str) -> None:
         if volume["spec"].get("storageClassName") == namespace:
             kubectl("delete", "pv", volume["metadata"]["name"], "--ignore-not-found")
     kubectl("delete", "storageclass", namespace)
+    velero.velero(lab.site.plane, "backup", "delete", namespace, "--confirm")
 
 
 def _make_available(lab: Lab, volume: str) -> None:

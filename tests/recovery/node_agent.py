@@ -54,7 +54,7 @@ def objects(pod_directories: Path) -> list[Object]:
         "name": _NAME,
         "image": velero.IMAGE,
         "command": ["/velero"],
-        "args": [_NAME, "server", f"--node-agent-configmap={_NAME}", "--data-mover-prepare-timeout=4m"],
+        "args": [_NAME, "server", f"--node-agent-configmap={_NAME}", "--data-mover-prepare-timeout=2m"],
         "volumeMounts": [{"name": "host-pods", "mountPath": "/host_pods"}],
     }
     pod = {
