@@ -219,7 +219,12 @@ def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
         has_started = bool(volume.checked) or staging.request_name(live) in requests
         if uid(live) == volume.rejected or is_terminating(live) or (avoids_inspection and not has_started):
             outdated += [live, *storage.pods_of(name)]
-    for each in {uid(each): each for each in outdated}.values():
+
+    # A helper must keep its other volumes mounted until Velero has stopped writing to them.
+    by_uid = {uid(each): each for each in outdated}
+    unfinished = [each for each in requests.values() if not velero.is_finished(each)]
+    writers = [each for each in unfinished if text(each, "spec", "pod", "uid") in by_uid]
+    for each in writers or by_uid.values():
         owner.delete(each)
     return "Kubernetes is deleting the objects of an earlier download" if outdated else None
 

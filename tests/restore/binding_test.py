@@ -212,6 +212,18 @@ def test_partial_download_continues_after_its_helper_is_evicted(world, is_inspec
     assert (world.disk_of(INVOICES), world.contents()[INVOICES]) == (volume["metadata"]["name"], "good")
 
 
+def test_retry_stops_the_helpers_other_download_before_it_deletes_the_helper(world):
+    world.faults = {"uploads": "fail", "invoices": "hang"}
+    with pytest.raises(RestoreError, match="is Failed"):
+        restore(world, "shop")
+
+    world.faults, requests, terminal = {}, [], Terminal(world)
+    terminal.before_write = lambda verb, manifest: requests.append(f"{verb} {manifest['kind']}")
+    terminal.restore(parts=("shop",))
+    assert requests.index("delete PodVolumeRestore") < requests.index("delete Pod")
+    assert world.contents()[INVOICES] == "good"
+
+
 def stage_for_data_mover(world):
     progress = restore(world, UPLOADS, until="check").progress
     claim = staging.staged_claim(progress.volumes[0], progress.id, for_data_mover=True)
