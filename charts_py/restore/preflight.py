@@ -83,6 +83,7 @@ def plan_and_confirm(
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
     lines = [title, *notes, *consequences.of_restore(request, progress, storage, is_retry=is_retry)]
+    lines += consequences.of_reused_directories(progress, storage, cluster.storage_classes())
     lines += coverage.missing_volume_lines(cluster, situation, progress)
     lines = [contexts.in_advice(line, cluster.context) for line in lines]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)

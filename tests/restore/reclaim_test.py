@@ -1,5 +1,6 @@
 """The disks that a restore deletes without a confirmation, and the reclaim policies that it leaves."""
 
+import re
 from contextlib import suppress
 
 import pytest
@@ -183,3 +184,14 @@ def test_retain_is_kept_for_etcd_members_and_postgresql(tmp_path, protected):
     Terminal(world).restore()
     assert previous.isdisjoint(map(world.disk_of, protected))
     assert {claim for claim in list(world.objects[PVC]) if policy(world, claim) == "Retain"} == protected
+
+
+@pytest.mark.parametrize(("subdirectory", "is_reused"), [("{volume}", False), ("{namespace}-{name}", True)])
+def test_confirmation_names_the_directories_that_a_controller_would_reuse(
+    tmp_path, capsys, subdirectory, is_reused
+):
+    world = with_backups(tmp_path, subdirectory=subdirectory, members=3, has_database=True)
+    world.rebuild_database()
+    Terminal(world).restore(until="check")
+    named = re.findall(r"may get the directory of PersistentVolume (\S+),", capsys.readouterr().err)
+    assert named == [world.disk_of(claim) for claim in (*MEMBER_CLAIMS[1:3], DATABASE) if is_reused]

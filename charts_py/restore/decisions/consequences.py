@@ -9,10 +9,11 @@ from charts_py.contract.accessors import mappings, text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.wording import short_duration
 from charts_py.contract.schema.quantity import parse
-from charts_py.restore.decisions import history, lifecycle, survivors, switching
+from charts_py.restore.decisions import binding, history, lifecycle, shared_storage, survivors, switching
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, Request, Volume, existing_volumes, timestamp
 from charts_py.restore.decisions.scope import requested_bytes
+from charts_py.restore.decisions.targets import is_database_claim
 
 
 def of_restore(request: Request, progress: Progress, storage: Storage, *, is_retry: bool) -> list[str]:
@@ -46,6 +47,26 @@ def of_restore(request: Request, progress: Progress, storage: Storage, *, is_ret
         *(f"Cannot be undone: {each}" for each in permanent),
         *(f"Not restored: {each}" for each in (*progress.not_restored, *progress.failures)),
     ]
+
+
+def of_reused_directories(progress: Progress, storage: Storage, classes: Mapping[str, Manifest]) -> list[str]:
+    """Name the volumes whose PVCs a controller recreates, so that no download inspects their successors."""
+    recreated = set(MEMBER_CLAIMS[1:]) if progress.loads_snapshot else set()
+    if progress.replaced_database:
+        recreated.update(filter(is_database_claim, storage.claims))
+
+    lines = []
+    for claim in sorted(recreated):
+        volume = storage.volume_of(claim)
+        if volume is None or binding.is_spare(volume, classes):
+            continue
+        if shared_storage.may_reuse_directory(volume, classes, uid(storage.claims[claim])):
+            lines.append(
+                f"Cannot be undone: the new PVC {claim} may get the directory of PersistentVolume "
+                f"{qualified_name(volume)}, and overwrite its data. To prevent that, make its StorageClass "
+                "give each volume its own directory."
+            )
+    return lines
 
 
 def additional_storage(request: Request, progress: Progress) -> str:
