@@ -1,4 +1,4 @@
-"""Refuse to download while a temporary PVC could bind an Available volume that it must not use."""
+"""Refuse to download while a temporary PVC could get an existing volume or directory."""
 
 from __future__ import annotations
 
@@ -14,6 +14,13 @@ from charts_py.restore.decisions import binding
 from charts_py.restore.decisions.errors import RestoreError
 from charts_py.restore.decisions.inventory import by_name
 from charts_py.restore.decisions.progress import Volume
+
+
+def require_own_directories(cluster: Cluster, downloads: Sequence[Volume]) -> None:
+    classes = cluster.storage_classes()
+    for download in downloads:
+        if problem := binding.class_problem(download, classes):
+            raise RestoreError(problem)
 
 
 def require_reserved(cluster: Cluster, downloads: Sequence[Volume]) -> None:

@@ -53,6 +53,7 @@ class _Helper:
 def check(cluster: Cluster, progress: Progress, backup: BackupContents) -> None:
     """Raise RestoreError if a download has no node with Velero's agent, or could overwrite a volume."""
     _plan_helpers(cluster, progress, backup)
+    available.require_own_directories(cluster, progress.downloads)
     available.require_reserved(cluster, progress.downloads)
 
 
@@ -197,7 +198,9 @@ def _delete_rejected_and_create_claims(recovery: Recovery) -> str | None:
         name = staging.staged_name(volume.claim, progress.id)
         if name not in storage.claims or binding.content_of(storage.volume_of(name)) == "foreign":
             volume.checked = ""
-    available.require_reserved(recovery.cluster, [each for each in progress.downloads if not each.checked])
+    unchecked = [each for each in progress.downloads if not each.checked]
+    available.require_own_directories(recovery.cluster, unchecked)
+    available.require_reserved(recovery.cluster, unchecked)
 
     # An earlier run may have chosen a node that can no longer be used.
     outdated = [pod for pod in storage.pods.values() if "nodeName" not in pod["spec"]]
@@ -298,7 +301,10 @@ def _missing_volume(cluster: Cluster, volume: Volume, staged: Manifest, storage:
     classes = cluster.storage_classes()
     if "volumeName" in staged["spec"] or not binding.lacks_volume(volume, storage.volumes.values(), classes):
         return ""
-    return f"PVC {volume.claim} has no provisioner, so you must create an empty PersistentVolume for it"
+    advice = "create an empty PersistentVolume for it"
+    if volume.claim not in MEMBER_CLAIMS:
+        advice += f", or add --skip-volume {volume.claim}"
+    return f"PVC {volume.claim} has no provisioner, so you must {advice}"
 
 
 def _start_download_pod(recovery: Recovery, request: Manifest, helper: Manifest) -> str:

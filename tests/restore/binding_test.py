@@ -111,7 +111,7 @@ def test_region_restores_into_the_empty_pre_created_volumes_also_after_a_cancel(
 def test_restore_without_an_empty_volume_times_out_and_asks_for_one(world, capsys):
     remove_provisioner(world)
     add_volume(world, "used", "precious")
-    with pytest.raises(RestoreError, match="create an empty PersistentVolume"):
+    with pytest.raises(RestoreError, match=f"create an empty PersistentVolume .* --skip-volume {UPLOADS}"):
         restore(world, UPLOADS)
     assert "PersistentVolume used already has data" in capsys.readouterr().err
 
@@ -159,14 +159,56 @@ def test_volume_with_data_survives_a_kill_after_any_request(tmp_path, sequel):
 
 
 @both_methods
-@pytest.mark.parametrize("subdirectory", ["{name}", "fixed"])
+@pytest.mark.parametrize(("subdirectory", "policy"), [("{name}", "Delete"), ("fixed", "Retain")])
 @pytest.mark.parametrize("content", ["live", ""])
-def test_download_does_not_start_in_the_directory_of_a_live_claim(tmp_path, claim, subdirectory, content):
-    world = with_backups(tmp_path, subdirectory=subdirectory)
+def test_download_does_not_start_in_the_directory_of_a_live_claim(
+    tmp_path, claim, subdirectory, policy, content
+):
+    """The restore does not know the placeholder {name}, so only the new volume shows its directory."""
+    world = with_backups(tmp_path, reclaim_policy=policy, subdirectory=subdirectory)
     world.write(content, [claim])
     with pytest.raises(RestoreError, match="has the same storage as PVC"):
         restore(world, claim)
     assert world.contents()[claim] == content
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_class_that_would_delete_the_live_directory_gets_no_claim_until_it_is_corrected(tmp_path, is_resumed):
+    world = with_backups(tmp_path, subdirectory="{name}")
+    if is_resumed:
+        restore(world, INVOICES, until="check")
+    parameters = world.objects["storageclasses"]["ssd"]["parameters"]
+    parameters["subDir"] = "${pvc.metadata.name}"
+
+    kinds, terminal = [], Terminal(world)
+    terminal.before_write = lambda verb, manifest: kinds.append(manifest["kind"])
+    with pytest.raises(RestoreError, match="StorageClass ssd has the subDir"):
+        terminal.restore(parts=(INVOICES,))
+    assert "PersistentVolumeClaim" not in kinds
+
+    parameters["subDir"] = "{volume}"
+    restore(world, INVOICES)
+    assert world.contents()[INVOICES] == "good"
+
+
+@pytest.mark.parametrize(
+    ("parameters", "policy", "method", "is_refused"),
+    [
+        ({"subdir": "fixed"}, "Delete", "file-system", True),
+        ({"pathPattern": "k8s/${.PVC.name}"}, "Delete", "file-system", True),
+        ({"pathPattern": "{{ .PVC.Name }}"}, "Delete", "file-system", True),
+        ({"pathPattern": "{{ .PVC.Name }}"}, "Delete", "data-mover", False),
+        ({"subDir": "${pvc.metadata.name}"}, "Retain", "disk-snapshot", True),
+        ({"subDir": "${pvc.metadata.name}"}, "Retain", "file-system", False),
+        ({"subDir": "${pvc.metadata.namespace}/${pvc.metadata.name}"}, "Delete", "file-system", False),
+        ({"subDir": "${pv.metadata.name}"}, "Delete", "file-system", False),
+        ({"subDir": "", "share": "/export"}, "Delete", "file-system", False),
+    ],
+)
+def test_class_is_refused_only_if_an_inspection_would_be_too_late(parameters, policy, method, is_refused):
+    ssd = {"provisioner": "rancher.io/local-path", "reclaimPolicy": policy, "parameters": parameters}
+    download = Volume(claim=UPLOADS, method=method, spec=CLAIM_SPEC)
+    assert bool(binding.class_problem(download, {"ssd": ssd})) == is_refused
 
 
 def test_data_in_a_volume_that_looks_new_survives_retry_start_over_and_cancel(world):

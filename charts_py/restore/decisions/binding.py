@@ -33,6 +33,10 @@ _NO_CLAIM: Final = "reserved/reserved"
 _HOST_PATH_PROVISIONER: Final = re.compile(r"/.*(local-path|hostpath)")
 """The provisioners of k3s, kind, MicroK8s and minikube. The name of a CSI driver has no slash."""
 
+_DIRECTORY_PARAMETERS: Final = ("subdir", "pathpattern", "sharename", "containername")
+_CLAIM_NAME: Final = re.compile(r"\{+ *\.?pvc\.(metadata\.)?name *\}+", re.IGNORECASE)
+"""Matches the placeholders ${pvc.metadata.name}, ${.PVC.name} and {{ .PVC.Name }}."""
+
 Content = Literal["unknown", "empty", "download", "foreign"]
 """A volume with a `download` was empty before Velero got it."""
 
@@ -135,6 +139,32 @@ def needs_data_mover(volume: Volume, classes: Mapping[str, Manifest]) -> bool:
     return volume.method == "data-mover" and (is_host_path or volume.spec.get("volumeMode") == "Block")
 
 
+def _can_inspect(download: Volume, classes: Mapping[str, Manifest]) -> bool:
+    return download.method != "disk-snapshot" and not needs_data_mover(download, classes)
+
+
+def class_problem(download: Volume, classes: Mapping[str, Manifest]) -> str | None:
+    """Return why even creating the temporary PVC would endanger the live PVC's directory, if it would.
+
+    The provisioner deletes a volume whose PVC is deleted before the restore can retain it, and fills a volume
+    from a disk snapshot at once. The live volume is no evidence, because its class may have been corrected.
+    """
+    name = _class_name(download.spec, classes)
+    if text(classes.get(name), "reclaimPolicy") == "Retain" and _can_inspect(download, classes):
+        return None
+
+    for key, pattern in mapping(classes.get(name), "parameters").items():
+        # A staged PVC has the live PVC's name, but the data mover's PVC has a unique name.
+        varying = pattern if needs_data_mover(download, classes) else _CLAIM_NAME.sub("", pattern)
+        if key.lower() in _DIRECTORY_PARAMETERS and pattern and "{" not in varying:
+            return (
+                f"a download could overwrite or delete the directory of PVC {download.claim}, because the "
+                f"StorageClass {name} has the {key} {pattern}. Recreate the class so that it gives each "
+                f"volume its own directory, by adding the PVC's namespace or the volume's name to its {key}"
+            )
+    return None
+
+
 def candidates(
     spec: Manifest, volumes: Iterable[Manifest], classes: Mapping[str, Manifest]
 ) -> list[Manifest]:
@@ -159,7 +189,7 @@ def endangered(
     download: Volume, volumes: Iterable[Manifest], classes: Mapping[str, Manifest]
 ) -> list[Manifest]:
     """Return the volumes that a download could bind but must not. It may inspect and use a spare one."""
-    can_inspect = download.method != "disk-snapshot" and not needs_data_mover(download, classes)
+    can_inspect = _can_inspect(download, classes)
     matches = candidates(download.spec, volumes, classes)
     return [each for each in matches if not (can_inspect and is_spare(each, classes))]
 
