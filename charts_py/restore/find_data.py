@@ -24,10 +24,17 @@ def find_data(root: Path) -> str:
         for entry in entries:
             if entry.is_dir() and entry.name in _SERVER_DIRECTORIES:
                 continue
-            if entry.is_dir() and entry.name == "lost+found" and not any(Path(entry).iterdir()):
-                continue
-            return ascii(entry.name)
+            # File systems and storage drivers create empty directories, such as lost+found.
+            if not _is_empty_directory(Path(entry)):
+                return ascii(entry.name)
     return ""
+
+
+def _is_empty_directory(path: Path) -> bool:
+    try:
+        return not path.is_symlink() and not any(path.iterdir())
+    except (NotADirectoryError, PermissionError):
+        return False
 
 
 if __name__ == "__main__":

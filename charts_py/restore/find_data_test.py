@@ -5,6 +5,7 @@ from charts_py.restore.find_data import find_data
 
 def test_new_file_system_is_empty(tmp_path):
     (tmp_path / "lost+found").mkdir()
+    (tmp_path / ".snapshots").mkdir()
     (tmp_path / ".snapshot/hourly").mkdir(parents=True)
     assert find_data(tmp_path) == ""
 
