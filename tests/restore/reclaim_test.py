@@ -177,6 +177,8 @@ def test_temporary_retain_in_a_backup_is_not_kept(world):
 @pytest.mark.parametrize("protected", [{*MEMBER_CLAIMS[:2]}, {DATABASE}])
 def test_retain_is_kept_for_etcd_members_and_postgresql(tmp_path, protected):
     world = with_backups(tmp_path, members=3, has_database=True)
+    world.create(make("PersistentVolumeClaim", "novacron/novacron-postgresql-dumps", spec=CLAIM_SPEC))
+    world.settle()
     previous = set(map(world.disk_of, protected))
     for disk in previous:
         world.set_policy(disk, "Retain")

@@ -21,6 +21,7 @@ from charts_py.restore.decisions.inventory import (
 )
 from charts_py.restore.decisions.progress import Progress
 from charts_py.restore.decisions.switching import POLICY_ANNOTATION, RETAINED_LABEL
+from charts_py.restore.decisions.targets import is_database_claim
 
 _PROOF_ANNOTATION: Final = f"{names.API_GROUP}/provisioned-for"
 
@@ -115,11 +116,10 @@ def claims_to_retain(progress: Progress, storage: Storage) -> list[str]:
     claims = [each for each in progress.before.volumes if had_retain(each, progress, storage)]
 
     # The instances of a new PostgreSQL Cluster can have other numbers than the replaced ones.
-    prefix = f"{names.NAMESPACE}/{names.POSTGRESQL}-"
     for name, replaced in progress.retained_volumes.items():
         original = text(storage.volumes.get(name), "metadata", "annotations", POLICY_ANNOTATION)
-        if replaced.startswith(prefix) and original == "Retain":
-            return claims + [each for each in storage.claims if each.startswith(prefix)]
+        if is_database_claim(replaced) and original == "Retain":
+            return claims + [each for each in storage.claims if is_database_claim(each)]
     return claims
 
 

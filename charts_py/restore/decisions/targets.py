@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -178,7 +179,8 @@ def attachment_problem(volume: Manifest, storage: Storage) -> str | None:
 
 
 def is_database_claim(claim: str) -> bool:
-    return claim.startswith(f"{names.NAMESPACE}/{names.POSTGRESQL}-")
+    """Match the names that CloudNativePG gives an instance's PVCs. A lost PVC has no labels to check."""
+    return re.fullmatch(f"{names.NAMESPACE}/{names.POSTGRESQL}-[0-9]+(-wal|-tbs-.+)?", claim) is not None
 
 
 def _volume_set(volume: Manifest, storage: Storage) -> dict[str, str]:
