@@ -81,6 +81,12 @@ def test_rarer_schedule_keeps_a_backup_recent_for_longer(cluster):
     assert only(cluster).state is State.BACKED_UP
 
 
+def test_advice_names_no_hourly_schedule_if_the_region_has_only_a_cross_region_bucket(cluster):
+    cluster.schedule["metadata"]["name"] = names.CROSS_REGION_BACKUP
+    cluster.claim()
+    assert names.HOURLY_BACKUP not in only(cluster).cause.advice
+
+
 def test_schedule_of_a_team_covers_its_namespace(cluster):
     template = {"includedNamespaces": ["bl*"]}
     cluster.add("schedules", "blog", spec={"schedule": "@daily", "template": template})
@@ -159,6 +165,7 @@ def test_postgresql_is_covered_only_while_it_archives(cluster, has_archiver, con
     )
     cluster.backup()
     assert only(cluster).state is state
+    assert has_archiver or "set backup.bucket" in only(cluster).cause.advice
 
 
 @pytest.mark.parametrize(("completed", "state"), [(2, State.UNVERIFIED), (1, State.LEFT_OUT)])

@@ -17,12 +17,13 @@ class Cause:
     advice: str
 
 
-_BACK_UP: Final = f"run `velero backup create --from-schedule {names.HOURLY_BACKUP} --wait`"
+_BACK_UP: Final = "run `velero backup create --from-schedule NAME --wait` for one of the region's schedules"
 _ANNOTATE: Final = "list the volume in its pod's annotation backup.velero.io/backup-volumes"
 
 NOT_YET: Final = Cause("no backup has included it yet", f"wait for the next backup, or {_BACK_UP}")
 NOT_ARCHIVED: Final = Cause(
     "PostgreSQL is not archiving its WAL",
+    "set backup.bucket, which holds the archive. If it is set, "
     f"read `kubectl describe clusters.postgresql.cnpg.io {names.POSTGRESQL} -n {names.NAMESPACE}`",
 )
 
