@@ -41,11 +41,11 @@ def move_region(lab: Lab, report: Report) -> None:
         "the API and the node agents stop": partial(_stop_writers, lab),
         "a team commits a row that is not archived yet": lambda: rows.add(Client.connect(old).insert()),
         "PostgreSQL stops, and archives its last WAL file": partial(_stop_database, lab),
-        "the last backup is Completed": partial(_follow, lab, "backup create"),
+        "the last backup is Completed": partial(_follow, lab, "--kubecontext $CLUSTER"),
     }
     if not run_until_failure(report, stop):
         return
-    report.step("the last backup has every volume", partial(_check_coverage, lab, REGION))
+    report.step("the last backup has every volume", partial(_check_coverage, lab, "$CLUSTER"))
 
     move: Steps = {
         "the old Velero becomes read-only": partial(_follow, lab, "ReadOnly"),
@@ -60,10 +60,9 @@ def move_region(lab: Lab, report: Report) -> None:
         return
 
     new = lab.kubectl
-    back_up = partial(_follow, lab, "backup create", variables="CLUSTER=$NEW BACKUP=after-move")
     report.step("the rollout is finished", partial(_follow, lab, "novacron status"))
-    report.step("Velero backs up the new cluster", back_up)
-    report.step("that backup has every volume", partial(_check_coverage, lab, _NEW))
+    report.step("Velero backs up the new cluster", partial(_follow, lab, "--kubecontext $NEW"))
+    report.step("that backup has every volume", partial(_check_coverage, lab, "$NEW"))
     report.step(
         "the old region is still stopped, and has its data", partial(_check_old_cluster, old, written)
     )
@@ -100,8 +99,8 @@ def _stop_database(lab: Lab) -> None:
 
 def _check_coverage(lab: Lab, context: str) -> None:
     # The command exits with 1, because the lab lacks prerequisites such as a secret store.
-    command = guides.command(_GUIDE, "novacron doctor").strip()
-    output = lab.shell(f"CLUSTER={context}\n{command} || [ $? = 1 ]")
+    command = guides.command(_GUIDE, f"doctor --cluster {ENVIRONMENT}/{REGION} --context {context}").strip()
+    output = lab.shell(f"{_VARIABLES}\n{command} || [ $? = 1 ]")
     statuses = {line.split()[0] for line in output.splitlines() if VOLUMES in line}
     check_equal(f"the status of the volumes in\n{output}", {"ok"}, statuses)
 
