@@ -14,6 +14,9 @@ from charts_py.validation.warning_summary import count_distinct, summary_lines, 
 
 MAX_LINES: Final = 3
 
+_BACKUP_RULES: Final = ("volume-not-backed-up", "backup-skips-volume")
+"""These findings can cost data, so they must not vanish among those about style."""
+
 History = Mapping[str, int]
 """A number for the digest of each warning. A warning that first appeared in a later run has a higher one."""
 
@@ -71,9 +74,12 @@ class RunWarnings:
         def entries_of(*warnings: str) -> list[_Entry]:
             return [_Entry(text=each, appeared=history[_digest(each)]) for each in warnings]
 
+        missing_backups = [each for each in self.findings if each.rule in _BACKUP_RULES]
+        others = [each for each in self.findings if each.rule not in _BACKUP_RULES]
         by_urgency = [
             *entries_of(*self.skipped_steps[1:], *self.changes, *self.fleet),
-            *_finding_entries(self.findings, history),
+            *_finding_entries(missing_backups, history),
+            *_finding_entries(others, history),
             *entries_of(*self.images),
         ]
         # The first skipped step stays on top at any age, because it can be the reason that --check fails.

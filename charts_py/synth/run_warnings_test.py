@@ -43,6 +43,14 @@ def test_new_finding_is_named_and_omitted_findings_are_counted():
     assert count.startswith("there are 4 more warnings. ")
 
 
+def test_volume_without_a_backup_is_named_before_the_other_findings():
+    claim = ObjectId(group="", kind="PersistentVolumeClaim", namespace="shop", name="data")
+    missing = Finding("volume-not-backed-up", "lab/east", claim, "", "add its namespace")
+    first, others = RunWarnings(findings=[*findings("a", "b"), missing]).summary({})
+    assert "PersistentVolumeClaim shop/data" in first
+    assert others.startswith("2 findings")
+
+
 def test_summary_counts_the_new_warnings_that_do_not_fit():
     history = RunWarnings(fleet=["a"]).history({})
     assert "2 more warnings (1 new)" in RunWarnings(fleet=list("abcd")).summary(history)[-1]
