@@ -73,10 +73,16 @@ def _volume_rows(inventory: Inventory) -> Iterator[Prerequisite]:
     else:
         yield results.passed(VOLUMES, found)
 
+    if last is not None and last.phase != "Completed":
+        advice = f"read the errors in `velero backup describe {last.name} --details`"
+        yield results.warning("last backup", f"{last.name} is {last.phase}", advice)
+
     for volume in volumes:
         if volume.cause is not None:
             row = _ROW_BY_STATE.get(volume.state, results.warning)
             yield row(f"backup of {volume.claim}", volume.summary, volume.cause.advice)
+        elif volume.state is State.EXCLUDED and not volume.claim.is_ephemeral:
+            yield results.passed(f"PVC {volume.claim}", "excluded from backups on purpose")
 
 
 def check_alerts(region: Region, manifests: Sequence[Manifest]) -> Iterator[Prerequisite]:

@@ -232,6 +232,14 @@ def test_doctor_does_not_pass_a_check_that_could_not_run(cluster):
     assert [(row.found, row.ok) for row in doctor(cluster).values()] == [("not checked", False)]
 
 
+def test_doctor_names_excluded_volumes_and_a_backup_with_errors(cluster):
+    cluster.claim("shop/cache")["metadata"]["labels"] = EXCLUDED
+    cluster.backup(cluster.claim("shop/data"), phase="PartiallyFailed")
+    rows = doctor(cluster)
+    assert rows["PVC shop/cache"].found == "excluded from backups on purpose"
+    assert rows["last backup"].found == "backup-10 is PartiallyFailed"
+
+
 def test_doctor_warns_if_nothing_would_alert():
     def advice(region, manifests):
         return "".join(row.advice for row in check_alerts(region, manifests))

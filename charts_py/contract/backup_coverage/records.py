@@ -160,7 +160,7 @@ class Backup:
     selection: Selection
     started_at: float
     finished_at: float
-    is_restorable: bool
+    phase: str
     has_run_hook: bool
     has_native_snapshots: bool
     has_csi_snapshots: bool
@@ -176,11 +176,15 @@ class Backup:
             selection=Selection.of(mapping(manifest, "spec")),
             started_at=_time(status, "startTimestamp"),
             finished_at=_time(status, "completionTimestamp") or _time(status, "startTimestamp"),
-            is_restorable=status.get("phase") != "Failed",
+            phase=text(status, "phase"),
             has_run_hook=integer(status, "hookStatus", "hooksAttempted", default=0) > 0,
             has_native_snapshots=_all_completed(status, "volumeSnapshots"),
             has_csi_snapshots=not moves_data and _all_completed(status, "csiVolumeSnapshots"),
         )
+
+    @property
+    def is_restorable(self) -> bool:
+        return self.phase != "Failed"
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -25,7 +25,7 @@ def conditions(action, **settings):
 
 def test_every_schedule_uses_the_generated_policy():
     region = lab(backup=BACKUP)
-    (policy,) = (each for each in backup.manifests(region) if each["kind"] == "ConfigMap")
+    (policy,) = (each for each in backup.manifests(region) if "policy.yaml" in each.get("data", {}))
     used = {each["spec"]["template"]["resourcePolicy"]["name"] for each in backup.schedules(region)}
     assert used == {policy["metadata"]["name"]}
 
