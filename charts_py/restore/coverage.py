@@ -81,7 +81,7 @@ def _is_in_scope(claim: Claim, progress: Progress) -> bool:
 
 def _reason(volume: Coverage) -> str:
     if volume.state is State.NEW:
-        return "its volume is newer than the backup"
+        return "it was bound to its volume after the backup started"
     if volume.state is State.UNVERIFIED:
         return "the backup has no snapshot of it"
     if volume.cause == NOT_YET:

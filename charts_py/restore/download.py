@@ -317,7 +317,12 @@ def _start_download_pod(recovery: Recovery, request: Manifest, helper: Manifest)
     pod = cluster.find("pods", request["metadata"]["name"], names.VELERO_NAMESPACE)
     if pod is None:
         reason = f"Velero has created no pod for {request['kind']} {qualified_name(request)}"
-        return ", and ".join(filter(None, [reason, _mount_problem(cluster, helper)]))
+        if problem := _mount_problem(cluster, helper):
+            return f"{reason}, and {problem}"
+        return (
+            f"{reason}. Check its node agent on the node {text(helper, 'spec', 'nodeName')} with "
+            f"`kubectl get pods -n {names.VELERO_NAMESPACE} -o wide`"
+        )
 
     if missing := node_agent.missing_tolerations(pod, request, helper):
         # Kubernetes allows additions to the tolerations of an existing pod.

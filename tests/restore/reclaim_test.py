@@ -197,3 +197,19 @@ def test_confirmation_names_the_directories_that_a_controller_would_reuse(
     Terminal(world).restore(until="check")
     named = re.findall(r"may get the directory of PersistentVolume (\S+),", capsys.readouterr().err)
     assert named == [world.disk_of(claim) for claim in (*MEMBER_CLAIMS[1:3], DATABASE) if is_reused]
+
+
+@pytest.mark.parametrize(
+    ("subdirectory", "origin"), [("{volume}", "replacement"), ("{namespace}-{name}", "survivor")]
+)
+def test_volume_in_a_reused_directory_is_not_called_empty(tmp_path, capsys, subdirectory, origin):
+    world = with_backups(tmp_path, subdirectory=subdirectory, reclaim_policy="Retain")
+    world.lose_namespace("shop")
+    recreated = world.disk_of(UPLOADS)
+    Terminal(world).restore(parts=(UPLOADS,))
+    assert {each.name: each.origin for each in retained.list_volumes(Terminal(world), REGION)}[
+        recreated
+    ] == origin
+
+    Terminal(world).undo()
+    assert ("created empty" in capsys.readouterr().err) == (origin == "replacement")

@@ -19,8 +19,10 @@ from charts_py.restore.decisions.targets import is_database_claim
 def of_restore(request: Request, progress: Progress, storage: Storage, *, is_retry: bool) -> list[str]:
     claims = [each.claim for each in progress.volumes]
     undo = lifecycle.command("undo", request.target.path, progress)
+    exception = ", except on the surviving disks" if progress.use_volumes else ""
     lines = [
-        f"The following data is replaced by that of {progress.recovery_point}, without any later change:",
+        f"The following data is replaced by that of {progress.recovery_point}, without any later "
+        f"change{exception}:",
         *_comparison_lines(progress.volumes, storage, progress.started_at),
         *_pod_lines(claims, storage),
         f"The new volumes need {additional_storage(request, progress)} of additional storage. No pod stops "
@@ -42,11 +44,15 @@ def of_restore(request: Request, progress: Progress, storage: Storage, *, is_ret
         permanent.append(f"PostgreSQL returns to {database.restore_to or 'the end of its archive'}.")
     if progress.replaced_database:
         permanent.append("The PostgreSQL Cluster is deleted, with the changes that it has not archived.")
-    return [
-        *lines,
-        *(f"Cannot be undone: {each}" for each in permanent),
-        *(f"Not restored: {each}" for each in (*progress.not_restored, *progress.failures)),
-    ]
+
+    lines += [f"Cannot be undone: {each}" for each in permanent]
+    lines += [f"Not restored: {each}" for each in (*progress.not_restored, *progress.failures)]
+    if progress.failures:
+        lines.append(
+            "The restore will end as incomplete, with exit code 1. To accept that the backup lacks a PVC's "
+            "data, add --skip-volume NAMESPACE/NAME."
+        )
+    return lines
 
 
 def of_reused_directories(progress: Progress, storage: Storage, classes: Mapping[str, Manifest]) -> list[str]:
@@ -176,6 +182,8 @@ def _describe_new(new: Volume, storage: Storage, now: float) -> str:
     elif released := survivors.released_at(volume):
         description += f", in use until {released}"
     if recorded and recorded.is_replacement:
+        if shared_storage.may_have_inherited_data(volume):
+            return f"{description}. WARNING: it replaced a lost volume, and may be empty or have older data"
         return f"{description}. WARNING: it was created empty, and has only the writes of that period"
     if recorded and recorded.backup:
         return (

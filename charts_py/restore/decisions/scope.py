@@ -163,9 +163,7 @@ def _select_volumes(scope: Scope, situation: Situation) -> None:
         elif record is None and text(stored, "status", "phase") == "Pending":
             scope.not_restored.append(f"PVC {claim}: it had no volume at the time of the backup")
         elif record is None:
-            scope.failures.append(
-                f"PVC {claim}: the backup has none of its data, because Velero took no snapshot of it"
-            )
+            scope.failures.append(f"PVC {claim}: the backup has none of its data")
         elif record.get("result") == "failed":
             scope.failures.append(f"PVC {claim}: Velero failed to back up its data")
         else:

@@ -69,6 +69,12 @@ def may_reuse_directory(volume: Manifest, classes: Mapping[str, Manifest], *uniq
     return not is_unique and not _is_named_after(volume, directory)
 
 
+def may_have_inherited_data(volume: Manifest) -> bool:
+    """Return whether a provisioner may have given the volume the directory of an earlier PVC."""
+    claim_uid = text(volume, "spec", "claimRef", "uid")
+    return bool(provisioner(volume)) and may_reuse_directory(volume, {}, claim_uid)
+
+
 def _is_named_after(volume: Manifest, directory: _Directory) -> bool:
     """A provisioned volume is named pvc-UID. Azure Files changes the prefix in the names of some shares."""
     return qualified_name(volume).removeprefix("pvc") in str(directory.path)

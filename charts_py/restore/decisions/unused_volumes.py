@@ -109,8 +109,9 @@ def deletion_problem(volume: Manifest, situation: Situation) -> str | None:
 
     if shared := shared_storage.problem(volume, storage.volumes.values(), situation.storage_classes):
         return (
-            f"{shared}. To remove only the object and keep the data, check that its reclaim policy is "
-            f"Retain, and run `kubectl delete pv {name}`"
+            f"{shared}. To remove only the object and keep the data, check that both volumes have the "
+            f"reclaim policy Retain, and run `kubectl delete pv {name}`. Deleting the other volume's disk "
+            "then also deletes this data"
         )
     if is_deleting(volume):
         return None
@@ -150,7 +151,9 @@ def _origin(volume: Manifest, situation: Situation) -> Origin:
         return "survivor"
     if record.backup:
         return "download"
-    return "replacement" if record.is_replacement else "replaced"
+    if not record.is_replacement:
+        return "replaced"
+    return "survivor" if shared_storage.may_have_inherited_data(volume) else "replacement"
 
 
 def _origin_without_history(volume: Manifest, situation: Situation) -> Origin:
