@@ -2,10 +2,8 @@
 
 from pathlib import Path
 
-from charts_py.contract import names
 from tests.harness.kubectl import Object
-from tests.harness.report import check_equal
-from tests.recovery import claims, velero
+from tests.recovery import claims
 from tests.recovery.lab import Lab
 from tests.recovery.procedures import deploy
 
@@ -38,14 +36,6 @@ def start(lab: Lab, namespace: str, *objects: Object) -> None:
     kubectl = lab.site.kubectl
     kubectl.apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}, *objects])
     kubectl("rollout", "status", "deployments", "-n", namespace, "--timeout=3m")
-
-
-def back_up(lab: Lab, namespace: str) -> None:
-    """Create a backup of one namespace, with the name of that namespace."""
-    options = (f"--include-namespaces={namespace}", "--snapshot-move-data", "--storage-location=novacron")
-    velero.velero(lab.site.plane, "backup", "create", namespace, *options, "--wait")
-    backup = lab.site.kubectl.get("backups.velero.io", namespace, "-n", names.VELERO_NAMESPACE)
-    check_equal("the backup's phase", "Completed", backup["status"]["phase"])
 
 
 def remove(lab: Lab, namespace: str) -> None:

@@ -8,7 +8,7 @@ from charts_py.resources.backup import temporary_claims
 from tests.harness.kubectl import Object
 from tests.harness.report import check_equal
 from tests.harness.wait import wait_until
-from tests.recovery import apps, claims, storage, velero
+from tests.recovery import apps, claims, data, storage, velero
 from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import deploy
 
@@ -111,7 +111,7 @@ def _bind_ordinary_claim(lab: Lab) -> None:
 
 def _refuse_shared_directory(lab: Lab) -> None:
     disk = _start(lab, "by-name", storage.storage_class("by-name", "Delete", subDir="{name}"))
-    apps.back_up(lab, "by-name")
+    data.back_up_namespace(lab.site, "by-name")
     (disk / "file").write_text(_PRECIOUS["file"])
 
     for _ in ("first attempt", "retry"):
@@ -130,7 +130,7 @@ def _restore_without_provisioner(lab: Lab) -> None:
     site = lab.site
     storage_class = storage.storage_class("static") | {"provisioner": "kubernetes.io/no-provisioner"}
     _start(lab, "static", storage_class, _local_volume(lab, "static-live", "static", "1Gi"))
-    apps.back_up(lab, "static")
+    data.back_up_namespace(lab.site, "static")
     claims.write(site, "static/data", "changed")
 
     # Kubernetes binds the smallest volume first.

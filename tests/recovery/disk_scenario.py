@@ -2,7 +2,7 @@
 
 from tests.harness.kubectl import Object
 from tests.harness.report import check_contains, check_equal
-from tests.recovery import apps, claims
+from tests.recovery import apps, claims, data
 from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import RUN, UNDO
 from tests.recovery.storage import storage_class
@@ -20,7 +20,7 @@ def _keep_retain_policy(lab: Lab) -> None:
     apps.start(lab, "kept", *apps.manifests("kept/data"))
     first = claims.retain(lab.site, "kept/data")
     claims.write(lab.site, "kept/data", "backed up")
-    apps.back_up(lab, "kept")
+    data.back_up_namespace(lab.site, "kept")
 
     lab.shell(f"{RUN} --volume kept/data --backup kept")
     volume = lab.site.storage.persistent_volume(claims.volume(lab.site, "kept/data"))
@@ -43,7 +43,7 @@ def _use_only_copies(lab: Lab) -> None:
     objects = [*apps.manifests("only/old", "retained"), *apps.manifests("only/skipped", "retained-host-path")]
     apps.start(lab, "only", *classes, *objects)
     claims.write(lab.site, "only/old", "backed up")
-    apps.back_up(lab, "only")
+    data.back_up_namespace(lab.site, "only")
 
     objects += apps.manifests("only/young", "retained")
     apps.start(lab, "only", *objects)
@@ -67,7 +67,7 @@ def _keep_shared_directory(lab: Lab) -> None:
     objects = apps.manifests("nfs/data", "by-claim", is_annotated=True)
     apps.start(lab, "nfs", storage_class("by-claim", subDir="{namespace}-{name}"), *objects)
     claims.write(lab.site, "nfs/data", "backed up")
-    apps.back_up(lab, "nfs")
+    data.back_up_namespace(lab.site, "nfs")
     claims.write(lab.site, "nfs/data", "in no backup")
     survivor = claims.volume(lab.site, "nfs/data")
     _lose_namespace(lab, "nfs", objects)

@@ -17,6 +17,7 @@ from tests.docs.doc_examples import examples
 from tests.docs.guide_examples import example
 from tests.harness.report import check_contains, check_equal
 from tests.recovery import (
+    apps,
     backup_checks,
     binding_scenario,
     claims,
@@ -219,10 +220,12 @@ def _check_expiry(lab: Lab) -> None:
 def _lose_namespace(lab: Lab) -> None:
     deploy(lab)
     data.write(lab.site, "before-deletion")
-    # Velero fails on a PVC that no pod has used yet. The backup still has all data that will be lost.
-    lab.site.kubectl.apply([claims.manifest("shop/unused")])
+    # Velero fails on a pod whose PVC is missing. The backup still has all data that will be lost.
+    _, without_claim = apps.manifests("shop/waiting")
+    lab.site.kubectl.apply([claims.manifest("shop/unused"), without_claim])
+    lab.site.kubectl("wait", "deployment/waiting", "-n", "shop", "--for=jsonpath={.status.replicas}=1")
     data.back_up(lab.site, "before-deletion", phase="PartiallyFailed")
-    lab.site.kubectl("delete", "pvc", "unused", "-n", "shop")
+    lab.site.kubectl("delete", "pvc/unused", "deployment/waiting", "-n", "shop")
     data.write(lab.site, "too late")
 
     for claim in (claims.STORE, *claims.ETCD):
