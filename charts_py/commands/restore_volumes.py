@@ -61,7 +61,7 @@ def volume_table(volumes: Sequence[UnusedVolume], now: datetime) -> list[str]:
     for each in volumes:
         ages = [_age(each.created_at, now), _age(each.unused_since, now)]
         origin = f"{each.origin} (backup {each.backup})" if each.backup else each.origin
-        rows.append([each.name, each.claim, each.size, *ages, _status(each), origin])
+        rows.append([each.name, each.claim or "unknown", each.size, *ages, _status(each), origin])
     return align_columns(rows)
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from charts_py.commands.restore_output import restore_lines
 from charts_py.contract.program.user_error import UserError
-from charts_py.restore import backup_files
+from charts_py.restore import backup_files, retained
 from charts_py.restore.decisions import history, survivors
 from charts_py.restore.ownership import read_operations
 from tests.restore.model.objects import CLAIM_SPEC, PV, clone, make
@@ -160,10 +160,18 @@ def test_unidentified_disk_is_named_in_the_result_but_is_neither_recommended_nor
 
 
 @pytest.mark.parametrize("holder", [None, {"namespace": "reserved", "name": "reserved", "uid": None}])
-def test_disk_without_a_claim_reference_can_be_used_after_the_printed_patch(world, holder):
+@pytest.mark.parametrize("was_restored", [False, True])
+def test_disk_without_a_claim_reference_can_be_used_after_the_printed_patch(world, holder, was_restored):
+    if was_restored:
+        Terminal(world).restore(parts=(UPLOADS,))
+        world.write("live")
     disk = world.disk_of(UPLOADS)
     world.lose_namespace("shop")
     world.patch(world.objects[PV][disk], spec={"claimRef": holder}, status={"phase": "Available"})
+    listed = {each.name: each.claim for each in retained.list_volumes(Terminal(world), world.region)}
+    assert listed[disk] == (UPLOADS if was_restored else "")
+    with pytest.raises(UserError, match=f"names no PVC.*kubectl patch pv {disk}"):
+        Terminal(world).switch(disk)
     with pytest.raises(UserError, match="no longer names its PVC") as refusal:
         Terminal(world).restore(parts=(UPLOADS,), use_volumes=(disk,))
 

@@ -74,7 +74,7 @@ def find(
             or _was_backed_up(volume, backup)
             or _is_successor(volume, backup, backup_name, storage)
         )
-        if is_identified or text(volume, "status", "phase") == "Released":
+        if is_identified or text(volume, "status", "phase") == "Released" or is_set_aside(volume):
             survivor = Survivor(
                 name=name,
                 uid=uid(volume),
@@ -87,13 +87,31 @@ def find(
     return sorted(survivors, key=lambda each: (each.claim, each.released_at))
 
 
+def is_set_aside(volume: Manifest) -> bool:
+    """Return whether an administrator has cleared or edited the claimRef of a volume that a PVC had used."""
+    was_used = qualified_name(volume).startswith("pvc-") or history.read(volume) is not None
+    return (
+        was_used
+        and text(volume, "status", "phase") == "Available"
+        and not text(volume, "spec", "claimRef", "uid")
+    )
+
+
+def recorded_claim(volume: Manifest) -> str:
+    """Return the claim in the volume's claimRef or else in its history, or "" if neither has one."""
+    if not binding.has_no_claim(volume):
+        return claim_reference(volume)
+    record = history.read(volume)
+    return record.claim if record else ""
+
+
 def _last_claim(volume: Manifest, backup: BackupContents) -> str:
-    """If an administrator has cleared the volume's claimRef, only the backup still has it."""
+    """If an administrator has cleared the volume's claimRef, the backup may still have it."""
     if binding.has_no_claim(volume):
         for stored in backup.of("persistentvolumes").values():
             if is_same_disk(stored, volume):
                 return claim_reference(stored)
-    return claim_reference(volume)
+    return recorded_claim(volume)
 
 
 def mark(volume: Manifest, restore_id: str) -> Manifest:

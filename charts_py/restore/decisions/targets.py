@@ -11,7 +11,7 @@ from charts_py.contract.accessors import text
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.program.user_error import UserError
 from charts_py.contract.region import Region
-from charts_py.restore.decisions import history, lifecycle, survivors
+from charts_py.restore.decisions import binding, history, lifecycle, survivors
 from charts_py.restore.decisions.history import Switch
 from charts_py.restore.decisions.inventory import MEMBER_CLAIMS, Storage, claim_reference, qualified_name, uid
 from charts_py.restore.decisions.progress import Progress, covers
@@ -159,8 +159,11 @@ def _named_volume(region: str, name: str, storage: Storage) -> Manifest:
     listing = f"choose one from `novacron restore volumes {region}`"
     if volume is None:
         raise UserError(f"--to {name}: there is no such PersistentVolume; {listing}")
-    claim = claim_reference(volume)
-    if claim.startswith(("/", f"{names.RESTORE_NAMESPACE}-")):
+    claim = survivors.recorded_claim(volume)
+    if binding.has_no_claim(volume):
+        command = binding.reserve_command(name, claim or "NAMESPACE/NAME")
+        raise UserError(f"--to {name}: the volume names no PVC. First reserve it for one with `{command}`")
+    if claim.startswith(f"{names.RESTORE_NAMESPACE}-"):
         raise UserError(f"--to {name}: the volume belongs to no workload's PVC; {listing}")
     if problem := attachment_problem(volume, storage):
         raise UserError(f"--to {name}: {problem}")

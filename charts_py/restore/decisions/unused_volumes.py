@@ -57,10 +57,11 @@ def describe_all(situation: Situation, namespaces: Collection[str]) -> list[Unus
     undo_volumes = history.undo_volumes(situation.storage)
     unused = []
     for name, volume in situation.storage.volumes.items():
-        claim, origin = claim_reference(volume), _origin(volume, situation)
-        if not _is_released(volume):
+        claim, origin = survivors.recorded_claim(volume), _origin(volume, situation)
+        if not _is_released(volume) and not survivors.is_set_aside(volume):
             continue
-        if origin == "unknown" and (namespace_of(claim) not in namespaces or is_deleting(volume)):
+        may_be_ours = not claim or namespace_of(claim) in namespaces
+        if origin == "unknown" and (not may_be_ours or is_deleting(volume)):
             continue
 
         record = history.read(volume)
@@ -83,7 +84,7 @@ def describe_all(situation: Situation, namespaces: Collection[str]) -> list[Unus
 
 def _workload_claim(volume: Manifest, operations: Sequence[Progress]) -> str:
     """Return the volume's claim. For a download, return the claim that it was staged for."""
-    holder, record = claim_reference(volume), history.read(volume)
+    holder, record = survivors.recorded_claim(volume), history.read(volume)
     if record and is_staged(holder, record.switch.operation):
         return record.claim
     for progress in operations:
@@ -142,7 +143,7 @@ def _origin(volume: Manifest, situation: Situation) -> Origin:
     if record is None:
         return _origin_without_history(volume, situation)
 
-    claim = claim_reference(volume)
+    claim = survivors.recorded_claim(volume)
     if claim != record.claim:
         if survivors.is_marked(volume):
             return "survivor"
