@@ -1,12 +1,13 @@
 """Finish, cancel and undo the restores of 3.5.0 and 3.4.0. Those releases run from the Git history."""
 
+import re
 import shutil
 from pathlib import Path
 
 from tests.harness.report import check_equal
 from tests.recovery import claims, data
 from tests.recovery.claims import SHOP_UPLOADS
-from tests.recovery.lab import Lab
+from tests.recovery.lab import REGION, Lab
 from tests.recovery.procedures import (
     CANCEL,
     GUIDE_BACKUP,
@@ -61,7 +62,10 @@ def _interrupt_switch(lab: Lab) -> None:
 
 def _cancel_switch(lab: Lab) -> None:
     _interrupt_switch(lab)
-    lab.shell(guide_command("restore cancel"))
+    output = lab.shell(guide_command("restore cancel"))
+    # 3.5.0 did not record that its download got a new disk, so only the user may delete that disk.
+    (download,) = re.findall(r"PersistentVolume (\S+) is not deleted, because it may have existed", output)
+    lab.shell(f"novacron restore delete-volumes {REGION} {download}")
     _check_uploads(lab, "too late")
 
 
