@@ -27,6 +27,15 @@ OPTIONAL = {
 }
 """The objects in `argocd/install/optional/`, which only the user applies."""
 
+FOR_VOLUME_BACKUPS = ("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy")
+"""The names of the objects that 3.7 adds to a region with backups."""
+
+LISTED_BY_COVERAGE_CHECK = {
+    *("namespaces", "persistentvolumeclaims", "persistentvolumes", "volumesnapshotclasses"),
+    *("backups", "datauploads", "podvolumebackups", "schedules", "clusters"),
+}
+"""The upgrade notes announce that the operator and the restore test may list these resources."""
+
 
 @dataclass(frozen=True)
 class Upgrade:
@@ -38,12 +47,13 @@ class Upgrade:
 
     @property
     def effects(self):
-        """The effects on all objects, except those that are added for Argo CD."""
+        """The effects on all objects, except those that are added for Argo CD or for volume backups."""
         effects = set()
         for verdict in self.verdicts:
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
-            if not (is_for_argocd and verdict["effect"] == "created"):
+            is_expected = is_for_argocd or verdict["object"].endswith(FOR_VOLUME_BACKUPS)
+            if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
         return effects
 
@@ -80,12 +90,49 @@ def objects(files):
     return manifests
 
 
+def is_for_coverage_check(old, new):
+    """Return whether a role or a new binding gains only the announced read access."""
+    accounts = ("novacron-operator", "novacron-drill")
+    name = new["metadata"]["name"]
+    if name not in (*accounts, "novacron-backup-coverage"):
+        return False
+    if "subjects" in new:
+        are_ours = all(
+            each["kind"] == "ServiceAccount" and each["name"] in accounts for each in new["subjects"]
+        )
+        return not old and are_ours and new["roleRef"]["name"] == name
+
+    gained = [rule for rule in new.get("rules", ()) if rule not in old.get("rules", ())]
+    for rule in gained:
+        reads_scope = rule["verbs"] == ["get"] and rule.get("resourceNames") == ["novacron-backup-coverage"]
+        if not reads_scope and (
+            rule["verbs"] != ["list"] or set(rule["resources"]) - LISTED_BY_COVERAGE_CHECK
+        ):
+            return False
+    return bool(gained)
+
+
+def without_backup_grants(project):
+    """Remove the entries that let the core project sync `FOR_VOLUME_BACKUPS`, as the upgrade notes say."""
+    spec = dict(project["spec"])
+    cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
+    spec[cluster] = [each for each in spec[cluster] if each.get("name") not in FOR_VOLUME_BACKUPS]
+    spec[namespaced] = [each for each in spec[namespaced] if each != {"group": "", "kind": "ConfigMap"}]
+    return project | {"spec": spec}
+
+
 def assert_no_unreported_access(upgrade):
     before, after = objects(upgrade.before), objects(upgrade.after)
     assert {identity.kind for _, identity in before} >= ACCESS_KINDS
+    (core,) = (key for key in before if (key[1].kind, key[1].name) == ("AppProject", "novacron-core"))
+    before[core], after[core] = without_backup_grants(before[core]), without_backup_grants(after[core])
+
     for (path, identity), manifest in after.items():
         old = before.get((path, identity), {})
-        if identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
+        if "Role" in identity.kind and is_for_coverage_check(old, manifest):
+            verdicts = [each for each in upgrade.verdicts if each["object"] == str(identity)]
+            assert "more-rights" in [risk["rule"] for each in verdicts for risk in each["risks"]], identity
+        elif identity.kind in ACCESS_KINDS and manifest | {"metadata": None} != old | {"metadata": None}:
             assert upgrade.dangers(identity), f"{identity} changes, but the diff reports no danger"
         if json.dumps(manifest).count('"privileged"') > json.dumps(old).count('"privileged"'):
             assert "weaker-pod-security" in upgrade.dangers(identity), identity
