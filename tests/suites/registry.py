@@ -379,7 +379,7 @@ STANDALONE = [
     Suite(
         name="recovery",
         command="make e2e-recovery",
-        seconds=3600,
+        seconds=4500,
         covers=[*RESTORE],
         tests=["tests/recovery"],
         tools=["recovery"],

@@ -117,5 +117,5 @@ def test_deleted_schedule_is_reported_at_its_patch_if_the_alert_would_fire(tmp_p
 )
 def test_volume_policy_does_not_override_a_patched_backup_method(tmp_path, setting, has_snapshots):
     synth(tmp_path, patch=f"template: {{{setting}}}")
-    (policy,) = tmp_path.glob("generated/**/ConfigMap_velero_*")
+    (policy,) = tmp_path.glob("generated/**/ConfigMap_velero_*volume-policy*")
     assert ("type: snapshot" in policy.read_text()) == has_snapshots

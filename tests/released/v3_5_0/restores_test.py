@@ -23,7 +23,9 @@ def released_region(name, directory):
 
     saved = json.loads((unpack("v3_5_0/restores", directory) / f"{name}.json").read_text())
     world.objects.update(saved["objects"])
-    world.disks, world.epochs = saved["disks"], saved["epochs"]
+    world.disks.clear()
+    world.disks.update(saved["disks"])
+    world.epochs = saved["epochs"]
     world.marks = dict.fromkeys(world.epochs, world.mark)
     # New UIDs are derived from the revision, and must differ from the saved ones.
     world.revision += 10_000
