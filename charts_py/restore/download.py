@@ -114,10 +114,10 @@ def _advance_volumes(recovery: Recovery, helpers: Sequence[_Helper]) -> WaitReas
 def _needs_inspection(recovery: Recovery, volume: Volume, pod: Manifest | None, storage: Storage) -> bool:
     name = staging.staged_name(volume.claim, recovery.progress.id)
     new = storage.volume_of(name)
-    return _is_mounted(pod) and storage.is_bound(name, uid(new)) and not _is_cleared(volume, name, storage)
+    return _is_mounted(pod) and storage.is_bound(name, uid(new)) and not _may_download(volume, name, storage)
 
 
-def _is_cleared(volume: Volume, staged: str, storage: Storage) -> bool:
+def _may_download(volume: Volume, staged: str, storage: Storage) -> bool:
     """Return whether the staged PVC was found empty, or gets its volume from Velero."""
     content = binding.content_of(storage.volume_of(staged))
     if volume.method == "disk-snapshot" or staging.awaits_data_mover(storage.claims[staged]):
@@ -267,7 +267,7 @@ def _advance(
         raise VolumeError(f"the PVC {name} was deleted during the download")
     if staged is None or pod is None:
         return WaitReason("its new volume is being prepared")
-    if not _is_cleared(volume, name, storage):
+    if not _may_download(volume, name, storage):
         reasons = [
             _missing_volume(recovery.cluster, volume, staged, storage),
             _mount_problem(recovery.cluster, pod),

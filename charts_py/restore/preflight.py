@@ -83,7 +83,7 @@ def plan_and_confirm(
 
     title = f"This restores backup {backup.name} into {request.target.path} (context {cluster.context})."
     lines = [title, *notes, *consequences.of_restore(request, progress, storage, is_retry=is_retry)]
-    lines += consequences.of_reused_directories(progress, storage, cluster.storage_classes())
+    lines += consequences.of_reused_directories(progress, storage, situation.storage_classes)
     lines += coverage.missing_volume_lines(cluster, situation, progress)
     lines = [contexts.in_advice(line, cluster.context) for line in lines]
     confirm(lines, request.target.name, is_confirmed=request.confirmed)
@@ -98,7 +98,7 @@ def _observe(cluster: Cluster, request: Request, backup: Backup) -> scope.Situat
         backup=contents,
         namespaces=by_name(cluster.items("namespaces")),
         storage=cluster.storage(namespaces),
-        storage_classes=by_name(cluster.items("storageclasses.storage.k8s.io")),
+        storage_classes=cluster.storage_classes(),
         workloads=cluster.workloads(namespaces),
         secrets=by_name(cluster.items_in("secrets", namespaces)),
     )

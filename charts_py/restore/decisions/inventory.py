@@ -88,6 +88,12 @@ def claim_reference(volume: Manifest) -> str:
     return f"{text(volume, 'spec', 'claimRef', 'namespace')}/{text(volume, 'spec', 'claimRef', 'name')}"
 
 
+def disk_handle(volume: Manifest) -> str:
+    """Return DRIVER/HANDLE of a CSI volume, and "" for other volumes, whose paths can be reused."""
+    handle = text(volume, "spec", "csi", "volumeHandle")
+    return f"{text(volume, 'spec', 'csi', 'driver')}/{handle}" if handle else ""
+
+
 def provisioner(volume: Manifest) -> str:
     return text(volume, "metadata", "annotations", "pv.kubernetes.io/provisioned-by")
 

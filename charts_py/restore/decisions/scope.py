@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -38,7 +38,7 @@ class Situation:
     backup: BackupContents
     namespaces: Mapping[str, Manifest]
     storage: Storage
-    storage_classes: Collection[str]
+    storage_classes: Mapping[str, Manifest]
     workloads: Sequence[Manifest] = ()
     secrets: Mapping[str, Manifest] = field(default_factory=dict)
     attached: Mapping[str, str] = field(default_factory=dict)

@@ -14,7 +14,7 @@ from typing import Final
 
 from charts_py.contract.accessors import mapping, mappings, text, texts
 from charts_py.contract.manifest import Manifest
-from charts_py.restore.decisions.inventory import provisioner, qualified_name
+from charts_py.restore.decisions.inventory import disk_handle, provisioner, qualified_name
 
 _IN_TREE_DISKS: Final = {
     "awsElasticBlockStore": "volumeID",
@@ -84,8 +84,7 @@ def _disk(volume: Manifest) -> str:
     for source, key in _IN_TREE_DISKS.items():
         if identifier := text(volume, "spec", source, key):
             return f"{source}/{identifier}"
-    handle = text(volume, "spec", "csi", "volumeHandle")
-    return f"{text(volume, 'spec', 'csi', 'driver')}/{handle}" if handle else ""
+    return disk_handle(volume)
 
 
 def _overlaps(volume: Manifest, own: _Directory, other: Manifest) -> bool:

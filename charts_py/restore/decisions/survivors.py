@@ -19,6 +19,7 @@ from charts_py.restore.decisions.inventory import (
     BackupContents,
     Storage,
     claim_reference,
+    disk_handle,
     is_terminating,
     namespace_of,
     qualified_name,
@@ -143,12 +144,6 @@ def is_same_disk(first: Manifest, second: Manifest) -> bool:
     if uid(first) == uid(second):
         return True
     return bool(disk_handle(first)) and disk_handle(first) == disk_handle(second)
-
-
-def disk_handle(volume: Manifest) -> str:
-    """Return DRIVER/HANDLE of a CSI volume, and "" for other volumes, whose paths can be reused."""
-    handle = text(volume, "spec", "csi", "volumeHandle")
-    return f"{text(volume, 'spec', 'csi', 'driver')}/{handle}" if handle else ""
 
 
 def _has_outlived_its_claim(volume: Manifest, storage: Storage) -> bool:
