@@ -94,6 +94,12 @@ API_WEB_UI_ASSETS: Final = "/page"
 API_SCHEMA: Final = "/openapi.json"
 """The OpenAPI 3.1 document of the regional API."""
 
+STALL_SECONDS: Final = 30
+"""An HTTP transfer has stalled when its peer makes no progress for this long. Its total time has no limit.
+
+The failover scripts, the runtime and the gateway's routes derive their limits from this value.
+"""
+
 RequiredRole = Literal["nobody", "reader", "admin"]
 """The token role that GET requires; `nobody` means that it needs no token. All other methods make changes and
 require the admin role.
