@@ -27,8 +27,17 @@ defaults:
     prometheus:
       values:
         kube-prometheus-stack:
+          # Two pods of each, on different nodes, so that the loss of a node cannot silence the alerts.
+          alertmanager:
+            podDisruptionBudget: {enabled: true}
+            alertmanagerSpec:
+              replicas: 2
+              podAntiAffinity: hard
           prometheus:
+            podDisruptionBudget: {enabled: true}
             prometheusSpec:
+              replicas: 2  # Each pod has its own volume.
+              podAntiAffinity: hard
               retention: 31d  # The error budgets cover 30 days.
               retentionSize: 85GiB
               resources:

@@ -4,7 +4,7 @@ There are no limits, because the memory of a controller grows with the cluster. 
 because NovaCron's own are synced after the add-ons, and GKE restricts the built-in ones to `kube-system`.
 
 Prometheus, Alertmanager and Grafana get no values here. Without a volume, any change to their pods erases
-their metrics, silences and manually created dashboards.
+their metrics, silences and manually created dashboards. With a volume, a second pod needs a second volume.
 """
 
 from __future__ import annotations
@@ -57,7 +57,8 @@ _BY_CHART: Final[Mapping[str, Values]] = {
     "istiod": {"autoscaleMin": 2, **_SPREAD},
     "kube-prometheus-stack": {
         "prometheusOperator": _MEDIUM,
-        "kube-state-metrics": _requests("50m", "128Mi"),
+        # The alerts about a lost node need these metrics. A second pod would duplicate every series.
+        "kube-state-metrics": {**_requests("50m", "128Mi"), "tolerations": lost_node.tolerations()},
         "prometheus-node-exporter": _PER_NODE,
     },
     "metrics-server": _METRICS_API,

@@ -300,6 +300,15 @@ spec:
             requests:
               cpu: 50m
               memory: 128Mi
+          tolerations:
+          - key: node.kubernetes.io/not-ready
+            operator: Exists
+            effect: NoExecute
+            tolerationSeconds: 15
+          - key: node.kubernetes.io/unreachable
+            operator: Exists
+            effect: NoExecute
+            tolerationSeconds: 15
         prometheus-node-exporter:
           resources:
             requests:
@@ -312,6 +321,8 @@ spec:
             ruleSelectorNilUsesHelmValues: false
             scrapeConfigSelectorNilUsesHelmValues: false
             serviceMonitorSelectorNilUsesHelmValues: false
+            replicas: 2
+            podAntiAffinity: hard
             retention: 31d
             retentionSize: 85GiB
             resources:
@@ -326,6 +337,8 @@ spec:
                   resources:
                     requests:
                       storage: 100Gi
+          podDisruptionBudget:
+            enabled: true
         extraManifests:
         - apiVersion: v1
           kind: Service
@@ -347,6 +360,12 @@ spec:
           enabled: false
         kubeScheduler:
           enabled: false
+        alertmanager:
+          podDisruptionBudget:
+            enabled: true
+          alertmanagerSpec:
+            replicas: 2
+            podAntiAffinity: hard
   destination:
     name: ap-southeast-1
     namespace: monitoring

@@ -296,6 +296,15 @@ spec:
             requests:
               cpu: 50m
               memory: 128Mi
+          tolerations:
+          - key: node.kubernetes.io/not-ready
+            operator: Exists
+            effect: NoExecute
+            tolerationSeconds: 15
+          - key: node.kubernetes.io/unreachable
+            operator: Exists
+            effect: NoExecute
+            tolerationSeconds: 15
         prometheus-node-exporter:
           resources:
             requests:
@@ -308,6 +317,8 @@ spec:
             ruleSelectorNilUsesHelmValues: false
             scrapeConfigSelectorNilUsesHelmValues: false
             serviceMonitorSelectorNilUsesHelmValues: false
+            replicas: 2
+            podAntiAffinity: hard
             retention: 31d
             retentionSize: 85GiB
             resources:
@@ -322,6 +333,8 @@ spec:
                   resources:
                     requests:
                       storage: 100Gi
+          podDisruptionBudget:
+            enabled: true
         extraManifests:
         - apiVersion: v1
           kind: Service
@@ -343,6 +356,12 @@ spec:
           enabled: false
         kubeScheduler:
           enabled: false
+        alertmanager:
+          podDisruptionBudget:
+            enabled: true
+          alertmanagerSpec:
+            replicas: 2
+            podAntiAffinity: hard
   destination:
     name: us-east-1
     namespace: monitoring
