@@ -124,6 +124,10 @@ def job_down_cases(job: str) -> tuple[Case, ...]:
     )
 
 
+def store(ready: str, up: str) -> dict[str, str]:
+    return {STORE_PODS: ready, 'up{job="novacron-dwcp-store"}': up}
+
+
 def connections(healthy: int, degraded: int) -> dict[str, str]:
     return {
         f'novacron_dwcp_connections{{{DWCP}, peer="eu", state="healthy"}}': f"{healthy}x40",
@@ -351,6 +355,7 @@ CASES = {
     "NovaCronRegionNotReady": (
         fires("it is broken", region("1x5 0x35", "0x5 1x35")),
         fires("its status is unknown", {}),
+        fires("it is broken, and then the operator is lost", region("1x5 0x15 stale", "0x5 1x15 stale")),
         does_not_fire("a slow rollout makes progress", region("0x40", "0x40")),
         does_not_fire("it is ready", region("1x40", "0x40")),
     ),
@@ -384,6 +389,7 @@ CASES = {
         fires("every member is gone", {}),
         fires("every member vanished after a while", leaders("1x10", "1x10", "1x10")),
         fires("the remaining members see no leader", leaders("1x10 0x30", "1x10", "1x10")),
+        fires("the last member without a leader vanishes", leaders("1x10 0x10 stale"), minute=22),
         does_not_fire("one member of three is gone and one is partitioned", leaders("1x40", "0x40", "1x10")),
     ),
     "NovaCronConsensusCommitLatency": (
@@ -497,9 +503,25 @@ CASES = {
         does_not_fire("one of ten", connections(healthy=9, degraded=1)),
     ),
     "NovaCronDwcpStoreAway": (
-        fires("its pod can't start", {STORE_PODS: "0x40"}),
+        fires("its pod is not ready", store(ready="0x40", up="1x40")),
         fires("its StatefulSet is gone", {}),
-        does_not_fire("its pod moves to another node", {STORE_PODS: "1x10 0x8 1x20"}, minute=19),
+        fires(
+            "its node goes silent, and Prometheus later drops the terminating pod",
+            store(ready="1x10 0x30", up="1x9 0x6 stale"),
+            minute=20,
+        ),
+        fires(
+            "its node also ran kube-state-metrics, which is replaced",
+            store(ready="1x9 stale _x5 0x30", up="1x9 0x30"),
+            minute=20,
+        ),
+        fires("its node also ran the control plane", store(ready="1x40", up="1x9 0x30"), minute=20),
+        does_not_fire(
+            "its pod moves to another node", store(ready="1x10 0x8 1x20", up="1x10 0x8 1x20"), minute=19
+        ),
+        does_not_fire(
+            "only kube-state-metrics moves", store(ready="1x9 stale _x5 1x30", up="1x40"), minute=20
+        ),
     ),
     "NovaCronMemoryHigh": (
         fires("95 % of the limit", memory(95, 100)),
@@ -572,6 +594,7 @@ CASES = {
     "NovaCronRedisKeysUnserved": (
         fires("a master and its replica are gone", slots(*["16384x10 10923x30"] * 4)),
         fires("all servers are gone", {}),
+        fires("the remaining server vanishes", slots("16384x10 10923x10 stale"), minute=22),
         does_not_fire("a server has not found its cluster yet", slots("0x40", *["16384x40"] * 5)),
     ),
     "NovaCronVolumeSpace": (
@@ -628,6 +651,7 @@ CASES = {
     "NovaCronBackupWithoutConsensus": (
         fires("its pod can't start", {SNAPSHOT_PODS: "0x40"}),
         fires("its Deployment is gone", {}),
+        fires("kube-state-metrics moves in the meantime", {SNAPSHOT_PODS: "1x5 0x15 stale _x2 0x20"}),
         does_not_fire("its pod moves to another node", {SNAPSHOT_PODS: "1x20 0x5 1x20"}),
     ),
     "NovaCronBackupWithoutVolume": (

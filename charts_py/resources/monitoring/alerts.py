@@ -110,6 +110,15 @@ def _no_pod_up(app: str) -> str:
     return f"absent({up} == 1)"
 
 
+def _none_reaches(selector: str, minimum: int) -> str:
+    """Return an expression that matches if every series is below `minimum`, or there is no series.
+
+    Both cases have the same labels. Otherwise the alert would resolve and start its delay again whenever the
+    series appeared or disappeared, for example while kube-state-metrics moves off a lost node.
+    """
+    return f"absent({selector} >= {minimum})"
+
+
 ALERTS: Final = (
     Alert(
         name="NovaCronApiDown",
@@ -159,7 +168,7 @@ ALERTS: Final = (
         # A rollout that is making progress may take any time. Without a series, the region's state is
         # unknown.
         expression=f"(max({series(metrics.REGION_READY)}) < 1 unless "
-        f"max({series(metrics.REGION_DEGRADED)}) < 1) or absent({series(metrics.REGION_READY)})",
+        f"max({series(metrics.REGION_DEGRADED)}) < 1) or absent(max({series(metrics.REGION_READY)}))",
         for_duration="15m",
         summary="The region is not ready and is not making progress",
         description="A component has failed, a rollout has stalled, or the operator is not reporting. The "
@@ -255,7 +264,7 @@ ALERTS: Final = (
         app=names.CONSENSUS,
         severity="critical",
         # If all members are down, there is no series to compare, so absence counts as quorum loss.
-        expression=f"max({series(metrics.HAS_LEADER)}) < 1 or absent({series(metrics.HAS_LEADER)})",
+        expression=_none_reaches(series(metrics.HAS_LEADER), 1),
         for_duration="1m",
         summary="etcd has lost its quorum, and the region rejects all writes",
         description="No etcd member has a leader, or Prometheus cannot reach any member. Do not delete any "
@@ -463,11 +472,12 @@ ALERTS: Final = (
         name="NovaCronDwcpStoreAway",
         app=names.DWCP_STORE,
         severity="critical",
-        expression=f"max({_STORE_PODS}) < 1 or absent({_STORE_PODS})",
+        # The status stays Ready if the node that was lost also ran the only control plane.
+        expression=f"{_none_reaches(_STORE_PODS, 1)} or {_no_pod_up(names.DWCP_STORE)}",
         for_duration="10m",
         summary="The replica store is down",
-        description="The replica store has no ready pod. The region cannot receive files or VM recovery "
-        "points until the pod is back.",
+        description="The replica store's pod is not ready or is unreachable. The region cannot receive files "
+        "or VM recovery points until the pod is back.",
         triage_args=triage_command.get_objects("pods,pvc", names.DWCP_STORE),
     ),
     Alert(
@@ -548,7 +558,7 @@ ALERTS: Final = (
         app=names.REDIS,
         severity="critical",
         # A server that is outside the Redis cluster sees no slots, so use the highest count.
-        expression=f"max({_REDIS_SLOTS}) < 16384 or absent({_REDIS_SLOTS})",
+        expression=_none_reaches(_REDIS_SLOTS, 16384),
         for_duration="2m",
         summary="Some or all Redis keys are unavailable",
         description="A Redis master is down and no replica has taken over, or no server is responding. "
@@ -584,7 +594,7 @@ ALERTS: Final = (
         name="NovaCronBackupWithoutConsensus",
         app=names.CONSENSUS_BACKUP,
         severity="critical",
-        expression=f"max({_SNAPSHOT_PODS}) < 1 or absent({_SNAPSHOT_PODS})",
+        expression=_none_reaches(_SNAPSHOT_PODS, 1),
         for_duration="15m",
         summary="New backups contain no etcd snapshot",
         description="The pod that takes the etcd snapshot for each backup is not running. Velero still "

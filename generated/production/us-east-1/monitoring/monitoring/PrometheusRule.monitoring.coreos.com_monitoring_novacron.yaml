@@ -69,7 +69,7 @@ spec:
           CLUSTER=us-east-1 NODE={{ $labels.node }}; kubectl --context $CLUSTER get pods -n novacron -o wide --field-selector spec.nodeName=$NODE
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-node-lost.md
     - alert: NovaCronRegionNotReady
-      expr: (max(novacron_region_ready{job="novacron-operator"}) < 1 unless max(novacron_region_degraded{job="novacron-operator"}) < 1) or absent(novacron_region_ready{job="novacron-operator"})
+      expr: (max(novacron_region_ready{job="novacron-operator"}) < 1 unless max(novacron_region_degraded{job="novacron-operator"}) < 1) or absent(max(novacron_region_ready{job="novacron-operator"}))
       for: 15m
       labels:
         severity: warning
@@ -173,7 +173,7 @@ spec:
           CLUSTER=us-east-1 POD={{ $labels.pod }} NAMESPACE={{ $labels.namespace }} CONTAINER={{ $labels.container }}; kubectl --context $CLUSTER logs $POD -n $NAMESPACE -c $CONTAINER --previous --tail=50
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-crash-loop.md
     - alert: NovaCronConsensusQuorumLost
-      expr: max(novacron_consensus_has_leader{job="novacron-consensus"}) < 1 or absent(novacron_consensus_has_leader{job="novacron-consensus"})
+      expr: absent(novacron_consensus_has_leader{job="novacron-consensus"} >= 1)
       for: 1m
       labels:
         severity: critical
@@ -420,7 +420,7 @@ spec:
           CLUSTER=us-east-1; kubectl --context $CLUSTER get novacronregions -n novacron -o jsonpath='{.items[*].status.links}'
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-connections-degraded.md
     - alert: NovaCronDwcpStoreAway
-      expr: max(kube_statefulset_status_replicas_ready{namespace="novacron", statefulset="novacron-dwcp-store"}) < 1 or absent(kube_statefulset_status_replicas_ready{namespace="novacron", statefulset="novacron-dwcp-store"})
+      expr: absent(kube_statefulset_status_replicas_ready{namespace="novacron", statefulset="novacron-dwcp-store"} >= 1) or absent(up{job="novacron-dwcp-store"} == 1)
       for: 10m
       labels:
         severity: critical
@@ -429,7 +429,7 @@ spec:
       annotations:
         summary: The replica store is down
         description: |-
-          The replica store has no ready pod. The region cannot receive files or VM recovery points until the pod is back.
+          The replica store's pod is not ready or is unreachable. The region cannot receive files or VM recovery points until the pod is back.
           CLUSTER=us-east-1; kubectl --context $CLUSTER get pods,pvc -n novacron -l app=novacron-dwcp-store -o wide
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-dwcp-store-away.md
     - alert: NovaCronMemoryHigh
@@ -511,7 +511,7 @@ spec:
           CLUSTER=us-east-1; kubectl --context $CLUSTER logs -n novacron -l app=novacron-postgresql -c plugin-barman-cloud --tail=20 --prefix --ignore-errors
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-postgresql-archive-late.md
     - alert: NovaCronRedisKeysUnserved
-      expr: max(redis_cluster_slots_ok{job="novacron-redis"}) < 16384 or absent(redis_cluster_slots_ok{job="novacron-redis"})
+      expr: absent(redis_cluster_slots_ok{job="novacron-redis"} >= 16384)
       for: 2m
       labels:
         severity: critical
@@ -576,7 +576,7 @@ spec:
           CLUSTER=us-east-1; kubectl --context $CLUSTER get datauploads -n velero -o custom-columns=NAME:.metadata.name,STATUS:.status.phase,NODE:.status.node,WHY:.status.message
         runbook_url: https://github.com/novacron/novacron/blob/main/docs/runbooks/novacron-backup-upload-failed.md
     - alert: NovaCronBackupWithoutConsensus
-      expr: max(kube_deployment_status_replicas_available{namespace="novacron", deployment="novacron-consensus-backup"}) < 1 or absent(kube_deployment_status_replicas_available{namespace="novacron", deployment="novacron-consensus-backup"})
+      expr: absent(kube_deployment_status_replicas_available{namespace="novacron", deployment="novacron-consensus-backup"} >= 1)
       for: 15m
       labels:
         severity: critical
