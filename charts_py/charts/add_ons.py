@@ -119,9 +119,15 @@ class Mesh(BuiltIn):
     LAYER, NAME = "core", "mesh"
     PRIMARY_KIND = "VirtualService"
 
+    def object(self, kind: str, name: str | None = None, namespace: str | None = None) -> cdk8s.ApiObject:
+        """Return one object. Without a name, the VirtualService is the gateway's, and not an internal one."""
+        if kind == self.PRIMARY_KIND and name is None:
+            name = names.API
+        return super().object(kind, name, namespace)
+
     @property
     def virtual_service(self) -> cdk8s.ApiObject:
-        """The VirtualService that routes requests to the API."""
+        """The VirtualService that routes the gateway's requests to the API."""
         return self.object("VirtualService", names.API)
 
     @property

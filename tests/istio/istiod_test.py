@@ -48,6 +48,7 @@ def test_istiod_injects_sidecars_and_rejects_nothing_in_region(supervisor, path)
         assert regions()[path].api.host in mesh.proxy_configuration(f"{GATEWAY}.{names.ISTIO_NAMESPACE}")
         for proxy in (f"{GATEWAY}.{names.ISTIO_NAMESPACE}", f"{names.API}.{names.NAMESPACE}"):
             assert re.search(r'delayed_?close_?timeout": *"60s"', mesh.proxy_configuration(proxy), re.I)
+            assert re.search(r'stream_?idle_?timeout": *"90s"', mesh.proxy_configuration(proxy), re.I)
 
 
 @pytest.mark.long(seconds=20)

@@ -13,8 +13,8 @@ from contextlib import closing
 import pytest
 from aiohttp import web
 
-from charts_py.resources.mesh import delayed_close
-from charts_py.resources.mesh.traffic import RETRY_IF_UNSENT
+from charts_py.resources.mesh import proxy_timeouts
+from charts_py.resources.mesh.routes import RETRY_IF_UNSENT
 from dwcp_runtime.api.serving.send_queues import SIDECAR_INBOUND_PORT
 from dwcp_runtime.consensus_client import ConsensusClient, UnknownOutcomeError
 from tests.acp.network import unsupported_reason
@@ -125,7 +125,7 @@ def test_slow_downloads_with_connection_close_are_complete_although_the_api_pod_
     images = {f"{size}.img": os.urandom(size * MIB // 2) for size in range(20, 26)}
     for name, content in images.items():
         (tmp_path / name).write_bytes(content)
-    sidecar_filter, _ = delayed_close.manifests(regions()["production/us-east-1"])
+    sidecar_filter, _ = proxy_timeouts.manifests(regions()["production/us-east-1"])
     settings = sidecar_filter["spec"]["configPatches"][0]["patch"]["value"]["typed_config"]
     sidecar = start_envoy(supervisor, SIDECAR_INBOUND_PORT, API_PORT, settings)
     api = start_api(supervisor)

@@ -8,8 +8,11 @@ from charts_py.contract import names
 from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.settings.platform import ServiceMesh
 from charts_py.contract.settings.workloads import Api
-from charts_py.resources.mesh import delayed_close, traffic
+from charts_py.resources.mesh import proxy_timeouts, routes, traffic
 from charts_py.resources.prerequisites import helm
+from dwcp_runtime.consensus.api.routes import SNAPSHOT_TIMEOUT_SECONDS
+from dwcp_runtime.consensus.etcd.client import REQUEST_TIMEOUT_SECONDS
+from dwcp_runtime.consensus_client.member_pool import RESPONSE_TIMEOUT_SECONDS
 from dwcp_runtime.process.http_port import IDLE_TIMEOUT_SECONDS
 from tests.istio.mesh import find
 from tests.lab import lab
@@ -25,6 +28,11 @@ def test_proxy_closes_an_idle_connection_before_the_server(service):
     assert int(policy["connectionPool"]["http"]["idleTimeout"].removesuffix("s")) < IDLE_TIMEOUT_SECONDS
 
 
+def test_proxy_gives_up_on_a_write_after_a_healthy_member_and_before_the_client():
+    assert REQUEST_TIMEOUT_SECONDS < routes.MEMBER_WRITE_SECONDS < RESPONSE_TIMEOUT_SECONDS
+    assert SNAPSHOT_TIMEOUT_SECONDS < routes.MEMBER_SNAPSHOT_SECONDS
+
+
 def test_gateway_waits_for_its_clients_as_long_as_the_api():
     values = helm.gateway(replace(REGION, version="3.6.0"))
     assert values["env"]["EXIT_ON_ZERO_ACTIVE_CONNECTIONS"] == "true"
@@ -35,4 +43,4 @@ def test_region_of_version_3_5_keeps_its_pods_and_listeners():
     region = replace(REGION, version="3.5.0")
     assert shutdown_timing.api_grace_seconds(region.version) == 60
     assert helm.gateway(region).keys().isdisjoint({"env", "terminationGracePeriodSeconds"})
-    assert delayed_close.manifests(region) == []
+    assert proxy_timeouts.manifests(region) == []

@@ -1,4 +1,4 @@
-"""Generate Istio routing: the API's public gateway, retries, timeouts and outlier detection.
+"""Generate the API's public gateway, and the load balancing and outlier detection of NovaCron's Services.
 
 Requests stay in their zone while it has healthy endpoints, and then fail over to the region's other zones.
 Istio merges Services of the same name across all clusters of a mesh, and each region is a cluster.
@@ -8,41 +8,36 @@ has its own state.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final
 
 from charts_py.contract import labels, names
-from charts_py.contract.access import http_paths, ports
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.region import Region
 from charts_py.resources.api import rollout as api_rollout
+from charts_py.resources.mesh import routes
 from charts_py.resources.network import dns
 from charts_py.resources.objects import add_on
 
 _object: Final = partial(add_on, "networking.istio.io/v1", component="mesh", namespace=names.NAMESPACE)
-REQUEST_TIMEOUT: Final = "30s"
-"""The timeout of a request, including all retries."""
-
-PER_TRY_TIMEOUT: Final = "10s"
-
-RETRY_IF_UNSENT: Final = "connect-failure,refused-stream,reset-before-request"
-"""Failures that occur before the server receives the request. Any request can be retried after them."""
-
-RETRY_IF_READ_ONLY: Final = f"{RETRY_IF_UNSENT},gateway-error,reset"
-"""Adds the failures after which the server may have received the request. Only read-only requests can be
-retried after them.
-"""
 
 _EJECT_ON_CONNECTION_ERRORS: Final = {
     "splitExternalLocalOriginErrors": True,
-    "consecutiveLocalOriginFailures": 5,
+    "consecutiveLocalOriginFailures": 1,
     "consecutive5xxErrors": 0,
     "consecutiveGatewayErrors": 0,
 }
-"""Only connection failures eject a pod. A pod that responds with 503 is not broken: an etcd member does so
-while it has no leader, and so does every API pod during that time.
+"""Only connection failures and timeouts eject a pod. A pod that responds with 503 is not broken: an etcd
+member does so while it has no leader, and so does every API pod during that time.
+
+The first failure ejects it. Envoy resets its count whenever a request gets a connection, and the sidecar of a
+frozen container still accepts connections, so a higher count would never be reached.
 """
+
+_KEEPALIVE: Final = {"tcpKeepalive": {"time": "5s", "interval": "2s", "probes": 3}}
+"""Closes the connections to a dead node, including those of downloads and watches."""
 
 _CLOSE_BEFORE_THE_AGENT: Final = {"idleTimeout": "60s"}
 """Members and agents close an idle connection after 75 s. A request that a proxy sent at that moment would
@@ -53,12 +48,9 @@ _LOCALITY_FAILOVER: Final = {"enabled": True, "failoverPriority": ["topology.ist
 
 
 def manifests(region: Region) -> list[Manifest]:
-    """Return the DestinationRules, plus the Gateways and VirtualService if the API has a public host."""
-    objects: list[Manifest] = []
+    """Return the routes and DestinationRules, plus the Gateways if the API has a public host."""
     hosts = dns.api_hosts(region)
-    if hosts:
-        objects += [_gateway(region, name, hosts) for name in hosts]
-        objects.append(_virtual_service(region, hosts))
+    objects = [*(_gateway(region, name, hosts) for name in hosts), *routes.manifests(region)]
     new_version = api_rollout.new_version_service(region)
     objects += [
         *(_destination_rule(name, _API_POLICY) for name in (names.API, new_version) if name is not None),
@@ -73,17 +65,12 @@ def manifests(region: Region) -> list[Manifest]:
     return objects
 
 
-def service_host(service: str) -> str:
-    """Return the fully qualified name of a NovaCron Service, which is valid in every namespace."""
-    return f"{service}.{names.NAMESPACE}.svc.cluster.local"
-
-
 def max_ejection_percent(nodes: int) -> int:
-    """Return the percentage of `nodes` etcd members that may be ejected, rounded down.
+    """Return the percentage that lets Envoy eject any minority of `nodes` etcd members, but no more.
 
-    It is always a minority, so that a quorum stays reachable. For a single member it is 0.
+    Envoy compares it with the exact share, so it is rounded up. For a single member it is 0.
     """
-    return (nodes - 1) // 2 * 100 // nodes
+    return math.ceil((nodes - 1) // 2 * 100 / nodes)
 
 
 def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
@@ -120,53 +107,11 @@ def _gateway(region: Region, name: str, hosts: Mapping[str, str]) -> Manifest:
     )
 
 
-def _virtual_service(region: Region, hosts: Mapping[str, str]) -> Manifest:
-    destinations = _destinations(region)
-    download, read, write = api_rollout.ROUTES
-    downloads = {
-        "name": download,
-        "match": [
-            {"uri": {"regex": each.pattern}, "method": {"regex": "|".join(each.streaming_methods)}}
-            for each in http_paths.API_ROUTES
-            if each.streaming_methods
-        ],
-        "route": destinations,
-        # Downloading a disk has no time limit. Omit the timeout, because Istio's CRD rejects a value of 0.
-        "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
-    }
-    reads = {
-        "name": read,
-        "match": [{"method": {"regex": "GET|HEAD|OPTIONS"}}],
-        "route": destinations,
-        "timeout": REQUEST_TIMEOUT,
-        "retries": {"attempts": 2, "perTryTimeout": PER_TRY_TIMEOUT, "retryOn": RETRY_IF_READ_ONLY},
-    }
-    writes = {
-        "name": write,
-        "route": destinations,
-        "timeout": REQUEST_TIMEOUT,
-        "retries": {"attempts": 2, "retryOn": RETRY_IF_UNSENT},
-    }
-    spec = {"hosts": list(hosts.values()), "gateways": list(hosts), "http": [downloads, reads, writes]}
-    return _object("VirtualService", names.API, spec=spec)
-
-
-def _destinations(region: Region) -> list[dict[str, Any]]:
-    """Return the API's route destinations. A canary has two, with weights that Argo Rollouts changes."""
-
-    def destination(service: str) -> dict[str, Any]:
-        return {"destination": {"host": service_host(service), "port": {"number": ports.API_SERVICE_PORT}}}
-
-    if not api_rollout.is_weighted(region):
-        return [destination(names.API)]
-    return [{**destination(names.API), "weight": 100}, {**destination(names.API_CANARY), "weight": 0}]
-
-
 def _balanced_policy(tcp: dict[str, Any], http: dict[str, Any], **ejection: str | int) -> dict[str, Any]:
     return {
         "tls": {"mode": "ISTIO_MUTUAL"},
         "loadBalancer": {"simple": "LEAST_REQUEST", "localityLbSetting": _LOCALITY_FAILOVER},
-        "connectionPool": {"tcp": tcp, "http": http},
+        "connectionPool": {"tcp": {**tcp, **_KEEPALIVE}, "http": http},
         "outlierDetection": {**_EJECT_ON_CONNECTION_ERRORS, **ejection},
     }
 
@@ -190,7 +135,7 @@ def _consensus_policy(region: Region) -> dict[str, Any]:
     )
 
 
-_DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s"}, "http": _CLOSE_BEFORE_THE_AGENT}
+_DIRECT_POOL: Final = {"tcp": {"connectTimeout": "2s", **_KEEPALIVE}, "http": _CLOSE_BEFORE_THE_AGENT}
 _HEADLESS_POLICY: Final = {"tls": {"mode": "ISTIO_MUTUAL"}, "connectionPool": _DIRECT_POOL}
 """Clients address each member by name, so there is no load balancing or ejection."""
 _AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_POOL}
@@ -198,4 +143,5 @@ _AGENT_POLICY: Final = {"tls": {"mode": "DISABLE"}, "connectionPool": _DIRECT_PO
 
 
 def _destination_rule(service: str, policy: dict[str, Any]) -> Manifest:
-    return _object("DestinationRule", service, spec={"host": service_host(service), "trafficPolicy": policy})
+    spec = {"host": routes.service_host(service), "trafficPolicy": policy}
+    return _object("DestinationRule", service, spec=spec)

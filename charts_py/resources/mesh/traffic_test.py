@@ -59,7 +59,51 @@ def test_only_disk_and_image_downloads_have_no_timeout() -> None:
     assert [rule for rule in others if not rule["timeout"]] == []
 
 
+def test_every_retry_can_leave_the_zone() -> None:
+    routes = [route for spec in specs(PUBLIC).values() for route in spec.get("http", [])]
+    assert len(routes) == 9
+    assert all(route["retries"]["retryRemoteLocalities"] for route in routes)
+
+
+def consensus_retries(method: str, path: str) -> dict[str, Any]:
+    """Return the retry policy of the first route that matches a request."""
+
+    def matches(condition: dict[str, str] | None, value: str) -> bool:
+        if condition is None:
+            return True
+        return condition.get("exact") == value or bool(re.fullmatch(condition.get("regex", ""), value))
+
+    return next(
+        route["retries"]
+        for route in specs(INTERNAL)[("VirtualService", "novacron-consensus-internal")]["http"]
+        for match in route["match"]
+        if matches(match.get("method"), method) and matches(match.get("uri"), path)
+    )
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "timeout", "repeated"),
+    [
+        ("GET", "/v1/keys/a", "3s", True),
+        ("GET", "/v1/watch", "3s", True),
+        ("PUT", "/v1/leases/1f", "3s", True),
+        ("PUT", "/v1/keys/v1/leases/1f", "8s", False),
+        ("DELETE", "/v1/keys/a", "8s", False),
+        ("POST", "/v1/transactions", "8s", False),
+        ("POST", "/v1/snapshots", "310s", False),
+    ],
+)
+def test_sidecar_repeats_only_reads_and_renewals_after_a_timeout(
+    method: str, path: str, timeout: str, repeated: bool
+) -> None:
+    retries = consensus_retries(method, path)
+    assert retries["perTryTimeout"] == timeout
+    assert bool({"5xx", "gateway-error", "reset"} & set(retries["retryOn"].split(","))) == repeated
+
+
 @pytest.mark.parametrize("nodes", CONSENSUS_SIZES)
-def test_outlier_ejection_always_leaves_a_quorum(nodes: int) -> None:
-    ejected = nodes * mesh_traffic.max_ejection_percent(nodes) // 100
-    assert nodes - ejected >= quorum(nodes)
+def test_envoy_can_eject_every_minority_and_no_more(nodes: int) -> None:
+    percent = mesh_traffic.max_ejection_percent(nodes)
+    # This is the comparison in Envoy's `DetectorImpl::ejectHost`.
+    ejectable = sum(100.0 * count / nodes <= percent for count in range(1, nodes + 1))
+    assert ejectable == nodes - quorum(nodes)

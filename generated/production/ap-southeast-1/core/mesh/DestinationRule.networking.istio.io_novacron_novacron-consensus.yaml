@@ -29,12 +29,16 @@ spec:
       tcp:
         maxConnections: 1024
         connectTimeout: 2s
+        tcpKeepalive:
+          time: 5s
+          interval: 2s
+          probes: 3
       http:
         http2MaxRequests: 1024
         idleTimeout: 60s
     outlierDetection:
       splitExternalLocalOriginErrors: true
-      consecutiveLocalOriginFailures: 5
+      consecutiveLocalOriginFailures: 1
       consecutive5xxErrors: 0
       consecutiveGatewayErrors: 0
       interval: 5s

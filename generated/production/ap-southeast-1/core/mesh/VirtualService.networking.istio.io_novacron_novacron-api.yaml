@@ -39,6 +39,8 @@ spec:
     retries:
       attempts: 2
       retryOn: connect-failure,refused-stream,reset-before-request
+      retryRemoteLocalities: true
+      backoff: 250ms
   - name: read
     match:
     - method:
@@ -51,8 +53,10 @@ spec:
     timeout: 30s
     retries:
       attempts: 2
-      perTryTimeout: 10s
       retryOn: connect-failure,refused-stream,reset-before-request,gateway-error,reset
+      retryRemoteLocalities: true
+      backoff: 250ms
+      perTryTimeout: 10s
   - name: write
     route:
     - destination:
@@ -63,3 +67,6 @@ spec:
     retries:
       attempts: 2
       retryOn: connect-failure,refused-stream,reset-before-request
+      retryRemoteLocalities: true
+      backoff: 250ms
+      perTryTimeout: 10s

@@ -21,5 +21,9 @@ spec:
     connectionPool:
       tcp:
         connectTimeout: 2s
+        tcpKeepalive:
+          time: 5s
+          interval: 2s
+          probes: 3
       http:
         idleTimeout: 60s

@@ -33,3 +33,4 @@ spec:
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
           delayed_close_timeout: 60s
+          stream_idle_timeout: 90s

@@ -29,13 +29,17 @@ spec:
       tcp:
         maxConnections: 10000
         connectTimeout: 3s
+        tcpKeepalive:
+          time: 5s
+          interval: 2s
+          probes: 3
       http:
         http1MaxPendingRequests: 1024
         http2MaxRequests: 10000
         idleTimeout: 5m
     outlierDetection:
       splitExternalLocalOriginErrors: true
-      consecutiveLocalOriginFailures: 5
+      consecutiveLocalOriginFailures: 1
       consecutive5xxErrors: 0
       consecutiveGatewayErrors: 0
       interval: 10s

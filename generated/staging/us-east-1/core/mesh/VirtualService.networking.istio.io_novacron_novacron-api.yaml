@@ -37,6 +37,8 @@ spec:
     retries:
       attempts: 2
       retryOn: connect-failure,refused-stream,reset-before-request
+      retryRemoteLocalities: true
+      backoff: 250ms
   - name: read
     match:
     - method:
@@ -49,8 +51,10 @@ spec:
     timeout: 30s
     retries:
       attempts: 2
-      perTryTimeout: 10s
       retryOn: connect-failure,refused-stream,reset-before-request,gateway-error,reset
+      retryRemoteLocalities: true
+      backoff: 250ms
+      perTryTimeout: 10s
   - name: write
     route:
     - destination:
@@ -61,3 +65,6 @@ spec:
     retries:
       attempts: 2
       retryOn: connect-failure,refused-stream,reset-before-request
+      retryRemoteLocalities: true
+      backoff: 250ms
+      perTryTimeout: 10s

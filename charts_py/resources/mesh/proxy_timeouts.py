@@ -1,8 +1,10 @@
-"""Generate the EnvoyFilters that keep the proxies from discarding the end of a slow download.
+"""Generate the EnvoyFilters with the timeouts of the API's transfers, for which Istio has no other setting.
+
+Istio disables Envoy's idle timeout, so a stalled transfer would never end.
 
 Envoy closes a connection after the response if the client sent `Connection: close`, or if the proxy's pod is
 terminating. It then discards its buffer as soon as it cannot write for one second, which is normal with a
-slow client. Istio has no other setting for this timeout.
+slow client.
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from charts_py.contract import labels, names
+from charts_py.contract.access import http_paths
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
@@ -23,6 +26,8 @@ _HTTP_SETTINGS: Final = {
     "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
     # The API server waits as long for a client that does not read.
     "delayed_close_timeout": "60s",
+    # Longer than the limits of the API server and the scripts, whose errors are more specific.
+    "stream_idle_timeout": f"{3 * http_paths.STALL_SECONDS}s",
 }
 
 
