@@ -67,16 +67,20 @@ class LiveApi:
     error_ratio: float = 0.0
     """The error ratio that the fake Prometheus reports."""
     is_scraped: bool = True
+    has_data: bool = True
+    is_down: bool = False
     queries: list[str] = field(default_factory=list)
     on_query: Callable[[], None] = lambda: None
     """Called on every Prometheus query."""
 
     def respond_to_query(self, _path: str, body: bytes) -> Object:
+        if self.is_down:
+            raise ConnectionRefusedError
         (query,) = urllib.parse.parse_qs(body.decode())["query"]
         self.queries.append(query)
         self.on_query()
-        value = float(not self.is_scraped) if query.startswith("absent(") else self.error_ratio
-        result = [{"metric": {}, "value": [time.time(), str(value)]}] if value else []
+        value = float(not self.is_scraped) if "absent(" in query else self.error_ratio
+        result = [{"metric": {}, "value": [time.time(), str(value)]}] if self.has_data else []
         return {"status": "success", "data": {"resultType": "vector", "result": result}}
 
     @property
@@ -183,8 +187,14 @@ def run_strategies(suite: Suite, report: Report) -> None:
             ("a revert is promoted without an analysis", _check_revert_skips_analysis),
             ("a canary with errors is rolled back", _check_canary_rolled_back),
             ("a canary that Prometheus does not scrape is rolled back", _check_unscraped_canary_rolled_back),
+            ("a canary is rolled back if Prometheus is down", _check_rolled_back_without_prometheus),
+            ("a canary waits until Prometheus has data", _check_canary_waits_for_data),
             ("a blue-green version is promoted in one step", _check_blue_green_promoted),
             ("a blue-green version with errors is rolled back", _check_blue_green_rolled_back),
+            (
+                "a blue-green version is rolled back if Prometheus has no data",
+                _check_rolled_back_without_data,
+            ),
             ("the documented switch back to rolling updates loses no capacity", _switch_to_rolling),
             ("a second switch to a Rollout loses no capacity", partial(_switch_to_canary, version="3.5.0")),
         )
@@ -241,6 +251,8 @@ def _objects(region: Region, prometheus: str) -> list[Object]:
             for metric in manifest["spec"]["metrics"]:
                 del metric["initialDelay"]
                 metric["interval"] = "1s"
+                # Argo Rollouts always waits ten seconds after an error.
+                metric["consecutiveErrorLimit"] = 2
                 metric["provider"]["prometheus"]["address"] = prometheus
     return manifests
 
@@ -299,6 +311,39 @@ def _check_unscraped_canary_rolled_back(live: LiveApi) -> None:
     )
     live.is_scraped = True
     live.check_serves("3.1.0")
+
+
+def _check_rolled_back_without_prometheus(live: LiveApi) -> None:
+    live.is_down = True
+    live.sync("canary", "3.2.2")
+    live.wait_for("version 3.2.2 is rolled back", _is_aborted_by_errors)
+    live.is_down = False
+    live.check_serves("3.1.0")
+
+
+def _check_canary_waits_for_data(live: LiveApi) -> None:
+    live.has_data = False
+    live.sync("canary", "3.2.3")
+    # The guide quotes this message.
+    live.wait_for(
+        "a measurement is an error",
+        lambda _: "index out of range" in str(live.read("analysisruns", "argoproj.io/v1alpha1")),
+    )
+    live.has_data = True
+    live.wait_for_version("3.2.3")
+
+
+def _check_rolled_back_without_data(live: LiveApi) -> None:
+    live.error_ratio = 0
+    live.has_data = False
+    live.sync("blueGreen", "3.4.1")
+    live.wait_for("version 3.4.1 is rolled back", _is_aborted_by_errors)
+    live.has_data = True
+    live.check_serves("3.3.0")
+
+
+def _is_aborted_by_errors(rollout: Object) -> bool:
+    return _has_phase(rollout, "Degraded") and "consecutiveErrors" in rollout["status"]["message"]
 
 
 def _check_blue_green_promoted(live: LiveApi) -> None:

@@ -23,20 +23,38 @@ WINDOW: Final = "2m"
 INTERVAL: Final = "1m"
 MEASUREMENTS: Final = 5
 
+_TOLERATED_ERRORS: Final = 24
+"""Argo Rollouts repeats a measurement ten seconds after an error, and does not count it. Four minutes are
+enough for Prometheus to restart and to collect a window of data. After that, the release is rolled back.
+"""
+
+_QUERY_TIMEOUT_SECONDS: Final = 10
+"""The Service keeps sending queries to a pod on a silent node for almost a minute."""
+
 _NEW_POD_NAMES: Final = f'"{names.API}-{{{{args.{HASH_ARGUMENT}}}}}-.+"'
 _ALL_PODS: Final = f'job="{names.API}"'
 _NEW_PODS: Final = f"{_ALL_PODS}, pod=~{_NEW_POD_NAMES}"
 _STABLE_PODS: Final = f"{_ALL_PODS}, pod!~{_NEW_POD_NAMES}"
+_GATEWAY_UP: Final = select("up", f'job="{gateway_metrics.JOB}"')
+_GATEWAY_WAS_SCRAPED: Final = f"{_GATEWAY_UP} offset {WINDOW} == 1"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Check:
-    """A measurement fails if the query exceeds `limit`. Without requests, it has no result and passes."""
+    """A measurement fails if `value` exceeds `limit`, and is an error if Prometheus lacks the data for it."""
 
     name: str
-    query: str
+    value: str
+    """The query for the measured value. Without requests, it has no result, which counts as 0."""
+    has_data: str
+    """A query that has a result only if Prometheus has observed the whole window."""
     limit: float = service_levels.MAX_ERROR_RATE
     tolerated_failures: int = 1
+
+    @property
+    def query(self) -> str:
+        # A separate check for missing data would not do, because each query can reach another Prometheus pod.
+        return f"(({self.value}) or on () vector(0)) and on () ({self.has_data})"
 
 
 @dataclass(frozen=True)
@@ -48,24 +66,31 @@ class _Requests:
 
 
 def checks(region: Region) -> list[Check]:
+    observed = _observed(_NEW_PODS)
     result = [
-        Check(name="error-rate", query=_compare_pods(_own_errors)),
-        Check(name="slow-requests", query=_compare_pods(_slow_requests)),
+        Check(name="error-rate", value=_compare_pods(_own_errors), has_data=observed),
+        Check(name="slow-requests", value=_compare_pods(_slow_requests), has_data=observed),
         # Prometheus can miss both the start and the end of an outage of the store.
-        Check(name="store-error-rate", query=_store_error_rate(), tolerated_failures=2),
-        # Pods that Prometheus does not scrape would look idle.
-        Check(name="scraped-pods", query=f"absent(up{{{_NEW_PODS}}} == 1)", limit=0),
+        Check(name="store-error-rate", value=_store_error_rate(), has_data=observed, tolerated_failures=2),
+        # If only the new pods have no data, they are at fault, and waiting would not help.
+        Check(
+            name="scraped-pods",
+            value=f"absent(up{{{_NEW_PODS}}} == 1)",
+            has_data=_observed(_ALL_PODS),
+            limit=0,
+        ),
     ]
     if not gateway_metrics.is_scraped(region):
         return result
+    observed = f"{observed} unless on () ({_gateway_has_gap()})"
     if region.api.strategy == "blueGreen":
-        return [*result, Check(name="gateway-error-rate", query=_unanswered_rate())]
+        return [*result, Check(name="gateway-error-rate", value=_unanswered_rate(), has_data=observed)]
     canary, stable = _gateway_errors(names.API_CANARY), _gateway_errors(names.API)
     return [
         *result,
-        Check(name="gateway-error-rate", query=_excess_rate(canary, stable)),
+        Check(name="gateway-error-rate", value=_excess_rate(canary, stable), has_data=observed),
         # A share of 10% misses 100 requests in a row once in 37,000 times.
-        Check(name="canary-unreached", query=_requests_while_canary_has_none(), limit=100),
+        Check(name="canary-unreached", value=_requests_while_canary_has_none(), has_data=observed, limit=100),
     ]
 
 
@@ -85,9 +110,33 @@ def _metric(check: Check, address: str) -> dict[str, Any]:
         "interval": INTERVAL,
         "count": MEASUREMENTS,
         "failureLimit": check.tolerated_failures,
-        "successCondition": f"len(result) == 0 || result[0] <= {check.limit:g}",
-        "provider": {"prometheus": {"address": address, "query": check.query}},
+        "consecutiveErrorLimit": _TOLERATED_ERRORS,
+        # An empty result makes this condition an error.
+        "successCondition": f"result[0] <= {check.limit:g}",
+        "provider": {
+            "prometheus": {"address": address, "query": check.query, "timeout": _QUERY_TIMEOUT_SECONDS}
+        },
     }
+
+
+def _observed(pods: str) -> str:
+    """Return the query for whether Prometheus scrapes `pods`, and scraped the API when the window began.
+
+    It uses ranges, because an instant query returns the last sample before an outage of Prometheus for five
+    minutes. The counters would then seem not to grow, as in an idle region.
+    """
+    now = f"max(max_over_time(up{{{pods}}}[{INTERVAL}])) == 1"
+    at_start = f"max(max_over_time(up{{{_ALL_PODS}}}[{INTERVAL}] offset {WINDOW})) == 1"
+    return f"{now} and {at_start}"
+
+
+def _gateway_has_gap() -> str:
+    """Return the query for whether no gateway pod was scraped at both ends of the window.
+
+    It has no result if the gateway is never scraped, because a gateway that the user runs may lack metrics.
+    """
+    usually_scraped = f"count(max_over_time({_GATEWAY_UP}[1h]) == 1)"
+    return f"{usually_scraped} unless count({_GATEWAY_UP} == 1 and {_GATEWAY_WAS_SCRAPED})"
 
 
 def _excess_rate(new: _Requests, stable: _Requests) -> str:
@@ -174,8 +223,7 @@ def _count(name: str, *matchers: str, window: str = WINDOW) -> str:
 
 def _gateway_count(counters: str) -> str:
     # Without a scrape at the start of the window, the counters would include the errors of earlier canaries.
-    was_scraped = f'up{{job="{gateway_metrics.JOB}"}} offset {WINDOW} == 1'
-    increase = f"({_increase(counters, WINDOW)}) and on (pod) {was_scraped}"
+    increase = f"({_increase(counters, WINDOW)}) and on (pod) {_GATEWAY_WAS_SCRAPED}"
     return f"({gateway_metrics.total(increase)} or vector(0))"
 
 

@@ -32,6 +32,10 @@ class RolloutScenario:
     stable: str = "ok"
     store_outage: range = range(0)
     """The seconds during which the replica store is down."""
+    prometheus_outage: range = range(0)
+    """The seconds during which Prometheus stores no samples."""
+    gateway_gap: range = range(0)
+    """The seconds during which Prometheus cannot scrape the gateway."""
     seed: int = 0
 
 
@@ -92,29 +96,55 @@ def input_series(release):
         'novacron_consensus_has_leader{job="novacron-consensus"}',
     ]
     if release.sources:
-        always += ['up{job="novacron-gateway", pod="gateway"}', "novacron_gateway_reporting"]
+        always += ["novacron_gateway_reporting"]
     series.update(dict.fromkeys(always, [1] * SCRAPES))
+    if release.sources:
+        series['up{job="novacron-gateway", pod="gateway"}'] = [
+            int(30 * n not in release.gateway_gap) for n in range(SCRAPES)
+        ]
+    for name, values in series.items():
+        series[name] = [
+            "_" if 30 * n in release.prometheus_outage else value for n, value in enumerate(values)
+        ]
     return [{"series": name, "values": " ".join(map(str, values))} for name, values in series.items()]
 
 
-def assert_failed_checks(release, expected, directory):
+def checks_of(release):
     region = lab(
         monitoring=Monitoring(prometheus=True),
         service_mesh=ServiceMesh(enabled=release.mesh),
         api=Api(strategy=release.strategy, host="api.lab.example" if release.mesh else None),
     )
+    return analysis.checks(region)
+
+
+def assert_failed_checks(release, expected, directory):
     verdicts = []
-    for check in analysis.checks(region):
+    for check in checks_of(release):
         query = check.query.replace("{{args.hash}}", "new")
         # As in the success condition, NaN fails. The subquery measures at minutes 6 to 10.
         failures = f"sum(sum_over_time((1 - (({query}) <= bool {check.limit}))[270s:1m]))"
         failed = f"count({failures} > {check.tolerated_failures})"
         verdicts.append(f'label_replace({failed}, "check", "{check.name}", "", "")')
-    samples = [{"labels": f'{{check="{name}"}}', "value": 1} for name in expected.split()]
+    assert_results(release, verdicts, dict.fromkeys(expected.split(), 1), directory)
+
+
+def assert_measurements(release, expected, directory):
+    """Check how many of the five queries of each check have a result. Argo Rollouts repeats the others."""
+    counts = []
+    for check in checks_of(release):
+        query = check.query.replace("{{args.hash}}", "new")
+        count = f"(count_over_time(({query})[270s:1m]) or vector(0))"
+        counts.append(f'label_replace({count}, "check", "{check.name}", "", "")')
+    assert_results(release, counts, expected, directory)
+
+
+def assert_results(release, queries, expected, directory):
+    samples = [{"labels": f'{{check="{name}"}}', "value": value} for name, value in expected.items()]
     test = {
         "interval": "30s",
         "input_series": input_series(release),
-        "promql_expr_test": [{"expr": " or ".join(verdicts), "eval_time": "10m", "exp_samples": samples}],
+        "promql_expr_test": [{"expr": " or ".join(queries), "eval_time": "10m", "exp_samples": samples}],
     }
     path = directory / "test.json"
     path.write_text(json.dumps({"rule_files": [], "evaluation_interval": "1m", "tests": [test]}))
@@ -143,6 +173,35 @@ HARMLESS = {
 @pytest.mark.parametrize("situation", HARMLESS)
 def test_good_version_passes(setup, situation, tmp_path):
     assert_failed_checks(RolloutScenario(**SETUPS[setup], **HARMLESS[situation]), "", tmp_path)
+
+
+@pytest.mark.parametrize("setup", SETUPS)
+@pytest.mark.parametrize(
+    ("outage", "measurements"),
+    [
+        pytest.param(range(0), 5, id="no outage"),
+        pytest.param(range(9999), 0, id="no data at all"),
+        pytest.param(range(270, 9999), 0, id="only data from before an outage"),
+        pytest.param(range(390), 2, id="a new pod starts to scrape at 6:30"),
+        pytest.param(range(270, 450), 1, id="a pod is back at 7:30 with its volume"),
+    ],
+)
+def test_idle_region_is_measured_only_while_prometheus_has_data(setup, outage, measurements, tmp_path):
+    release = RolloutScenario(**SETUPS[setup], requests_per_second=0, prometheus_outage=outage)
+    assert_measurements(release, {check.name: measurements for check in checks_of(release)}, tmp_path)
+
+
+@pytest.mark.parametrize("gap", [range(330), range(540, 9999)], ids=["start", "end"])
+def test_gateway_checks_wait_for_a_whole_window_of_gateway_metrics(gap, tmp_path):
+    release = RolloutScenario(new="unreachable", gateway_gap=gap)
+    expected = {check.name: 5 for check in checks_of(release)}
+    assert_measurements(release, expected | {"gateway-error-rate": 3, "canary-unreached": 3}, tmp_path)
+
+
+def test_unscraped_version_passes_no_check_of_its_requests(tmp_path):
+    release = RolloutScenario(new="unscraped")
+    expected = {check.name: 0 for check in checks_of(release)}
+    assert_measurements(release, expected | {"scraped-pods": 5}, tmp_path)
 
 
 @pytest.mark.parametrize("fault", ["error", "slow", "no-store"])
