@@ -344,6 +344,7 @@ class RiskRule(Enum):
         "A new or changed Helm value has no effect, or a chart no longer reads an existing one.",
     )
     VMS_UNPROTECTED = "vms-unprotected", DANGER, "VMs are no longer replicated to another region."
+    VOLUME_ADDED = "volume-added", WARNING, "Prometheus gets more pods, and each one needs its own volume."
     VOLUME_REPLACED = "volume-replaced", DANGER, "Pods stop using a persistent volume."
     VOLUME_SMALLER = "volume-smaller", DANGER, "The requested size of a volume is reduced."
     VOLUMES_DELETED_LATER = (

@@ -146,6 +146,12 @@ RISKY = [
         prometheus("storageSpec: {volumeClaimTemplate: {spec: {}}}"),
     ),
     (
+        "volume-added",
+        "Application",
+        prometheus("storageSpec: {volumeClaimTemplate: {spec: {}}}"),
+        prometheus("replicas: 2, storageSpec: {volumeClaimTemplate: {spec: {}}}"),
+    ),
+    (
         "volume-replaced",
         "StatefulSet",
         claim_template("data"),

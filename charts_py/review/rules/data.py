@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from charts_py.contract import names
-from charts_py.contract.accessors import mapping, mappings, named_entries, sequence, text, value_at
+from charts_py.contract.accessors import integer, mapping, mappings, named_entries, sequence, text, value_at
 from charts_py.contract.argocd import objects as argo
 from charts_py.contract.manifest import Manifest, qualified_kind
 from charts_py.contract.risks import RiskRule, Severity
@@ -17,6 +17,7 @@ from charts_py.review.model import APPLICATION, CRD, REDIS, ObjectReview, Risk
 from charts_py.review.rule_registry import on_apply
 
 _STATEFUL_SET: Final = "StatefulSet.apps"
+_PROMETHEUS_SPEC: Final = "spec.source.helm.valuesObject.prometheus.prometheusSpec"
 _RECLAIM: Final = {
     "StorageClass.storage.k8s.io": (("reclaimPolicy",), "Delete"),
     "VolumeSnapshotClass.snapshot.storage.k8s.io": (("deletionPolicy",), "Delete"),
@@ -174,13 +175,30 @@ def _schema_fields(version: Any) -> set[str]:
 def prometheus_gets_first_volume(review: ObjectReview) -> Iterator[Risk]:
     if not review.updated or not review.is_a(APPLICATION):
         return
-    old, new = review.old_and_new("spec.source.helm.valuesObject.prometheus.prometheusSpec.storageSpec")
+    old, new = review.old_and_new(f"{_PROMETHEUS_SPEC}.storageSpec")
     if not old and mapping(new, "volumeClaimTemplate"):
         yield Risk(
             RiskRule.DATA_DELETED,
             "Prometheus restarts on a new volume and loses the metrics that it has collected without one",
             "make sure that the StorageClass exists, or Prometheus stays Pending",
             reduced_severity=Severity.WARNING,
+        )
+
+
+@on_apply
+def prometheus_gets_more_volumes(review: ObjectReview) -> Iterator[Risk]:
+    if not review.updated or not review.is_a(APPLICATION):
+        return
+    old, new = review.old_and_new(_PROMETHEUS_SPEC)
+    before, after = integer(old, "replicas", default=1), integer(new, "replicas", default=1)
+    claim = mapping(new, "storageSpec", "volumeClaimTemplate")
+    if claim and after > before:
+        size = value_at(claim, "spec", "resources", "requests", "storage")
+        volume = f"volume of {size}" if size else "volume"
+        yield Risk(
+            RiskRule.VOLUME_ADDED,
+            f"Prometheus grows from {before} to {after} pods, and each new pod gets its own {volume}",
+            "make sure that the cluster can provide the storage, or the new pods stay Pending",
         )
 
 

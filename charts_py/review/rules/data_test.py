@@ -36,6 +36,15 @@ def test_only_the_first_volume_of_prometheus_loses_its_metrics():
     assert not risks([with_volume], [prometheus_application({**volume, "retention": "31d"})])
 
 
+def test_second_prometheus_pod_is_reported_with_the_size_of_its_volume():
+    claim = {"spec": {"resources": {"requests": {"storage": "100Gi"}}}}
+    volume = {"storageSpec": {"volumeClaimTemplate": claim}}
+    (risk,) = risks([prometheus_application(volume)], [prometheus_application({**volume, "replicas": 2})])
+    assert risk.rule.id == "volume-added"
+    assert "its own volume of 100Gi" in risk.consequence
+    assert not risks([prometheus_application({})], [prometheus_application({"replicas": 2})])
+
+
 def test_enabling_secrets_is_a_risk_for_api_tokens_only_in_an_existing_region():
     namespace = manifest("Namespace", "novacron", {}, namespace="")
     tokens = manifest("ExternalSecret.external-secrets.io", "novacron-api-tokens", {}, namespace="novacron")
