@@ -1,8 +1,8 @@
 """Warnings about fleet files that are valid but risky.
 
 They cover versions that are not pinned to a build, agents that cannot authenticate each other, replica
-stores whose history a host can erase, a Prometheus without a volume, `checks` for a chart that does not
-exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single
+stores whose history a host can erase, a Prometheus without a volume or a second pod, `checks` for a chart
+that does not exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single
 object is a validation rule instead, so that it also sees patches and the user's app.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
@@ -164,11 +165,45 @@ def prometheus_volume_warnings(sources: Iterable[FleetSource]) -> Iterator[Probl
 
 
 def _lacks_prometheus_storage(region: Region) -> bool:
-    if not (region.runtime and region.monitoring.prometheus) or region.add_ons is None:
+    values = _monitoring_values(region)
+    return values is not None and "storageSpec" not in mapping(values, "prometheus", "prometheusSpec")
+
+
+def monitoring_replica_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield one warning for each file with a region that would survive a lost node but not report it.
+
+    NovaCron does not add the pods itself, because that would add a volume or restart a pod that has none.
+    """
+    for file in sources:
+        regions = [region for region in file.environment.regions if _has_default_monitoring_replicas(region)]
+        if regions:
+            message = (
+                f"alerts in {_names(regions)} depend on one Prometheus or Alertmanager pod, so the loss of "
+                "one node can silence them all. Under addOns.prometheus.values.kube-prometheus-stack, set "
+                "prometheus.prometheusSpec.replicas and alertmanager.alertmanagerSpec.replicas to 2 as "
+                "docs/guides/monitoring.md describes, or to 1 to accept the risk"
+            )
+            yield _at_setting(file, regions[0], ("monitoring", "prometheus"), message)
+
+
+def _has_default_monitoring_replicas(region: Region) -> bool:
+    values = _monitoring_values(region)
+    # A region with one etcd member is not built to survive the loss of a node.
+    if values is None or region.dwcp.acp.nodes == 1:
         return False
+    for name in ("prometheus", "alertmanager"):
+        server = mapping(values, name)
+        if server.get("enabled") is not False and "replicas" not in mapping(server, f"{name}Spec"):
+            return True
+    return False
+
+
+def _monitoring_values(region: Region) -> Mapping[str, Any] | None:
+    """Return the user's values for kube-prometheus-stack, or None if Argo CD does not install the chart."""
+    if not (region.runtime and region.monitoring.prometheus) or region.add_ons is None:
+        return None
     add_on = region.add_ons.prometheus
-    spec = mapping(add_on.values, "kube-prometheus-stack", "prometheus", "prometheusSpec")
-    return add_on.managed and "storageSpec" not in spec
+    return mapping(add_on.values, "kube-prometheus-stack") if add_on.managed else None
 
 
 def unknown_chart_warnings(

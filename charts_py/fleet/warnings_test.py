@@ -5,6 +5,7 @@ import pytest
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.warnings import (
     gitlab_url_warnings,
+    monitoring_replica_warnings,
     prometheus_volume_warnings,
     trust_warnings,
 )
@@ -69,6 +70,37 @@ def test_prometheus_add_on_is_reported_until_its_storage_is_decided(tmp_path, ad
         f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}}}\n"
     )
     assert [problem.line for problem in prometheus_volume_warnings(read_sources(file))] == lines
+
+
+def stack(prometheus: str, alertmanager: str) -> str:
+    values = f"prometheus: {{prometheusSpec: {{{prometheus}}}}}, alertmanager: {{{alertmanager}}}"
+    return f"{{prometheus: {{values: {{kube-prometheus-stack: {{{values}}}}}}}}}"
+
+
+@pytest.mark.parametrize(
+    ("members", "add_ons", "lines"),
+    [
+        (3, "{}", [5]),
+        (3, stack("replicas: 2", ""), [5]),
+        (3, stack("", "alertmanagerSpec: {replicas: 2}"), [5]),
+        (3, stack("replicas: 2", "alertmanagerSpec: {replicas: 2}"), []),
+        (3, stack("replicas: 1", "alertmanagerSpec: {replicas: 1}"), []),
+        (3, stack("replicas: 2", "enabled: false"), []),
+        (3, "{prometheus: {managed: false}}", []),
+        (3, "null", []),
+        (1, "{}", []),
+    ],
+)
+def test_redundant_region_is_reported_until_its_monitoring_replicas_are_decided(
+    tmp_path, members, add_ons, lines
+):
+    file = tmp_path / "lab.yaml"
+    file.write_text(
+        "environment: lab\nversion: 3.1.0\nargocd: {mode: hub, repoURL: 'https://git.example/fleet.git'}\n"
+        f"regions:\n  - {{name: one, monitoring: {{prometheus: true}}, addOns: {add_ons}, "
+        f"dwcp: {{acp: {{nodes: {members}}}}}}}\n"
+    )
+    assert [problem.line for problem in monitoring_replica_warnings(read_sources(file))] == lines
 
 
 @pytest.mark.parametrize(
