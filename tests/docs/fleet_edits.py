@@ -225,7 +225,9 @@ def _features(plain: Fleet) -> dict[str, Procedure]:
         "hosts": follow("guides/vm-replication", plain, "dwcpEndpoint", "group: east"),
         "istio": follow("guides/istio", in_europe, "serviceMesh"),
         "karpenter": follow("guides/nodes", plain, "autoscaler: karpenter", "tolerations"),
-        "monitoring": follow("guides/monitoring", plain, "dashboards: {}", "alert-receivers", "prices:"),
+        "monitoring": follow(
+            "guides/monitoring", plain, "dashboards: {}", "alert-receivers", "podAntiAffinity", "prices:"
+        ),
         "retention": follow("guides/vm-retention", with_host, "keepHourly", "quotas:"),
         "secrets": follow("guides/secrets", plain, "aws: {}"),
         "tracing": follow("guides/tracing", plain, "traces: {}", "OTEL_TRACES_SAMPLER"),

@@ -20,14 +20,16 @@ OUT_OF_MEMORY_POD: Final = "out-of-memory"
 
 @dataclass(kw_only=True)
 class Webhook:
-    """Records the requests that Slack and PagerDuty would get at `url` + `/slack` and `/pagerduty`."""
+    """Records the requests for `url` + `/slack`, `/pagerduty` and `/heartbeat`."""
 
     url: str = ""
     slack: list[Object] = field(default_factory=list)
     pagerduty: list[Object] = field(default_factory=list)
+    heartbeats: list[Object] = field(default_factory=list)
 
     def record(self, path: str, body: bytes) -> Object:
-        {"/slack": self.slack, "/pagerduty": self.pagerduty}[path].append(json.loads(body))
+        received = {"/slack": self.slack, "/pagerduty": self.pagerduty, "/heartbeat": self.heartbeats}
+        received[path].append(json.loads(body))
         return {"ok": True}
 
     def slack_text(self, alert: str) -> str | None:

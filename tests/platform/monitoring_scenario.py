@@ -39,6 +39,21 @@ PROMETHEUS: Final = Prometheus(f"http://{names.PROMETHEUS_SERVICE}.{NAMESPACE}:9
 PAGERDUTY_KEY: Final = "test-integration-key"
 QUORUM_LOST: Final = "NovaCronConsensusQuorumLost"
 
+WATCHDOG: Final[Object] = {
+    "apiVersion": "monitoring.coreos.com/v1",
+    "kind": "PrometheusRule",
+    "metadata": {"name": "watchdog", "namespace": NAMESPACE},
+    "spec": {
+        "groups": [
+            {
+                "name": "general.rules",
+                "rules": [{"alert": "Watchdog", "expr": "vector(1)", "labels": {"severity": "none"}}],
+            }
+        ]
+    },
+}
+"""The only alert of the chart that the guide's routes use."""
+
 SETTLE_SECONDS: Final = 180
 """The limit for a wait that needs only a few scrapes and rule evaluations."""
 
@@ -56,7 +71,7 @@ for address in sys.argv[1:]:
 def run_monitoring(platform: Platform, report: Report) -> None:
     report.real["Prometheus"] = "with its operator and kube-state-metrics, and Debian's Alertmanager"
     report.simulated[monitoring_stack.CHART] = "the chart's main objects, built from NovaCron's values"
-    report.simulated["Slack and PagerDuty"] = "a webhook that records their requests"
+    report.simulated["Slack, PagerDuty and the heartbeat service"] = "a webhook that records their requests"
     synced = "the monitoring guide's settings are synced"
     installed = "the Prometheus Operator starts Prometheus and Alertmanager"
     with serving_webhook() as webhook, ExitStack() as installation:
@@ -64,6 +79,7 @@ def run_monitoring(platform: Platform, report: Report) -> None:
         if report.step(installed, partial(_install, platform, webhook, installation), needs=synced):
             _run_healthy_region(platform, report)
             _run_failures(platform, report, webhook)
+            report.step("the heartbeat service gets repeated requests", partial(_check_heartbeat, webhook))
 
 
 def _run_healthy_region(platform: Platform, report: Report) -> None:
@@ -109,6 +125,12 @@ def with_guide_settings(fleet: Object) -> Object:
     return fleet
 
 
+def create_receivers_secret(kubectl: Kubectl, webhook: Webhook) -> None:
+    """Run the guide's command, with the webhook in place of Slack and the heartbeat service."""
+    urls = f"SLACK_WEBHOOK_URL={webhook.url}/slack HEARTBEAT_URL={webhook.url}/heartbeat"
+    kubectl.shell(f"{urls} PAGERDUTY_KEY={PAGERDUTY_KEY}\n{guides.command(GUIDE, 'create secret')}")
+
+
 def _merge_settings(platform: Platform) -> None:
     with platform.fleet.edit() as settings:
         settings.update(with_guide_settings(settings))
@@ -118,11 +140,10 @@ def _merge_settings(platform: Platform) -> None:
 def _install(platform: Platform, webhook: Webhook, installation: ExitStack) -> None:
     kubectl = platform.kubectl
     platform.load_images(monitoring_stack.write_images(platform.supervisor.directory))
-    variables = f"SLACK_WEBHOOK_URL={webhook.url}/slack PAGERDUTY_KEY={PAGERDUTY_KEY}"
-    kubectl.shell(f"{variables}\n{guides.command(GUIDE, 'create secret')}")
+    create_receivers_secret(kubectl, webhook)
     installation.callback(kubectl, "delete", "secret", "alert-receivers", "-n", NAMESPACE)
     application = monitoring_stack.find_application(platform.fleet.root, ENVIRONMENT, REGION)
-    objects = monitoring_stack.Stack(application).objects(f"{webhook.url}/pagerduty")
+    objects = [*monitoring_stack.Stack(application).objects(f"{webhook.url}/pagerduty"), WATCHDOG]
     # Prometheus would take CPU from the scenarios that measure a time.
     installation.callback(kubectl, "delete", "--ignore-not-found", "-f", "-", stdin=as_list(objects))
     kubectl.apply(objects)
@@ -215,6 +236,12 @@ def _check_page(platform: Platform, webhook: Webhook) -> None:
     check_equal("the Slack message for a critical alert", None, webhook.slack_text(QUORUM_LOST))
 
 
+def _check_heartbeat(webhook: Webhook) -> None:
+    _wait_for_notification(webhook, lambda: len(webhook.heartbeats) > 1)
+    alerts = {heartbeat["commonLabels"]["alertname"] for heartbeat in webhook.heartbeats}
+    check_equal("the alerts that count as a heartbeat", {"Watchdog"}, alerts)
+
+
 def _check_resolved() -> None:
     active = f'ALERTS{{alertname="{QUORUM_LOST}"}}'
     _wait_for_no_problems(lambda: [str(series) for series in PROMETHEUS.query(active)])
@@ -246,7 +273,7 @@ def _check_queries(kubectl: Kubectl) -> None:
     """Check that Prometheus evaluates every rule, and that each panel whose metrics exist has data."""
     generated = kubectl.get("prometheusrule", names.PRODUCT, "-n", NAMESPACE)["spec"]["groups"][0]["rules"]
     health = {rule["name"]: rule.get("lastError", rule["health"]) for rule in PROMETHEUS.rules()}
-    check_equal("the rules' health", {rule["alert"]: "ok" for rule in generated}, health)
+    check_equal("the rules' health", {"Watchdog": "ok"} | {rule["alert"]: "ok" for rule in generated}, health)
     empty_panels = []
     for title, query in monitoring_metrics.dashboard_queries(kubectl, NAMESPACE).items():
         now = time.time()
