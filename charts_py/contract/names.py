@@ -234,6 +234,11 @@ def region_application(environment: str, region: str, part: str) -> str:
     return f"{PRODUCT}-{environment}-{region}-{_suffix(part)}"
 
 
+def mesh_client(namespace: str, account: str) -> str:
+    """Return a ServiceAccount's name in a consensus member's `--right`. No DNS name contains a slash."""
+    return f"{namespace}/{account}"
+
+
 def service_account_user(namespace: str, name: str) -> str:
     return f"system:serviceaccount:{namespace}:{name}"
 

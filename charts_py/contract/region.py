@@ -30,7 +30,7 @@ from charts_py.contract.settings.checks import Checks
 from charts_py.contract.settings.cluster_region import ClusterRegion
 from charts_py.contract.settings.databases import Archive, Postgresql, Redis
 from charts_py.contract.settings.dwcp import Dwcp, Host, Peer
-from charts_py.contract.settings.images import Images
+from charts_py.contract.settings.images import ImagePin, Images
 from charts_py.contract.settings.nodes import Nodes
 from charts_py.contract.settings.platform import (
     Access,
@@ -190,6 +190,12 @@ class RegionSettings:
     @property
     def cloud(self) -> Cloud:
         return CLOUDS[self.provider]
+
+    @property
+    def has_mesh_rights(self) -> bool:
+        """Whether the etcd members apply `consensus.rights` to identities from the service mesh."""
+        is_requested = self.consensus.rights is not None and bool(self.consensus.rights_in_mesh)
+        return is_requested and self.service_mesh.enabled
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -393,7 +399,11 @@ def local_archive(region: Region) -> Archive | None:
 
 def operator_restarts_members(region: Region) -> bool:
     """Return whether the operator's image replaces outdated etcd pods, as it does from version 3.6."""
-    tag = version_numbers(region.images.operator.tag or "")
+    return image_version(region, region.images.operator) >= (3, 6)
+
+
+def image_version(region: Region, pin: ImagePin) -> tuple[int, ...]:
+    """Return the NovaCron version of one of the region's images."""
+    tag = version_numbers(pin.tag or "")
     # A tag such as a commit or a build number says nothing about the version.
-    version = tag if len(tag) >= 3 else version_numbers(region.version)
-    return version >= (3, 6)
+    return tag if len(tag) >= 3 else version_numbers(region.version)

@@ -107,6 +107,7 @@ class Agent:
         guard = AccessControl(
             require_certificates=tls and not options.plain_keys,
             permissions=_key_permissions(member),
+            trusts_sidecar=options.mesh_rights,
             names=self._allowed_hosts,
         )
         self._http = HttpApi(self, access=guard)

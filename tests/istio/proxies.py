@@ -74,8 +74,13 @@ class RunningPod:
         return network_namespace(self.server.handle.pid)
 
 
-def start_pod(supervisor: Supervisor, mesh: Mesh, pod: Object) -> RunningPod:
-    """Give a pod its network, an echo server on its HTTP ports and, if it has one, its proxy."""
+def start_pod(
+    supervisor: Supervisor, mesh: Mesh, pod: Object, proxy_settings: Object | None = None
+) -> RunningPod:
+    """Give a pod its network, an echo server on its HTTP ports and, if it has one, its proxy.
+
+    `proxy_settings` has additional fields of Istio's ProxyConfig.
+    """
     name, address = pod["metadata"]["name"], pod["status"]["podIP"]
     number = address.rpartition(".")[2]
     containers = containers_of(pod)
@@ -100,13 +105,14 @@ def start_pod(supervisor: Supervisor, mesh: Mesh, pod: Object) -> RunningPod:
         with running.network():
             run([BINARIES / "pilot-agent", *arguments], environment={"CLOUD_PLATFORM": "none"})
     if "istio-proxy" in containers:
-        _start_proxy(supervisor, mesh, pod, containers["istio-proxy"], running)
+        _start_proxy(supervisor, mesh, pod, running, proxy_settings or {})
     return running
 
 
 def _start_proxy(
-    supervisor: Supervisor, mesh: Mesh, pod: Object, container: Object, running: RunningPod
+    supervisor: Supervisor, mesh: Mesh, pod: Object, running: RunningPod, settings: Object
 ) -> None:
+    container = containers_of(pod)["istio-proxy"]
     name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
     account = pod["spec"]["serviceAccountName"]
     token = mesh.kubectl("create", "token", account, "-n", namespace, "--audience=istio-ca")
@@ -126,6 +132,7 @@ def _start_proxy(
         "discoveryAddress": mesh.xds_address,
         "concurrency": 1,
         "terminationDrainDuration": "0s",
+        **settings,
     }
     environment = {
         **{each["name"]: each["value"] for each in container["env"] if "value" in each},

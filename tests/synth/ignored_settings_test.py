@@ -3,6 +3,7 @@ from pathlib import Path
 import pytest
 
 from charts_py.contract.clouds import CLOUDS
+from charts_py.contract.version import VERSION
 from charts_py.fleet.empty_keys import empty_key_warnings
 from charts_py.fleet.problem import format_path
 from charts_py.fleet.read import read_sources
@@ -20,7 +21,7 @@ def warnings(tmp_path):
     def read(defaults="", east="", west="", top=""):
         file = tmp_path / "lab.yaml"
         file.write_text(
-            f"environment: lab\nversion: 3.6.0\n{top}\ndefaults: {{{defaults}}}\n"
+            f"environment: lab\nversion: {VERSION}\n{top}\ndefaults: {{{defaults}}}\n"
             f"regions:\n- {{name: east, {east}}}\n- {{name: west, {west}}}\n"
         )
         return {format_path(each.path): each for each in ignored_setting_warnings(read_sources(file))}
@@ -79,6 +80,35 @@ def test_rights_in_a_mesh_get_a_warning_that_states_the_consequence(warnings):
     found = warnings(east="serviceMesh: {enabled: true}, consensus: {rights: [{name: a, may: read}]}")
     assert list(found) == ["regions[0].consensus.rights"]
     assert "can read and write all keys" in found["regions[0].consensus.rights"].message
+    assert "set consensus.rightsInMesh to true" in found["regions[0].consensus.rights"].message
+
+
+def test_rights_in_a_mesh_get_a_warning_although_another_region_enforces_them(warnings):
+    rights, mesh = "{rights: [{name: novacron-api}]}", "serviceMesh: {enabled: true}"
+    found = warnings(f"consensus: {rights}", west=mesh)
+    assert "no effect in west," in found["defaults.consensus.rights"].message
+    found = warnings(east=f"consensus: &shared {rights}", west=f"consensus: *shared, {mesh}")
+    assert list(found) == ["regions[1].consensus.rights"]
+
+
+@pytest.mark.parametrize(
+    ("mesh", "entry", "keys"),
+    [
+        ("true", "{name: web, namespace: shop}", []),
+        ("true", "{name: novacron-api}", []),
+        ("true", "{name: web}", ["defaults.consensus.rights[0].name"]),
+        ("false", "{name: web}", []),
+        ("false", "{name: web, namespace: shop}", ["defaults.consensus.rights[0].namespace"]),
+    ],
+)
+def test_right_that_no_client_can_match_gets_a_warning(warnings, mesh, entry, keys):
+    settings = f"serviceMesh: {{enabled: {mesh}}}, consensus: {{rightsInMesh: true, rights: [{entry}]}}"
+    assert list(warnings(settings)) == keys
+
+
+def test_rights_in_mesh_without_rights_gets_a_warning(warnings):
+    found = warnings("serviceMesh: {enabled: true}, consensus: {rightsInMesh: true}")
+    assert list(found) == ["defaults.consensus.rightsInMesh"]
 
 
 def test_warning_does_not_advise_removing_a_sibling_that_is_in_use(warnings):

@@ -32,6 +32,7 @@ _ONE_VALUE = "It has only one valid value."
 
 EXCEPTIONS = {
     "applications": _IN_ADVANCE,
+    "consensus.rightsInMesh": _IN_ADVANCE,
     "network.dwcpBalancerClass": _IN_ADVANCE,
     "serviceMesh.loadBalancer": _IN_ADVANCE,
     "serviceMesh.loadBalancerClass": _IN_ADVANCE,
@@ -66,6 +67,8 @@ EXCEPTIONS = {
 SIDE_EFFECTS = {
     "argocd.soak": "With an Argo CD in each cluster, it changes an annotation, but no region waits.",
     "argocd.waveSizes": "With an Argo CD in each cluster, it changes a wave number, but no region waits.",
+    "consensus.rights.name": "The members receive every entry, even one that no client can match.",
+    "consensus.rights.namespace": "The members receive every entry, even one that no client can match.",
     "pods.store.tolerations": "Velero's node agent copies them, even if there is no replica store.",
 }
 """These can change a manifest although synth is right that they do not do their job."""
@@ -86,6 +89,7 @@ PREREQUISITES = {
     "backup.*.account": f"provider: azure, backup: {{enabled: true, "
     f"bucket: {_AZURE_BUCKET}, crossRegion: {_AZURE_BUCKET}}}",
     "backup.enabled": _BACKUPS,
+    "consensus.plainKeys": "consensus: {rights: null}",
     "dns.shared.by": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: weight}}}}",
     "dns.shared.continent": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: place}}}}",
     "dns.shared.weight": f"{_PUBLIC}, dns: {{provider: route53, shared: {{{_SHARED}, by: weight}}}}",

@@ -89,7 +89,7 @@ CLIENTS: Final[Mapping[str, Client]] = {
     "backup": _member_client("etcd snapshot pod for backups"),
     "program": Client(
         description="your application",
-        credential="certificate from the region's CA",
+        credential="certificate from the region's CA, or its ServiceAccount in a mesh",
         permissions={
             KEYS: "read and write keys and change the voter count, unless `consensus.rights` restricts it"
         },

@@ -103,7 +103,7 @@ PORT_GUARDS: Final[Mapping[str, Mapping[Port, PortGuard]]] = {
             f"health checks and `{http_paths.CONSENSUS_STATUS}`. In a mesh, the sidecars' mutual TLS "
             "replaces it. `consensus.plainKeys` turns it off",
             exposes="etcd cluster status, and read and write access to members and keys. `consensus.rights` "
-            "restricts the keys",
+            "restricts the keys, in a mesh only with `consensus.rightsInMesh`",
         ),
         CONSENSUS_METRICS: _METRICS_GUARD,
         ETCD_CLIENT: PortGuard(

@@ -80,6 +80,11 @@ KEY_PERMISSIONS_VARIABLE: Final = "NOVACRON_KEY_RIGHTS"
 certificates have access. If it is unset, every certificate has full access.
 """
 
+MESH_RIGHTS_OPTION: Final = "--mesh-rights"
+"""Makes a consensus member identify clients through its sidecar. It is an option, so that an older member
+exits and stops the rollout. With a variable, that member would become ready and deny every client.
+"""
+
 KEY_STORE_VARIABLE: Final = "NOVACRON_KEY_STORE"
 """The value of a consensus member's `--store-limit` option. The default is `KEY_STORE_LIMIT`."""
 

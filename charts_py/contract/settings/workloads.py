@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar, Literal
 
+from charts_py.contract import names
 from charts_py.contract.processes import commands
 from charts_py.contract.schema.patterns import DNS_LABEL, DNS_NAME, KEY_PREFIX, QUANTITY
 from charts_py.contract.schema.setting import CelRule, optional, setting, settings_class
@@ -131,7 +132,17 @@ class KeyRight:
     """Grants a client access to a range of etcd keys."""
 
     name: str = setting(
-        "DNS name in the certificate of the client that gets access.", pattern=DNS_NAME, max_length=253
+        "DNS name in the certificate of the client that gets access or, with `namespace`, the name of its "
+        "ServiceAccount.",
+        pattern=DNS_NAME,
+        max_length=253,
+        only_if=(conditions.REACHABLE_CLIENT,),
+    )
+    namespace: str | None = optional(
+        "Namespace of the ServiceAccount that gets access through the service mesh.",
+        "none: `name` is a DNS name in a certificate",
+        pattern=DNS_LABEL,
+        only_if=(conditions.MESH,),
     )
     prefix: str = setting(
         "Percent-encoded prefix of the keys that the client can access.",
@@ -146,7 +157,8 @@ class KeyRight:
 
     def __str__(self) -> str:
         """Format the entry as the value of a consensus member's `--right` option."""
-        return f"{self.name}:{self.may}:{self.prefix}"
+        client = self.name if self.namespace is None else names.mesh_client(self.namespace, self.name)
+        return f"{client}:{self.may}:{self.prefix}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -180,11 +192,18 @@ class Consensus:
         only_if=(conditions.PLAIN_HTTP,),
     )
     rights: tuple[KeyRight, ...] | None = optional(
-        "Access control list for etcd keys, by client certificate. If it is set, clients that it does not "
-        "list are denied. The members' own certificates always have full access.",
+        "Access control list for etcd keys, by client certificate or ServiceAccount. If it is set, "
+        "clients that it does not list are denied. The members and the operator always have full access.",
         "none: every certificate from the region's CA has full access",
         max_items=100,
-        only_if=(conditions.NO_MESH,),
+        only_if=(conditions.RIGHTS_ENFORCED,),
+    )
+    rights_in_mesh: bool | None = optional(
+        "Whether `rights` also applies in a service mesh, where it identifies each client by its "
+        "ServiceAccount. List your clients before you turn it on.",
+        "`false`: in a mesh, every client that may connect has full access",
+        implied=False,
+        only_if=(conditions.RIGHTS,),
     )
 
 

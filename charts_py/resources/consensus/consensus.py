@@ -68,9 +68,9 @@ def manifests(region: Region) -> list[Manifest]:
 
 
 def allows_plaintext(region: Region) -> bool:
-    """Return whether members accept all key-value requests over plaintext HTTP.
+    """Return whether members accept key-value requests over plaintext HTTP.
 
-    In a mesh, the sidecars handle mutual TLS and authorization, and forward requests in plaintext.
+    In a mesh, the sidecars handle mutual TLS, and forward requests in plaintext.
     """
     return region.consensus.plain_keys or in_mesh(region, names.CONSENSUS)
 
@@ -142,7 +142,10 @@ def _container(region: Region) -> dict[str, Any]:
     return pods.container(
         names.CONSENSUS_CONTAINER,
         region.image("consensus"),
-        args=commands.role_arguments("consensus"),
+        args=[
+            *commands.role_arguments("consensus"),
+            *([commands.MESH_RIGHTS_OPTION] if region.has_mesh_rights else []),
+        ],
         env=[
             *pods.environment(region),
             *traces.environment(region, names.CONSENSUS),
@@ -172,7 +175,7 @@ def _needs_host_list(region: Region) -> bool:
 
 def _feature_variables(region: Region) -> dict[str, str]:
     variables = {}
-    if allows_plaintext(region):
+    if allows_plaintext(region) and not region.has_mesh_rights:
         variables[commands.PLAIN_KEYS_VARIABLE] = "true"
     elif region.consensus.rights is not None:
         variables[commands.KEY_PERMISSIONS_VARIABLE] = " ".join(map(str, region.consensus.rights))

@@ -73,3 +73,17 @@ def test_acl_variable_is_set_only_when_configured_and_without_a_mesh():
     assert acl_variable(with_acl) == "novacron-api:write:api/ auditor:read:"
     assert acl_variable(replace(LAB, consensus=Consensus(rights=()))) == ""
     assert acl_variable(replace(with_acl, service_mesh=ServiceMesh(enabled=True))) is None
+
+
+def test_rights_in_mesh_changes_the_members_only_in_a_mesh_with_rights():
+    rights, mesh = (KeyRight(name="web", namespace="shop"),), ServiceMesh(enabled=True)
+    opted_in = Consensus(rights=rights, rights_in_mesh=True)
+    container = pod(replace(LAB, consensus=opted_in, service_mesh=mesh))["containers"][0]
+    variables = {each["name"]: each.get("value") for each in container["env"]}
+    assert container["args"] == ["consensus", "--mesh-rights"]
+    assert variables[commands.KEY_PERMISSIONS_VARIABLE] == "shop/web:read:"
+    assert commands.PLAIN_KEYS_VARIABLE not in variables
+
+    assert pod(replace(LAB, consensus=opted_in)) == pod(replace(LAB, consensus=Consensus(rights=rights)))
+    in_mesh = replace(LAB, service_mesh=mesh)
+    assert pod(replace(in_mesh, consensus=Consensus(rights_in_mesh=True))) == pod(in_mesh)

@@ -9,26 +9,24 @@ slow client.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, Final
+from functools import partial
+from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import http_paths
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import shutdown_timing
 from charts_py.contract.region import Region
+from charts_py.resources.mesh.envoy_filter import http_settings
 from charts_py.resources.network import dns
-from charts_py.resources.objects import add_on
 
-_HTTP_FILTER: Final = {"name": "envoy.filters.network.http_connection_manager"}
 _HTTP_SETTINGS: Final = {
-    "@type": "type.googleapis.com/"
-    "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
     # The API server waits as long for a client that does not read.
     "delayed_close_timeout": "60s",
     # Longer than the limits of the API server and the scripts, whose errors are more specific.
     "stream_idle_timeout": f"{3 * http_paths.STALL_SECONDS}s",
 }
+_envoy_filter: Final = partial(http_settings, _HTTP_SETTINGS)
 
 
 def manifests(region: Region) -> list[Manifest]:
@@ -44,23 +42,3 @@ def manifests(region: Region) -> list[Manifest]:
             )
         )
     return objects
-
-
-def _envoy_filter(
-    name: str, namespace: str, pod_labels: Mapping[str, str], context: str, **chain: Any
-) -> Manifest:
-    patch = {
-        "applyTo": "NETWORK_FILTER",
-        "match": {"context": context, "listener": {"filterChain": {**chain, "filter": _HTTP_FILTER}}},
-        "patch": {"operation": "MERGE", "value": {"typed_config": _HTTP_SETTINGS}},
-    }
-    # The negative priority lets the user's own EnvoyFilters override this one.
-    spec = {"workloadSelector": {"labels": dict(pod_labels)}, "priority": -1, "configPatches": [patch]}
-    return add_on(
-        "networking.istio.io/v1alpha3",
-        "EnvoyFilter",
-        name,
-        component="mesh",
-        namespace=namespace,
-        spec=spec,
-    )

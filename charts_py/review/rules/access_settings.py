@@ -150,11 +150,11 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
     if new is not None:
         added = {str(grant) for grant in new if not any(held.covers(grant) for held in old)}
         yield from _widened("etcd clients gain permissions", added)
-    elif _has_sidecar(review.new) and not _has_sidecar(review.old):
+    elif _has_sidecar(review.new):
         yield _turned_off(
-            "consensus.rights does not apply in the mesh, so every client that an AuthorizationPolicy admits "
+            "the members stop enforcing consensus.rights, so every client that an AuthorizationPolicy admits "
             "can read and change every etcd key",
-            "leave serviceMesh disabled, or admit only clients that may have full access",
+            "list each client's ServiceAccount in consensus.rights, and set consensus.rightsInMesh to true",
         )
     else:
         yield _turned_off(
@@ -164,7 +164,9 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
 
 
 def _key_grants(members: Manifest | None) -> list[_KeyGrant] | None:
-    """Return None if the members have no access control list."""
+    """Return None if the members have no access control list, or if clients can bypass it."""
+    if _variable(members, commands.PLAIN_KEYS_VARIABLE) == "true":
+        return None
     entries = _variable(members, commands.KEY_PERMISSIONS_VARIABLE)
     return None if entries is None else [_KeyGrant.parse(entry) for entry in entries.split()]
 

@@ -25,7 +25,7 @@ MIN_DATABASE_BYTES: Final = 16 << 20
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the agent's options. The StatefulSet's pods need none of them."""
+    """Add the agent's options. Their defaults are those of the StatefulSet's pods."""
     add_options(
         parser,
         {
@@ -47,6 +47,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "--plain-keys": (
                 "with TLS: also let clients without a certificate read and change keys and members over "
                 "plain HTTP"
+            ),
+            commands.MESH_RIGHTS_OPTION: (
+                "in a pod with an Istio sidecar: also accept the clients that the sidecar verified. --right "
+                "names them as NAMESPACE/SERVICEACCOUNT"
             ),
             "--store-limit SIZE": (
                 "maximum size of the etcd database, for example 4Gi. A full database rejects writes "
@@ -98,6 +102,7 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
         hosts=Path(commands.CONFIG_MOUNT, names.DWCP_CONFIG_FILE),
         plain_keys=arguments.plain_keys or os.environ.get(commands.PLAIN_KEYS_VARIABLE) == "true",
         permissions=_parse_acl(arguments.right, os.environ.get(commands.KEY_PERMISSIONS_VARIABLE)),
+        mesh_rights=arguments.mesh_rights,
         allowed_hosts=tuple(arguments.allow_host),
         grant=Path(arguments.founding_grant) if arguments.founding_grant else None,
         namespace=None if arguments.peers else os.environ.get(commands.POD_NAMESPACE_VARIABLE),
@@ -111,6 +116,12 @@ def read_options(arguments: argparse.Namespace) -> MemberOptions:
     agent_options.check_insecure_member(options, forced=arguments.force_insecure)
     if arguments.right and (options.tls is None or options.plain_keys):
         raise UserError("--right requires client certificates; remove --insecure and --plain-keys")
+    if options.mesh_rights and (options.tls is None or options.plain_keys or options.permissions is None):
+        raise UserError(
+            f"{commands.MESH_RIGHTS_OPTION} needs an access control list; pass --right or set "
+            f"{commands.KEY_PERMISSIONS_VARIABLE}, and remove --insecure, --plain-keys and "
+            f"{commands.PLAIN_KEYS_VARIABLE}"
+        )
     return options
 
 

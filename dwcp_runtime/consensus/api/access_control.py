@@ -1,21 +1,22 @@
-"""Authorize requests by their `Host` header and the names in their client certificate. No I/O."""
+"""Authorize requests by their `Host` header and their client certificate or mesh identity. No I/O."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from http import HTTPStatus
 from typing import Any, Final, assert_never
 
 from charts_py.contract import names
 from charts_py.contract.access import http_paths, ports
-from charts_py.contract.access.certificates import Identity
+from charts_py.contract.access.certificates import Identity, service_dns_names
 from dwcp_runtime.consensus.api import key_encoding
-from dwcp_runtime.consensus.decisions import callers
+from dwcp_runtime.consensus.decisions import callers, mesh_identity
 from dwcp_runtime.consensus.decisions.callers import CallerKind
 from dwcp_runtime.consensus.decisions.key_permissions import KeyPermission
 from dwcp_runtime.consensus.decisions.member_names import LOOPBACK_NAMES
+from dwcp_runtime.consensus.decisions.mesh_identity import ServiceAccount
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.process import certificate_names, host_header
 from dwcp_runtime.process.http_error import HttpError
@@ -31,6 +32,7 @@ class RoutePermission(Enum):
     PUBLIC = auto()
     """Every client. Probes and other readers of health and status have no certificate."""
     ANY_CERTIFICATE = auto()
+    """Every authenticated client, including one whose mesh certificate the sidecar verified."""
     PER_KEY_OR_LEASE = auto()
     """Access depends on the keys or the lease in the request, so the handler must check its `Caller`."""
     FULL_ACCESS = auto()
@@ -88,7 +90,9 @@ class Caller:
     permissions: Collection[KeyPermission] | None = None
     """None means full access."""
     names: frozenset[str] = frozenset()
-    """The names in the caller's certificate."""
+    """The names that permissions and leases refer to, such as those in the caller's certificate."""
+    account: ServiceAccount | None = None
+    """The caller's identity, if the sidecar verified it."""
 
     @property
     def lease_owner(self) -> str | None:
@@ -107,7 +111,11 @@ class Caller:
         if owned is None:
             self.require_any_write()
         elif not owned:
-            raise self._forbidden("this lease was created with a different certificate")
+            raise self._forbidden(
+                "this lease was created with a different certificate"
+                if self.account is None
+                else f"this lease was not created by {self._subject}"
+            )
 
     def require_read(self, key: bytes) -> None:
         """Require read access to a key, or to all keys with this prefix."""
@@ -119,12 +127,19 @@ class Caller:
     def require_any_write(self) -> None:
         """Require write access to at least one prefix, for operations that only writers need."""
         if self.permissions is not None and not any(permission.writes for permission in self.permissions):
-            raise self._forbidden("this certificate has no write permission")
+            raise self._forbidden(
+                f"{self._subject} has no write permission", missing="prefix: PREFIX, may: write"
+            )
 
     def require_full_access(self) -> None:
         """Require full access, for operations that affect the whole cluster."""
         if self.permissions is not None:
-            raise self._forbidden("changing the membership or taking a snapshot requires full access")
+            error = "changing the membership or taking a snapshot requires full access"
+            raise self._forbidden(error if self.account is None else f"{error}, which {self._subject} lacks")
+
+    @property
+    def _subject(self) -> str:
+        return "this certificate" if self.account is None else f"the ServiceAccount {self.account}"
 
     def _require(self, action: str, key: bytes, *, writes: bool) -> None:
         if self.permissions is None:
@@ -133,21 +148,28 @@ class Caller:
             key.startswith(permission.prefix) and permission.writes >= writes
             for permission in self.permissions
         ):
+            prefix = key_encoding.encode(key)
             raise self._forbidden(
-                f"this certificate is not permitted to {action} {key_encoding.encode(key) or 'all keys'!r}"
+                f"{self._subject} is not permitted to {action} {prefix or 'all keys'!r}",
+                missing=f"prefix: '{prefix}', may: {'write' if writes else 'read'}",
             )
 
-    def _forbidden(self, error: str) -> HttpError:
-        allowed = (
-            ", ".join(map(str, self.permissions or ()))
-            or "no keys; grant access with the member's --right option"
-        )
+    def _forbidden(self, error: str, *, missing: str | None = None) -> HttpError:
+        """Return a denial. `missing` has the fields of the `consensus.rights` entry that would prevent it."""
+        allowed = ", ".join(map(str, self.permissions or ()))
+        if self.account is None:
+            allowed = allowed or "no keys; grant access with the member's --right option"
+        else:
+            allowed = allowed or "no keys"
+            if missing is not None:
+                entry = f"{{name: {self.account.name}, namespace: {self.account.namespace}, {missing}}}"
+                allowed += f"; to grant access, add {entry} to consensus.rights in the fleet file"
         return HttpError(HTTPStatus.FORBIDDEN, error, allowed=allowed, outcome="not done")
 
 
 @dataclass(frozen=True, kw_only=True)
 class PermissionPolicy:
-    """Maps the names in a client certificate to its permissions."""
+    """Maps the names in a client certificate, or a ServiceAccount, to its permissions."""
 
     configured: Collection[KeyPermission] | None = None
     """Permissions by name, in addition to `API_PERMISSION`. None gives user programs full access."""
@@ -177,6 +199,22 @@ class PermissionPolicy:
                 assert_never(kind)
         return Caller(permissions=permissions, names=cert_names)
 
+    def mesh_caller(self, account: ServiceAccount) -> Caller:
+        """Return the caller whose ServiceAccount the sidecar verified."""
+        known_as = {str(account)}
+        if account in mesh_identity.FULL_ACCESS:
+            return Caller(names=frozenset(known_as), account=account)
+
+        permissions = []
+        if account == mesh_identity.API:
+            # The API keeps the permissions and leases that its certificate has without a mesh.
+            permissions.append(API_PERMISSION)
+            known_as.update(service_dns_names(names.API, names.NAMESPACE))
+            if self.me is not None:
+                known_as.add(replace(self.me, role="api").name)
+        permissions += (permission for permission in self.configured or () if permission.name in known_as)
+        return Caller(permissions=permissions, names=frozenset(known_as), account=account)
+
 
 @dataclass(frozen=True, kw_only=True)
 class AccessControl:
@@ -188,33 +226,41 @@ class AccessControl:
     """The permissions of each certificate, or None if certificates are not used."""
     names: Collection[str] = ()
     """The member's host names; see `host_header.is_allowed`. Names may be added later."""
+    trusts_sidecar: bool = False
+    """Whether an identity that the pod's Istio sidecar verified replaces a client certificate."""
 
-    def caller(self, certificate: Mapping[str, Any] | None) -> Caller:
-        """Return the caller of an accepted request. `certificate` is from `SSLObject.getpeercert`."""
-        if self.permissions is None or certificate is None:
+    def certificate_caller(self, certificate: Mapping[str, Any]) -> Caller:
+        """Return the caller of a TLS request. `certificate` is from `SSLObject.getpeercert`."""
+        if self.permissions is None:
             return Caller()
         return self.permissions.caller(certificate_names.peer_certificate_names(certificate))
 
-    def check(self, *, host: str | None, permission: RoutePermission | None) -> None:
-        """Check a request that has no certificate.
-
-        Args:
-            host: The `Host` header, or None to skip that check.
-            permission: The route's permission, or None if no route matches.
+    def plain_caller(self, source: str | None, identity_headers: Sequence[str]) -> Caller:
+        """Return the caller of a request without a certificate. See `mesh_identity.verified_account`.
 
         Raises:
-            HttpError: The host name is not allowed, or the route requires a certificate.
+            HttpError: The member requires an identity, and the request has none.
         """
-        if host is not None and not host_header.is_allowed(host, self.names):
+        if not self.require_certificates:
+            return Caller()
+        error = "access to keys, members and snapshots requires a client certificate"
+        allowed = "use https:// on this port with a certificate signed by the region's CA"
+        if self.trusts_sidecar and self.permissions is not None:
+            try:
+                return self.permissions.mesh_caller(mesh_identity.verified_account(source, identity_headers))
+            except mesh_identity.UnverifiedError as reason:
+                error += f" or a mesh identity, but {reason}"
+                allowed = f"connect from a pod with a sidecar, or forward the member's port and {allowed}"
+        public_paths = ", ".join(sorted(PUBLIC_PATHS - {http_paths.METRICS}))
+        raise HttpError(
+            HTTPStatus.FORBIDDEN, error, allowed=f"{allowed}; these paths need no certificate: {public_paths}"
+        )
+
+    def check_host(self, host: str) -> None:
+        """Raise HttpError if the `Host` header of a request without a certificate is not allowed."""
+        if not host_header.is_allowed(host, self.names):
             raise HttpError(
                 host_header.REJECTED_STATUS,
                 host_header.rejection_message(host),
                 allowed=host_header.describe_allowed(self.names, "--allow-host"),
-            )
-        if self.require_certificates and permission not in (None, RoutePermission.PUBLIC):
-            raise HttpError(
-                HTTPStatus.FORBIDDEN,
-                "access to keys, members and snapshots requires a client certificate",
-                allowed="use https:// on this port with a certificate signed by the region's CA; these "
-                f"paths need no certificate: {', '.join(sorted(PUBLIC_PATHS - {http_paths.METRICS}))}",
             )

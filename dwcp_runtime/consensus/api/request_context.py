@@ -13,6 +13,7 @@ from aiohttp import web
 
 from dwcp_runtime.consensus.api import responses
 from dwcp_runtime.consensus.api.access_control import AccessControl, Caller
+from dwcp_runtime.consensus.decisions import mesh_identity
 from dwcp_runtime.consensus.etcd.client import EtcdClient
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.status import health
@@ -77,8 +78,11 @@ class RequestContext:
         self._term: int | None = None
 
     def caller(self, request: web.Request) -> Caller:
+        """Return the sender of a request. Raises HttpError if it needs an identity and has none."""
         certificate = request.transport and request.transport.get_extra_info("peercert")
-        return self._access.caller(certificate or None)
+        if certificate:
+            return self._access.certificate_caller(certificate)
+        return self._access.plain_caller(request.remote, request.headers.getall(mesh_identity.HEADER, ()))
 
     async def read_body(self, request: web.Request, max_bytes: int) -> bytes:
         """Read the request body. Raises HttpError if it exceeds `max_bytes` or does not arrive in time."""

@@ -101,8 +101,9 @@ class HttpApi:
         Raises:
             PortError: One of the ports cannot be opened. Neither is left open.
         """
-        # Clients without a certificate can only query health and status.
-        max_unauthenticated = MAX_UNAUTHENTICATED if self._access.require_certificates else None
+        # Clients without a certificate can only query health and status, unless a sidecar forwards them.
+        only_probes = self._access.require_certificates and not self._access.trusts_sidecar
+        max_unauthenticated = MAX_UNAUTHENTICATED if only_probes else None
         open_api = partial(
             HttpPort.open, self.application(), contexts=contexts, max_unauthenticated=max_unauthenticated
         )
@@ -178,10 +179,12 @@ class HttpApi:
         if not has_tls:
             host = request.headers.get("Host")
             # A client always sends the same value, and checking it takes a tenth of the time of a request.
-            cached = host in self._accepted_hosts
-            self._access.check(host=None if cached else host, permission=permission)
-            if host is not None and len(self._accepted_hosts) < MAX_CACHED_HOSTS:
-                self._accepted_hosts.add(host)
+            if host is not None and host not in self._accepted_hosts:
+                self._access.check_host(host)
+                if len(self._accepted_hosts) < MAX_CACHED_HOSTS:
+                    self._accepted_hosts.add(host)
+            if permission not in (None, RoutePermission.PUBLIC):
+                self._context.caller(request)  # Rejects a client that lacks a required identity.
         # Browsers add an Origin header to requests from web pages, which must not be able to write.
         if resource is not None and request.method not in ("GET", "HEAD") and "Origin" in request.headers:
             raise HttpError(

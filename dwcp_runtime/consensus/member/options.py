@@ -43,6 +43,8 @@ class MemberOptions:
     """With TLS, whether the API also accepts all requests from clients without a certificate."""
     permissions: tuple[KeyPermission, ...] | None = None
     """With TLS, the keys that non-member certificates may read and write. None allows all keys."""
+    mesh_rights: bool = False
+    """Whether `permissions` also applies to the ServiceAccounts that the pod's Istio sidecar verified."""
     allowed_hosts: tuple[str, ...] = ()
     """Additional names that the Host header of a plain HTTP request may contain."""
     grant: Path | None = None

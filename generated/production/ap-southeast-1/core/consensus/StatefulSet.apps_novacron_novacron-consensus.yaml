@@ -89,6 +89,7 @@ spec:
         imagePullPolicy: IfNotPresent
         args:
         - consensus
+        - --mesh-rights
         env:
         - name: NOVACRON_ENVIRONMENT
           value: production
@@ -110,8 +111,8 @@ spec:
           value: novacron-consensus
         - name: OTEL_RESOURCE_ATTRIBUTES
           value: deployment.environment.name=production,cloud.region=ap-southeast-1
-        - name: NOVACRON_PLAIN_KEYS
-          value: "true"
+        - name: NOVACRON_KEY_RIGHTS
+          value: novacron-api:write:api/ shop/web:write:shop/
         ports:
         - name: http
           containerPort: 9090

@@ -39,6 +39,15 @@ spec:
       size: 100Gi
     storeLimit: 2Gi
     plainKeys: false
+    rights:
+    - name: novacron-api
+      prefix: api/
+      may: write
+    - name: web
+      namespace: shop
+      prefix: shop/
+      may: write
+    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -101,7 +110,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 05a7df334cab978bf82efe486524672a
+      novacron.io/consensus-checksum: f0be1b670b420d23f0aa653f2559ced8
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

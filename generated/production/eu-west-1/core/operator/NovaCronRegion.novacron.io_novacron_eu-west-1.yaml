@@ -39,6 +39,15 @@ spec:
       size: 100Gi
     storeLimit: 2Gi
     plainKeys: false
+    rights:
+    - name: novacron-api
+      prefix: api/
+      may: write
+    - name: web
+      namespace: shop
+      prefix: shop/
+      may: write
+    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -102,7 +111,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 889691325be324cc95ff05d6dda2b8c2
+      novacron.io/consensus-checksum: 101564880d5b121cebca35d24d0d7538
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0

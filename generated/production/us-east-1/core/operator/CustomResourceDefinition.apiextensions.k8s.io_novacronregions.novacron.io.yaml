@@ -292,7 +292,11 @@ spec:
                           type: string
                           pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                           maxLength: 253
-                          description: DNS name in the certificate of the client that gets access.
+                          description: DNS name in the certificate of the client that gets access or, with `namespace`, the name of its ServiceAccount.
+                        namespace:
+                          type: string
+                          pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
+                          description: Namespace of the ServiceAccount that gets access through the service mesh.
                         prefix:
                           type: string
                           pattern: ^([^%\s]|%[0-9A-Fa-f]{2})*$
@@ -306,7 +310,10 @@ spec:
                           - write
                           description: 'Access level: `read` is read-only, and `write` allows both reading and writing.'
                           default: read
-                    description: Access control list for etcd keys, by client certificate. If it is set, clients that it does not list are denied. The members' own certificates always have full access.
+                    description: Access control list for etcd keys, by client certificate or ServiceAccount. If it is set, clients that it does not list are denied. The members and the operator always have full access.
+                  rightsInMesh:
+                    type: boolean
+                    description: Whether `rights` also applies in a service mesh, where it identifies each client by its ServiceAccount. List your clients before you turn it on.
                 x-kubernetes-validations:
                 - rule: '!has(self.rights) || !has(self.plainKeys) || !self.plainKeys'
                   message: 'rights has no effect with plainKeys, which gives every client full access: set only one of the two'

@@ -40,6 +40,15 @@ spec:
       size: 100Gi
     storeLimit: 2Gi
     plainKeys: false
+    rights:
+    - name: novacron-api
+      prefix: api/
+      may: write
+    - name: web
+      namespace: shop
+      prefix: shop/
+      may: write
+    rightsInMesh: true
   agent:
     resources:
       requests:
@@ -102,7 +111,7 @@ spec:
     prometheus: true
     namespace: monitoring
     labels:
-      novacron.io/consensus-checksum: 428994d711073b0f490a43e7035f0e3c
+      novacron.io/consensus-checksum: cc50d17c5efe5344d340c5a9c05e46fd
   network:
     kubeApiCIDRs:
     - 0.0.0.0/0
