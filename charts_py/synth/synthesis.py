@@ -264,6 +264,8 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         return tree.units.get(f"{GENERATED}/{region.path}", {})
 
     problems = [
+        # The summary shows only the first warnings, and without alerts other problems go unnoticed.
+        *fleet_warnings.monitoring_replica_warnings(sources),
         *empty_key_warnings(sources),
         *ignored_setting_warnings(sources),
         *(() if (request.root / APP).exists() else unread_values_warnings(sources)),
@@ -273,7 +275,6 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
         *fleet_warnings.trust_warnings(sources, lambda region: has_self_signed_agents(files(region))),
         *fleet_warnings.min_age_warnings(sources, lambda region: store_facts(files(region))),
         *fleet_warnings.prometheus_volume_warnings(sources),
-        *fleet_warnings.monitoring_replica_warnings(sources),
         *fleet_warnings.unknown_chart_warnings(sources, tree.charts),
         *fleet_warnings.context_warnings(sources),
         *copied_value_warnings(sources),
