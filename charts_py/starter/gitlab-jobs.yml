@@ -50,10 +50,10 @@ novacron-manifests__SUFFIX__:
       fi
       cd "$FLEET_DIRECTORY"
       export PATH="$work:$PATH"
-      curl -fsSL --retry 3 "https://get.helm.sh/helm-$HELM_VERSION-linux-amd64.tar.gz" |
+      curl -fsSL --retry 3 --speed-time 30 "https://get.helm.sh/helm-$HELM_VERSION-linux-amd64.tar.gz" |
         tar -xz -C "$work" --strip-components 1 linux-amd64/helm
       release="https://github.com/kubernetes-sigs/kustomize/releases/download/kustomize%2F$KUSTOMIZE_VERSION"
-      curl -fsSL --retry 3 "$release/kustomize_${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
+      curl -fsSL --retry 3 --speed-time 30 "$release/kustomize_${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
         tar -xz -C "$work" kustomize
       pip install --requirement requirements.txt
     - novacron ci check

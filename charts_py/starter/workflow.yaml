@@ -60,10 +60,10 @@ jobs:
           tools="$RUNNER_TEMP/tools"
           mkdir "$tools"
           echo "$tools" >> "$GITHUB_PATH"
-          curl -fsSL --retry 3 "https://get.helm.sh/helm-$HELM_VERSION-linux-amd64.tar.gz" |
+          curl -fsSL --retry 3 --speed-time 30 "https://get.helm.sh/helm-$HELM_VERSION-linux-amd64.tar.gz" |
             tar -xz -C "$tools" --strip-components 1 linux-amd64/helm
           release="https://github.com/kubernetes-sigs/kustomize/releases/download/kustomize%2F$KUSTOMIZE_VERSION"
-          curl -fsSL --retry 3 "$release/kustomize_${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
+          curl -fsSL --retry 3 --speed-time 30 "$release/kustomize_${KUSTOMIZE_VERSION}_linux_amd64.tar.gz" |
             tar -xz -C "$tools" kustomize
       - run: pip install --requirement requirements.txt
       - id: check

@@ -270,7 +270,7 @@ def test_pinned_helm_and_kustomize_are_installed(top, runner, tmp_path):
             write_program(tmp_path / "release" / name, f"echo pinned {name}")
             release.add(tmp_path / "release" / name, name)
     runner.programs = {
-        "curl": f'echo "$4" >> "$RUNNER_TEMP/downloaded"; cat "{archive}"',
+        "curl": f'echo "$6" >> "$RUNNER_TEMP/downloaded"; cat "{archive}"',
         "tar": 'PATH=/usr/bin:/bin exec tar "$@"',
         "pip": "true",
         "novacron": "helm; kustomize; true",

@@ -29,7 +29,7 @@ PROGRAMS: Final = {
         grep ^novacron requirements.txt >> "$RUNNER_TEMP/installed" && ln -s {_NOVACRON} "${{0%/*}}/novacron"
     """,
     "gh": 'case "$*" in *review.md) cp "$RUNNER_TEMP/review.md" "$RUNNER_TEMP/comment";; esac',
-    "curl": 'echo "$4" >> "$RUNNER_TEMP/downloaded"',
+    "curl": 'echo "$6" >> "$RUNNER_TEMP/downloaded"',
     "tar": "cat",
     "python": f'exec {shlex.quote(sys.executable)} "$@"',
 }
