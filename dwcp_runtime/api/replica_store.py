@@ -13,10 +13,11 @@ import aiohttp
 from aiohttp import web
 from yarl import URL
 
+from charts_py.contract.access import http_paths
 from charts_py.contract.processes import commands
 from dwcp_runtime.api.http import problem
 from dwcp_runtime.api.http.bodies import from_json
-from dwcp_runtime.api.http.problem import StoreUnavailableError
+from dwcp_runtime.api.http.problem import StoreUnreachableError
 from dwcp_runtime.process import http_client, traces
 from dwcp_runtime.process.clocks import Clocks
 from dwcp_runtime.process.http_client import ResponseTooLargeError
@@ -27,9 +28,6 @@ from dwcp_runtime.transport.connection.splice import splice_bytes
 
 RESPONSE_TIMEOUT_SECONDS: Final = 8.0
 """The replica store may have to scan a large directory, and the service mesh allows a read 10 s."""
-
-UPLOAD_COMMIT_TIMEOUT_SECONDS: Final = 600.0
-"""How long the replica store may take to write the end of an upload to its disk."""
 
 MAX_CONCURRENT_REQUESTS: Final = 32
 """The limit per process. The replica store serves 256 connections, and its probes need some of them."""
@@ -157,21 +155,50 @@ class ReplicaStoreClient:
     async def upload(
         self, path: str, client_headers: Mapping[str, str], chunks: AsyncIterator[bytes]
     ) -> tuple[int, Mapping[str, str]]:
-        """Stream a PUT without a total timeout, and return the status and headers of the response."""
-        limits = aiohttp.ClientTimeout(
-            total=None, sock_connect=self._timeout_seconds, sock_read=UPLOAD_COMMIT_TIMEOUT_SECONDS
-        )
-        async with (
-            self._request_context("PUT", path) as (address, headers),
-            self._streaming_session.put(
-                _url(address, path),
-                data=chunks,
-                headers={**_forwarded(client_headers), **headers},
-                allow_redirects=False,
-                timeout=limits,
-            ) as response,
-        ):
-            body = await http_client.read_body(response)
+        """Stream a PUT that may take any time while it makes progress. Return the status and headers."""
+        stall_seconds = http_paths.STALL_SECONDS
+        store_deadline = asyncio.timeout(stall_seconds)
+        client_stopped = False
+
+        async def watched_chunks() -> AsyncIterator[bytes]:
+            """Run the deadline only while the store has the next move. `chunks` limits the client."""
+            nonlocal client_stopped
+            loop = asyncio.get_running_loop()
+            store_deadline.reschedule(None)
+            try:
+                async for chunk in chunks:
+                    store_deadline.reschedule(loop.time() + stall_seconds)
+                    yield chunk
+                    store_deadline.reschedule(None)
+            except OSError:
+                client_stopped = True
+                raise
+            store_deadline.reschedule(loop.time() + stall_seconds)
+
+        async with self._request_context("PUT", path) as (address, headers):
+            try:
+                async with (
+                    store_deadline,
+                    self._streaming_session.put(
+                        _url(address, path),
+                        data=watched_chunks(),
+                        headers={**_forwarded(client_headers), **headers},
+                        allow_redirects=False,
+                        timeout=aiohttp.ClientTimeout(total=None, connect=self._timeout_seconds),
+                    ) as response,
+                    asyncio.timeout(self._timeout_seconds),
+                ):
+                    body = await http_client.read_body(response)
+            except (aiohttp.ClientError, OSError):
+                if client_stopped:
+                    raise HttpError(
+                        HTTPStatus.REQUEST_TIMEOUT, "the upload stopped before its end", "a new upload"
+                    ) from None
+                if store_deadline.expired():
+                    raise StoreUnreachableError(
+                        f"made no progress with the upload for {stall_seconds:g} s", may_have_succeeded=True
+                    ) from None
+                raise
         if response.status // 100 != 2:
             raise self._translate_error(response, body)
         return response.status, response.headers
@@ -187,15 +214,17 @@ class ReplicaStoreClient:
             with traces.span(method, {"server.address": address.host, "url.path": path}):
                 yield address, {**self._authorization(), **traces.headers()}
         except aiohttp.ClientConnectorError as error:
-            raise _unavailable(f"is unreachable: {http_client.describe_network_error(error)}") from None
+            raise StoreUnreachableError(
+                f"is unreachable: {http_client.describe_network_error(error)}", may_have_succeeded=False
+            ) from None
         except TimeoutError:
-            raise _unavailable(
+            raise StoreUnreachableError(
                 f"did not respond within {self._timeout_seconds:g} s", may_have_succeeded=may_have_succeeded
             ) from None
         except ResponseTooLargeError as error:
             raise _invalid_response(str(error)) from None
         except (aiohttp.ClientError, OSError) as error:
-            raise _unavailable(
+            raise StoreUnreachableError(
                 f"closed the connection: {http_client.describe_network_error(error)}",
                 may_have_succeeded=may_have_succeeded,
             ) from None
@@ -251,7 +280,8 @@ class DownloadResponse(web.StreamResponse):
         buffered = self._upstream.content.read_nowait()
         if store is not None and store.transport is not None:
             store.transport.pause_reading()
-        await self.write(buffered)
+        async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
+            await self.write(buffered)
         remaining = (self.content_length or 0) - len(buffered)
         if not remaining:
             return
@@ -259,8 +289,13 @@ class DownloadResponse(web.StreamResponse):
             raise ConnectionResetError("the replica store closed the connection early")
         with await duplicate_socket(store.transport) as source, await duplicate_socket(client) as target:
             while remaining:
-                async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
-                    moved = await splice_bytes(source, target, min(remaining, _CHUNK_BYTES))
+                moved = await splice_bytes(
+                    source,
+                    target,
+                    min(remaining, _CHUNK_BYTES),
+                    read_timeout=http_paths.STALL_SECONDS,
+                    write_timeout=SEND_TIMEOUT_SECONDS,
+                )
                 if not moved:
                     raise ConnectionResetError("the replica store closed the connection early")
                 remaining -= moved
@@ -282,14 +317,6 @@ def _forwarded(headers: Mapping[str, str]) -> Mapping[str, str]:
         if len(value.encode()) > MAX_LINE_BYTES:
             raise bad_request(f"the header {name} is too long", f"at most {MAX_LINE_BYTES} bytes")
     return headers
-
-
-def _unavailable(message: str, *, may_have_succeeded: bool = False) -> StoreUnavailableError:
-    return StoreUnavailableError(
-        HTTPStatus.SERVICE_UNAVAILABLE,
-        f"the replica store {message}",
-        problem.CHECK_BEFORE_RETRY if may_have_succeeded else "a retry",
-    )
 
 
 def _invalid_response(message: str) -> HttpError:

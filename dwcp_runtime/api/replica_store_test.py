@@ -59,7 +59,8 @@ async def test_unreachable_store_is_distinguished_from_an_unknown_outcome():
     async with running_api(port()) as api:
         for method in ("GET", "DELETE"):
             status, _, body = await api.request("/v1/images/x", method, ADMIN.token)
-            assert (status, body["allowed"]) == (503, "a retry")
+            assert (status, body["allowed"].partition(";")[0]) == (503, "a retry")
+            assert body["allowed"].endswith("/novacron-dwcp-store-away.md")
             assert body["error"] == "the replica store is unreachable: connection refused"
     with closing(socket.create_server(("127.0.0.1", 0))) as silent:
         async with running_api(silent.getsockname()[1], store_seconds=1.0) as api:

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from charts_py.contract.access import http_paths
 from dwcp_runtime.node_agent import thin_disks
 from dwcp_runtime.process import logs
 from dwcp_runtime.vms.integrity import verification
@@ -24,9 +25,10 @@ MAX_CONCURRENT_READS: Final = 2
 MIN_REREAD_INTERVAL_SECONDS: Final = 60.0
 """A client can force a disk to be read again only this often, and never twice at the same time."""
 
-ABANDON_AFTER_SECONDS: Final = 30.0
+ABANDON_AFTER_SECONDS: Final = 3.0 * http_paths.STALL_SECONDS
 """Stop reading a recovery point's disks if no client has polled any of them for this long. The API polls
-every 2 seconds while its client waits, and `dwcp` reconnects after 5."""
+every 2 seconds while its client waits. If an API pod goes silent, the client may need two stalled requests to
+reach another pod."""
 
 _log = logs.logger("points")
 

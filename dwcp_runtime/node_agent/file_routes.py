@@ -35,8 +35,13 @@ from dwcp_runtime.vms.recovery_points.store_layout import POINTS_DIR
 MAX_CONCURRENT_FILES: Final = 16
 """Limit on concurrent uploads and downloads. Each uses a thread."""
 
-UPLOAD_IDLE_TIMEOUT_SECONDS: Final = 60.0
+UPLOAD_IDLE_TIMEOUT_SECONDS: Final = 2.0 * http_paths.STALL_SECONDS
 """How long an uploading client may send no data."""
+
+UPLOAD_SYNC_BYTES: Final = 32 << 20
+"""An upload is flushed to storage in steps of this size. A single flush at the end could take so long that
+the client would consider the upload stalled.
+"""
 
 PARTIAL_UPLOAD_RETENTION_SECONDS: Final = 24 * 3600.0
 """How long to keep a partial upload that a killed agent left behind."""
@@ -204,6 +209,8 @@ class FileRoutes:
         def write(chunk: bytes) -> None:
             hasher.update(chunk)
             file.write(chunk)
+            if count % UPLOAD_SYNC_BYTES < len(chunk):
+                os.fdatasync(file.fileno())
 
         with upload_path.open("xb") as file:
             try:

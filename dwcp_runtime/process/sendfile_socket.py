@@ -7,8 +7,10 @@ import os
 import socket
 from typing import Final
 
-SEND_TIMEOUT_SECONDS: Final = 60.0
-"""How long a peer may go without reading."""
+from charts_py.contract.access import http_paths
+
+SEND_TIMEOUT_SECONDS: Final = 2.0 * http_paths.STALL_SECONDS
+"""How long a peer may go without reading. Socket buffers make a slow reader look silent for long periods."""
 
 _POLL_INTERVAL_SECONDS: Final = 0.001
 

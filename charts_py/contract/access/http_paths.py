@@ -100,6 +100,11 @@ STALL_SECONDS: Final = 30
 The failover scripts, the runtime and the gateway's routes derive their limits from this value.
 """
 
+RETRY_SECONDS: Final = 120
+"""How long a failover repeats a request that makes no progress. Kubernetes needs about a minute to notice a
+dead node and to stop routing requests to its pods.
+"""
+
 RequiredRole = Literal["nobody", "reader", "admin"]
 """The token role that GET requires; `nobody` means that it needs no token. All other methods make changes and
 require the admin role.

@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import web
 from msgspec import Struct
 
+from charts_py.contract.access import http_paths
 from charts_py.contract.program import terminal
 from dwcp_runtime.api.http.problem import JSON
 from dwcp_runtime.process.http_error import HttpError
@@ -24,8 +25,8 @@ MAX_BODY_BYTES: Final = 64 << 10
 BODY_TIMEOUT_SECONDS: Final = 10.0
 """The timeout for receiving a whole JSON body."""
 
-CHUNK_TIMEOUT_SECONDS: Final = 50.0
-"""The idle timeout of a streamed body, whose total duration is unlimited."""
+CHUNK_TIMEOUT_SECONDS: Final = 2.0 * http_paths.STALL_SECONDS - 10
+"""The idle timeout of a streamed body, whose total duration is unlimited. It expires before the store's."""
 
 IS_UPLOAD: Final = web.RequestKey("is_upload", bool)
 """Set on a request whose body was streamed."""

@@ -13,6 +13,7 @@ import msgspec
 from aiohttp import web
 from msgspec import Struct
 
+from charts_py.contract import names
 from charts_py.contract.access import http_paths
 from dwcp_runtime.process.http_error import HttpError
 
@@ -33,6 +34,26 @@ class Problem(Struct, frozen=True, kw_only=True):
 
 class StoreUnavailableError(HttpError):
     """The replica store or the consensus cluster is unavailable. This server is not at fault."""
+
+
+class StoreUnreachableError(StoreUnavailableError):
+    """No response came from the replica store itself. `reason` completes "the replica store ..."."""
+
+    def __init__(
+        self, reason: str, *, may_have_succeeded: bool, status: HTTPStatus = HTTPStatus.SERVICE_UNAVAILABLE
+    ) -> None:
+        advice = CHECK_BEFORE_RETRY if may_have_succeeded else "a retry"
+        super().__init__(
+            status,
+            f"the replica store {reason}",
+            f"{advice}; if the error persists, follow {runbook_url('dwcp-store-away')}",
+            retry_after=5,
+        )
+
+
+def runbook_url(runbook_name: str) -> str:
+    """Return the URL of the runbook for the alert with this name."""
+    return f"{names.RUNBOOKS}/{names.PRODUCT}-{runbook_name}.md"
 
 
 def error_response(error: HttpError) -> web.Response:
@@ -72,8 +93,14 @@ def from_store_response(
     except (msgspec.DecodeError, UnicodeDecodeError):
         problem = None
     error_type = StoreUnavailableError if status in _UNAVAILABLE_STATUSES else HttpError
-    if problem is None or status not in _FORWARDED_STATUSES | _AUTH_STATUSES:
+    if problem is None and status in _UNAVAILABLE_STATUSES:
         # A sidecar also responds for a replica store that has already carried out the request.
+        return StoreUnreachableError(
+            f"is unavailable: the request ended with HTTP {status}",
+            may_have_succeeded=writes,
+            status=HTTPStatus.BAD_GATEWAY,
+        )
+    if problem is None or status not in _FORWARDED_STATUSES | _AUTH_STATUSES:
         advice = CHECK_BEFORE_RETRY if writes else "a retry"
         return error_type(
             HTTPStatus.BAD_GATEWAY,

@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from charts_py.contract import names
+from dwcp_runtime.api.http.problem import runbook_url
 from dwcp_runtime.api.models.region_status import (
     Agent,
     Agents,
@@ -84,11 +84,6 @@ def summarize(
         links=_links(link for each in by_agent.values() for link in each.links),
         transfers=_transfers(by_agent),
     )
-
-
-def runbook_url(runbook_name: str) -> str:
-    """Return the URL of the runbook for the alert with this name."""
-    return f"{names.RUNBOOKS}/{names.PRODUCT}-{runbook_name}.md"
 
 
 def _quorum_problems(cluster: ClusterStatus | QueryFailure) -> Iterator[str]:

@@ -10,8 +10,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from dwcp_runtime.api.http.bodies import Representations
+from dwcp_runtime.api.http.problem import runbook_url
 from dwcp_runtime.api.models import text_format
-from dwcp_runtime.api.region.region_summary import ComponentStatuses, QueryFailure, runbook_url, summarize
+from dwcp_runtime.api.region.region_summary import ComponentStatuses, QueryFailure, summarize
 from dwcp_runtime.api.region.status_collector import COMPONENT_TIMEOUT_SECONDS
 from dwcp_runtime.api.replication.job_state import JobRecord, describe_failures
 from dwcp_runtime.process.clocks import Clocks

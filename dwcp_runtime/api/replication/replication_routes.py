@@ -41,6 +41,9 @@ from dwcp_runtime.process.http_error import HttpError, bad_request, not_found
 from dwcp_runtime.process.trace_definitions import PARENT_HEADER
 from dwcp_runtime.transport.file_version import ANYTHING, NOTHING, TAG
 
+PROGRESS_TIMEOUT_SECONDS: Final = 2.0
+"""How long to wait for the replica store's view of a job, which can be described without it."""
+
 _JOB_PATH: Final = http_paths.API_REPLICATIONS + "/{id}"
 _SCHEDULE_PATH: Final = http_paths.API_SCHEDULES + "/{id}"
 
@@ -247,10 +250,13 @@ async def _latest_attempt(store: ReplicaStoreClient, job: JobRecord) -> Replicat
     """Return the replica store's view of the job's running attempt, or None if it is not available."""
     if job.ended is not None or not job.trying:
         return None
-    result = await _result_or_error(
-        store.request("GET", child_path(http_paths.DWCP_TRANSFERS, job.transfer_id), Replication)
-    )
-    return None if isinstance(result, HttpError) else result[1]
+    path = child_path(http_paths.DWCP_TRANSFERS, job.transfer_id)
+    try:
+        async with asyncio.timeout(PROGRESS_TIMEOUT_SECONDS):
+            _, attempt = await store.request("GET", path, Replication)
+    except (HttpError, TimeoutError):
+        return None
+    return attempt
 
 
 async def _result_or_error(coroutine: Coroutine[Any, Any, _T]) -> _T | HttpError:

@@ -6,13 +6,16 @@ While the replica store is still reading a disk, comment lines report its progre
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator
 from typing import Final
 
 from aiohttp import web
 from msgspec import Struct
 
+from charts_py.contract.access import http_paths
 from dwcp_runtime.api.http.bodies import TEXT
+from dwcp_runtime.api.http.problem import StoreUnreachableError
 from dwcp_runtime.api.models.text_format import format_progress
 from dwcp_runtime.api.models.vms import Point
 from dwcp_runtime.api.replica_store import ReplicaStoreClient
@@ -57,23 +60,32 @@ async def checksum_response(
     `thin` selects the qcow2 images instead of the raw ones. With `reread`, the store bypasses its cache.
 
     Raises:
-        HttpError: The replica store does not have this recovery point.
+        HttpError: The replica store is unavailable, or does not have this recovery point.
     """
     _, recovery_point = await store.request("GET", point_path, Point)
     names = [thin_file(disk.name) if thin else disk.name for disk in recovery_point.disks]
     # Start the computation for all disks.
-    initial = [await _poll_checksum(store, point_path, name, reread=reread) for name in names]
+    initial = await asyncio.gather(
+        *(_poll_checksum(store, point_path, name, reread=reread) for name in names)
+    )
     return ChecksumResponse(_lines(store, point_path, dict(zip(names, initial, strict=True))))
 
 
 async def _lines(
     store: ReplicaStoreClient, point_path: str, disks: dict[str, _ChecksumProgress | str]
 ) -> AsyncIterator[str]:
+    responded_at = time.monotonic()
     for name, progress in disks.items():
         while isinstance(progress, _ChecksumProgress) and progress.sha256 is None:
             yield f"# {name}: read {format_progress(progress.done, progress.size)}\n"
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
-            progress = await _poll_checksum(store, point_path, name)
+            try:
+                progress = await _poll_checksum(store, point_path, name)
+                responded_at = time.monotonic()
+            except StoreUnreachableError as error:
+                # The status has been sent, so the client cannot tell that it should repeat the request.
+                if time.monotonic() - responded_at >= http_paths.RETRY_SECONDS:
+                    progress = str(error)
         if isinstance(progress, str):
             yield f"# {progress}\n" if _DAMAGE in progress else f"{UNVERIFIED_PREFIX}{name}: {progress}\n"
         file = name if name.endswith(THIN_SUFFIX) else disk_file(name)
@@ -83,7 +95,11 @@ async def _lines(
 async def _poll_checksum(
     store: ReplicaStoreClient, point_path: str, disk: str, *, reread: bool = False
 ) -> _ChecksumProgress | str:
-    """Return the progress of a disk's checksum, or the reason why it cannot be computed."""
+    """Return the progress of a disk's checksum, or the reason why the replica store cannot compute it.
+
+    Raises:
+        StoreUnreachableError: The replica store did not respond.
+    """
     try:
         query = {"reread": "true"} if reread else None
         return (
@@ -91,5 +107,7 @@ async def _poll_checksum(
                 "GET", f"{child_path(point_path, disk)}/sha256", _ChecksumProgress, query=query
             )
         )[1]
+    except StoreUnreachableError:
+        raise
     except HttpError as error:
         return str(error)

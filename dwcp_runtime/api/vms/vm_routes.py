@@ -13,10 +13,10 @@ from charts_py.contract.access import http_paths
 from dwcp_runtime.api.auth import scoped_token
 from dwcp_runtime.api.auth.guard import CALLER
 from dwcp_runtime.api.http.bodies import TEXT, Representations, json_response
+from dwcp_runtime.api.http.problem import runbook_url
 from dwcp_runtime.api.http.routes import BINARY, NO_CONTENT, ResponseSpec, Routes
 from dwcp_runtime.api.models import text_format
 from dwcp_runtime.api.models.vms import PointWithRecord, Started, StoredVms, Takeover, Vm, Vms, VmWithPoints
-from dwcp_runtime.api.region.region_summary import runbook_url
 from dwcp_runtime.api.replica_store import ReplicaStoreClient
 from dwcp_runtime.api.vms import failover_script
 from dwcp_runtime.api.vms.bad_ranges import bad_ranges_response

@@ -28,17 +28,25 @@ async def wait_readable(sock: socket.socket) -> None:
     await _wait(sock, loop.add_reader, loop.remove_reader)
 
 
-async def splice_bytes(source: socket.socket, target: socket.socket, max_bytes: int | None = None) -> int:
+async def splice_bytes(
+    source: socket.socket,
+    target: socket.socket,
+    max_bytes: int | None = None,
+    *,
+    read_timeout: float | None = None,
+    write_timeout: float | None = None,
+) -> int:
     """Move bytes from `source` to `target` until the stream ends or `max_bytes` are moved. Return the count.
 
-    Both sockets must be non-blocking.
+    Both sockets must be non-blocking. The timeouts, in seconds, apply to each wait for one of them.
 
     Raises:
-        OSError: Either connection failed.
+        OSError: Either connection failed or timed out.
     """
     moved = 0
     while max_bytes is None or moved < max_bytes:
-        await wait_readable(source)
+        async with asyncio.timeout(read_timeout):
+            await wait_readable(source)
         read_end, write_end = _idle_pipes.pop() if _idle_pipes else _new_pipe()
         buffered = 0
         try:
@@ -50,7 +58,7 @@ async def splice_bytes(source: socket.socket, target: socket.socket, max_bytes: 
                         return moved
                     moved += buffered
                     while buffered:
-                        buffered -= await _drain_pipe(read_end, target, buffered)
+                        buffered -= await _drain_pipe(read_end, target, buffered, write_timeout)
         finally:
             if buffered:
                 os.close(read_end)
@@ -68,13 +76,14 @@ def _new_pipe() -> tuple[int, int]:
     return ends
 
 
-async def _drain_pipe(read_end: int, target: socket.socket, count: int) -> int:
+async def _drain_pipe(read_end: int, target: socket.socket, count: int, timeout: float | None) -> int:
     while True:
         try:
             return os.splice(read_end, target.fileno(), count)
         except BlockingIOError:
             loop = asyncio.get_running_loop()
-            await _wait(target, loop.add_writer, loop.remove_writer)
+            async with asyncio.timeout(timeout):
+                await _wait(target, loop.add_writer, loop.remove_writer)
 
 
 async def _wait(sock: socket.socket, add: Callable[..., Any], remove: Callable[[int], Any]) -> None:
