@@ -18,7 +18,8 @@ from typing import Final, Literal
 from tests.fakes import hypervisor_tools
 
 _UTILITIES: Final = (
-    "base64 cat chmod cmp cp df dirname find grep head id mkdir mktemp mv rm rmdir sed sha256sum stat sync tr"
+    "base64 cat chmod cmp cp date df dirname find grep head id mkdir mktemp mv rm rmdir sed sha256sum stat "
+    "sync tr"
 )
 
 _STEP: Final = """\

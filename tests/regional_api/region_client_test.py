@@ -95,16 +95,17 @@ async def test_interrupted_download_resumes_at_its_offset(region, download):
 async def test_interrupted_checksum_request_is_retried(region, download, monkeypatch):
     url, store = region
     store.seal()
-    read, requested = RegionClient._read, []
+    dispatch, interruptions = Middleware._dispatch, [1, 2, 3, 4, 5]
 
-    async def fail_twice(self, method, path, *args, **kwargs):
-        requested.append(path.rpartition("/")[2])
-        if requested.count("SHA256SUMS-qcow2.txt") in (1, 2) and requested[-1] == "SHA256SUMS-qcow2.txt":
-            raise RetryableError("interrupted")
-        return await read(self, method, path, *args, **kwargs)
+    async def break_off_at_first(middleware, request):
+        if interruptions and request.path.endswith("SHA256SUMS-qcow2.txt"):
+            interruptions.pop()
+            request.transport.abort()
+        return await dispatch(middleware, request)
 
-    monkeypatch.setattr(RegionClient, "_read", fail_twice)
+    monkeypatch.setattr(Middleware, "_dispatch", break_off_at_first)
     assert set((await download(url)).disks) == {"vda", "vdb"}
+    assert interruptions == []
 
 
 async def interrupt_once(proxy):

@@ -11,6 +11,7 @@ from urllib.parse import quote
 import pytest
 from aiohttp import web
 
+from charts_py.contract.access import http_paths
 from dwcp_runtime.vms.start.ownership import work_directory
 from tests.fakes.bit_rot import flip_bit
 from tests.fakes.failover_script_host import (
@@ -245,7 +246,7 @@ async def test_download_restarts_if_the_disk_layout_has_changed(host, api, store
     work = host.work_dir / "web-1" / work_directory("web-1")
     work.mkdir()
     (work / f"vda.qcow2.{version}.part").write_bytes(b"of another form")
-    code, stderr = await host.run(script.replace("sleep 5", "sleep 0"))
+    code, stderr = await host.run(script)
     assert code == 0, stderr
     assert (host.work_dir / "web-1/vda.qcow2").read_bytes()[:4] == b"QFI\xfb"
 
@@ -282,6 +283,7 @@ async def test_proxy_response_neither_commits_nor_refuses_the_failover(
         return await dispatch(request)
 
     monkeypatch.setattr(api.front, "_dispatch", intercept_commit)
+    monkeypatch.setattr(http_paths, "RETRY_SECONDS", 0)
     store.seal(definition=json.dumps(QEMU), disks={"vda": b"data"})
     code, stderr = await host.run(await fetch_script(api, "web-1", "for=qemu"))
     assert (code, host.calls("qemu-system-x86_64 -m")) == (1, [])

@@ -6,6 +6,7 @@ import asyncio
 import errno
 import hashlib
 import json
+import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -20,7 +21,13 @@ from yarl import URL
 
 from charts_py.contract.access import http_paths
 from dwcp_runtime.encoding.file_blocks import file_digests
-from dwcp_runtime.process.http_client import MAX_LISTING_BYTES, child_path, describe_network_error, read_body
+from dwcp_runtime.process.http_client import (
+    MAX_LISTING_BYTES,
+    ResponseTooLargeError,
+    child_path,
+    describe_network_error,
+    read_body,
+)
 from dwcp_runtime.process.json_time import Time
 from dwcp_runtime.transport.receive.file_system import write_sparse
 from dwcp_runtime.vms.errors import (
@@ -41,15 +48,9 @@ from dwcp_runtime.vms.recovery_points.point_times import PointTimes
 from dwcp_runtime.vms.recovery_points.record import MAX_STATE_BYTES, POINT_NAME_PATTERN, Record, RecordError
 from dwcp_runtime.vms.recovery_points.state_files import state_file
 from dwcp_runtime.vms.recovery_points.store_layout import INACCESSIBLE, disk_file, thin_file
+from dwcp_runtime.vms.start.api_requests import RETRY_DELAY_SECONDS
 from dwcp_runtime.vms.start.start_script import UNVERIFIED_PREFIX
 from dwcp_runtime.vms.start.targets import Hypervisor
-
-READ_TIMEOUT_SECONDS: Final = 60.0
-
-MAX_ATTEMPTS: Final = 9
-"""The number of consecutive attempts without progress, for each disk."""
-
-RETRY_DELAY_SECONDS: Final = 5.0
 
 _CHUNK: Final = 1 << 20
 _AUTH_FAILURE_STATUSES: Final = frozenset({HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN})
@@ -116,6 +117,12 @@ class _StoreState:
     read_only: bool = False
 
 
+@dataclass(frozen=True, kw_only=True)
+class _Response:
+    head: aiohttp.ClientResponse
+    body: bytes
+
+
 class _ConflictError(RetryableError):
     """The region responded with 409, as it does for a damaged file."""
 
@@ -126,9 +133,17 @@ class RegionClient:
     def __init__(self, url: str, token: str, *, retry_delay: float = RETRY_DELAY_SECONDS) -> None:
         self._url = url.rstrip("/")
         self._retry_delay = retry_delay
+        self._retry_until: float | None = 0.0
+        """When to stop repeating failed requests, or None if none has failed since the last progress.
+
+        All VMs share it, so they do not wait for a lost region one after another. It starts in the past, so
+        a wrong URL is reported at once.
+        """
         self._session = aiohttp.ClientSession(
             headers={"User-Agent": "dwcp", "Authorization": f"Bearer {token}"},
-            timeout=aiohttp.ClientTimeout(total=None, sock_connect=30, sock_read=READ_TIMEOUT_SECONDS),
+            timeout=aiohttp.ClientTimeout(
+                total=None, connect=http_paths.STALL_SECONDS, sock_read=http_paths.STALL_SECONDS
+            ),
         )
 
     async def __aenter__(self) -> Self:
@@ -295,7 +310,7 @@ class RegionClient:
         finally:
             prefetch.cancel()
             await asyncio.gather(prefetch, return_exceptions=True)
-        sums = await self._fetch_checksums(checksums_path)
+        sums = (await self._read("GET", checksums_path)).decode().splitlines()
         for line in sums:
             if line.startswith(UNVERIFIED_PREFIX):
                 raise RetryableError(line.removeprefix("# "))
@@ -303,18 +318,6 @@ class RegionClient:
             if f"{await asyncio.to_thread(_sha256, file)}  {file.name}" not in sums:
                 raise _checksum_error(name, record)
         return disks
-
-    async def _fetch_checksums(self, path: str) -> list[str]:
-        """Retry an interrupted request. The store keeps reading for a short time without a client."""
-        attempts = 1
-        while True:
-            try:
-                return (await self._read("GET", path)).decode().splitlines()
-            except RetryableError:
-                if attempts == MAX_ATTEMPTS:
-                    raise
-            attempts += 1
-            await asyncio.sleep(self._retry_delay)
 
     async def _download_raw_disks(
         self, path: str, record: Record, directory: Path, on_progress: Callable[[int], None]
@@ -339,33 +342,65 @@ class RegionClient:
     async def _read(
         self, method: str, path: str, payload: object = None, *, max_bytes: int = MAX_LISTING_BYTES
     ) -> bytes:
-        try:
-            async with self._request(method, path, json=payload) as response:
-                text = await read_body(response, max_bytes)
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise self._unreachable_error(error) from None
-        if response.status != HTTPStatus.OK:
-            raise self._response_error(response, text)
-        return text
+        response = await self._exchange(method, path, payload, max_bytes=max_bytes)
+        if response.head.status != HTTPStatus.OK:
+            raise self._response_error(response.head, response.body)
+        return response.body
 
     async def _content_length(self, path: str) -> int | None:
         """Return the size of a file, or None if it is not available."""
-        try:
-            async with self._request("HEAD", path) as response:
-                length: int | None = response.content_length
-                if response.status in _UNAVAILABLE_STATUSES and _is_api_error(response):
-                    return None
-                if response.status == HTTPStatus.OK and length is not None:
-                    return length
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            raise self._unreachable_error(error) from None
-        raise self._response_error(response, b"")
+        head = (await self._exchange("HEAD", path)).head
+        if head.status in _UNAVAILABLE_STATUSES and _is_api_error(head):
+            return None
+        if head.status == HTTPStatus.OK and head.content_length is not None:
+            return head.content_length
+        raise self._response_error(head, b"")
+
+    async def _exchange(
+        self, method: str, path: str, payload: object = None, *, max_bytes: int = MAX_LISTING_BYTES
+    ) -> _Response:
+        """Send a request, and repeat it after a temporary failure. All requests of this client allow that."""
+        last_received = 0
+        while True:
+            head = None
+            try:
+                async with self._request(method, path, json=payload) as head:
+                    response = _Response(head=head, body=await read_body(head, max_bytes))
+            except ResponseTooLargeError as error:
+                raise self._unreachable_error(error) from None
+            except (aiohttp.ClientError, TimeoutError, OSError) as error:
+                # A checksum list reports progress for as long as the replica store reads the disks.
+                received = 0 if head is None or head.status != HTTPStatus.OK else head.content.total_bytes
+                if received not in (0, last_received):
+                    last_received = received
+                    self._note_progress()
+                if not await self._wait_to_retry():
+                    raise self._unreachable_error(error) from None
+                continue
+            if not _is_temporary(head):
+                self._note_progress()
+                return response
+            if not await self._wait_to_retry():
+                return response
+
+    def _note_progress(self) -> None:
+        self._retry_until = None
+
+    async def _wait_to_retry(self) -> bool:
+        """Pause after a failure. Return False instead if the region has made no progress for too long."""
+        now = time.monotonic()
+        if self._retry_until is None:
+            self._retry_until = now + http_paths.RETRY_SECONDS
+        if now >= self._retry_until:
+            return False
+        await asyncio.sleep(self._retry_delay)
+        return True
 
     async def _download_file(
         self, path: str, into: Path, size: int, on_progress: Callable[[int], None]
     ) -> None:
-        """Download a file, and resume with a range request if the transfer is interrupted."""
-        done, attempts = 0, 0
+        """Download a file, and resume with a range request if the transfer stalls or is interrupted."""
+        done = 0
         with into.open("wb") as file:
             file.truncate(size)
             while done < size:
@@ -380,15 +415,12 @@ class RegionClient:
                             raise self._response_error(response, await read_body(response))
                         async for chunk in response.content.iter_chunked(_CHUNK):
                             await asyncio.to_thread(write_sparse, file.fileno(), memoryview(chunk), done)
-                            done, attempts = done + len(chunk), 0
+                            done += len(chunk)
+                            self._note_progress()
                             on_progress(len(chunk))
                 except (aiohttp.ClientError, TimeoutError, ConnectionError) as error:
-                    attempts += 1
-                    if attempts == MAX_ATTEMPTS:
-                        raise RetryableError(
-                            f"cannot download {into.name}: {describe_network_error(error)}"
-                        ) from None
-                    await asyncio.sleep(self._retry_delay)
+                    if not await self._wait_to_retry():
+                        raise RetryableError(f"cannot download {into.name}: {_describe(error)}") from None
                 except OSError as error:
                     full = error.errno in (errno.ENOSPC, errno.EDQUOT)
                     advice = (
@@ -408,7 +440,7 @@ class RegionClient:
         return self._session.request(method, url, allow_redirects=False, **options)
 
     def _unreachable_error(self, error: Exception) -> RetryableError:
-        return RetryableError(f"cannot reach {self._url}: {describe_network_error(error)}")
+        return RetryableError(f"cannot reach {self._url}: {_describe(error)}")
 
     def _response_error(self, response: aiohttp.ClientResponse, text: bytes) -> VmError:
         status = response.status
@@ -427,6 +459,19 @@ class RegionClient:
 def _is_api_error(response: aiohttp.ClientResponse) -> bool:
     """Distinguish the API's errors from a proxy's. This also works for HEAD, which returns no body."""
     return response.content_type == "application/json"
+
+
+def _is_temporary(response: aiohttp.ClientResponse) -> bool:
+    """Return whether a proxy could not reach the API, or the API itself asks for a retry."""
+    if response.status not in _TRANSIENT_STATUSES:
+        return False
+    return not _is_api_error(response) or "Retry-After" in response.headers
+
+
+def _describe(error: Exception) -> str:
+    if isinstance(error, aiohttp.ServerTimeoutError):
+        return f"nothing arrived for {http_paths.STALL_SECONDS:g} s"
+    return describe_network_error(error)
 
 
 def _path(vm: str, point: str | None = None) -> str:

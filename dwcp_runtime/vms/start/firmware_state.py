@@ -41,7 +41,7 @@ def libvirt_tpm_path(uuid: str) -> str:
 
 def _download(point: RemotePoint, name: str) -> Iterator[str]:
     file = state_file(name)
-    yield f'ask -fsS -o "$WORK/{file}" "$COPY/{file}"'
+    yield f'retry -sS -o "$WORK/{file}" "$COPY/{file}"'
     yield f"""(cd "$WORK" && echo '{point.state[name].sha256}  {file}' | sha256sum -c --quiet)"""
 
 

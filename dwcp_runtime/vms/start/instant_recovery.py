@@ -14,6 +14,7 @@ from xml.etree.ElementTree import Element, SubElement, fromstring, indent, tostr
 from charts_py.contract.access import http_paths
 from dwcp_runtime.vms.recovery_points.record import Disk
 from dwcp_runtime.vms.recovery_points.store_layout import thin_file
+from dwcp_runtime.vms.start import api_requests
 from dwcp_runtime.vms.start.start_script import UNVERIFIED_PREFIX, RemotePoint, comment
 
 _READ_AHEAD_BYTES: Final = 3_670_016
@@ -58,7 +59,7 @@ def _backing_store(path: str, secret: str) -> Element:
     # libvirt has no secret type for HTTP.
     SubElement(auth, "secret", {"type": "iscsi", "usage": secret})
     SubElement(source, "readahead", {"size": str(_READ_AHEAD_BYTES)})
-    SubElement(source, "timeout", {"seconds": "30"})
+    SubElement(source, "timeout", {"seconds": str(http_paths.STALL_SECONDS)})
     SubElement(store, "backingStore")
     return store
 
@@ -89,7 +90,7 @@ def prepare_disks(point: RemotePoint) -> list[str]:
     secret = f"<secret ephemeral='no' private='yes'><uuid>{_uuid(point)}</uuid>{usage}</secret>"
     return [
         *comment("Check the recovery point first. The disks cannot be verified once the VM writes to them."),
-        'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt")',
+        'sums=$(retry -sS "$COPY/SHA256SUMS-qcow2.txt")',
         """if echo "$sums" | grep -q '^0000000000000000'; then""",
         '  echo "$sums" >&2',
         "  exit 1",
@@ -119,15 +120,17 @@ def pull_disks(point: RemotePoint, uuid: str) -> list[str]:
     """Stream the disks to this host while the VM runs."""
     lines = comment(
         "The VM is running while its disks are copied in the background. Until that finishes, the VM pauses "
-        "whenever the replica store is unreachable. If the script is interrupted, run the remaining lines "
-        "in the directory that holds the disks."
+        "whenever a read from the region fails, and these lines resume it. If the script is interrupted, run "
+        "the remaining lines in the directory that holds the disks."
     )
     for disk in point.record.disks:
         file = thin_file(disk.name)
         backing_path = shlex.quote(f"/{point.record.point_name}/{file}")
         lines += [
             f"while virsh dumpxml {uuid} | grep -qF {backing_path}; do",
-            f'  virsh blockpull --wait {uuid} "$PWD/{file}" || sleep 5',
+            f'  virsh blockpull --wait {uuid} "$PWD/{file}" || sleep {api_requests.RETRY_DELAY_SECONDS}',
+            f"  ! LC_ALL=C virsh domstate --reason {uuid} | grep -qF 'paused (I/O error)' ||",
+            f"    virsh resume {uuid} || :",
             "done",
         ]
     return [*lines, f"virsh secret-undefine {_uuid(point)} > /dev/null", *_reread_point()]
@@ -139,7 +142,7 @@ def _reread_point() -> list[str]:
         *comment(
             "The first check may have used cached checksums. Have the replica store read its data again."
         ),
-        'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt?reread=true") ||',
+        'sums=$(retry -sS "$COPY/SHA256SUMS-qcow2.txt?reread=true") ||',
         f'  echo "{_NOT_VERIFIED}" >&2',
         f"""! echo "$sums" | grep '^{UNVERIFIED_PREFIX}' >&2 ||""",
         f'  echo "{_NOT_VERIFIED}" >&2',

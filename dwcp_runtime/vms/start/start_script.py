@@ -19,7 +19,7 @@ from dwcp_runtime.vms.hardware import Difference, shorten
 from dwcp_runtime.vms.recovery_points.record import Record, StateFile
 from dwcp_runtime.vms.recovery_points.store_layout import encode_vm_name, thin_disk_etag, thin_file
 from dwcp_runtime.vms.recovery_points.vm_config import FailoverIds, read_vm_uuid
-from dwcp_runtime.vms.start import ownership
+from dwcp_runtime.vms.start import api_requests, ownership
 
 KERNEL_LOST: Final = "direct kernel boot (the VM boots from its disks)"
 
@@ -112,12 +112,7 @@ class RemotePoint:
                 "standard input because all users can see command lines."
             ),
             f"RIGHT={self.token}",
-            *comment("The API never redirects, so a redirect comes from a proxy and is an error."),
-            "ask() {",
-            '  curl -g -L --max-redirs 0 -K - "$@" <<END_OF_OPTIONS',
-            'header = "Authorization: Bearer $RIGHT"',
-            "END_OF_OPTIONS",
-            "}",
+            *api_requests.functions(),
             *lines,
             ")",
         ]
@@ -165,16 +160,19 @@ class RemotePoint:
             '  ! is_ours "$1" || return 0',
             '  echo "$2" > "$WORK/$1.unverified"',
             '  part="$WORK/$1.$2.part"',
-            "  for try in 1 2 3 4 5 6 7 8 9; do",
-            r"""    status=$(ask -fC - -H "If-Range: \"$2\"" -w '%{http_code}' -o "$part" "$COPY/$1") &&""",
-            '      put "$part" "$1" && return',
-            *(f"    {each}" for each in comment("Exit code 33 means that curl cannot resume. Start over.")),
-            '    [ $? != 33 ] || rm "$part"',
-            '    [ "$status" != 409 ] || {',
-            f'      echo "{_DISK_DAMAGED}" >&2',
-            "      return 1",
+            "  for try in 1 2 3; do",
+            r"""    retry -C - -H "If-Range: \"$2\"" -o "$part" "$COPY/$1" && {""",
+            '      put "$part" "$1" || return 1',
+            "      return 0",
             "    }",
-            "    sleep 5",
+            '    case "$code $status" in',
+            *(f"      {each}" for each in comment("If curl cannot resume, start over.")),
+            '      "33 "* | "22 416 "*) rm "$part" ;;',
+            '      "22 409 "*)',
+            f'        echo "{_DISK_DAMAGED}" >&2',
+            "        return 1 ;;",
+            "      *) return 1 ;;",
+            "    esac",
             "  done",
             "  return 1",
             "}",
@@ -195,7 +193,7 @@ class RemotePoint:
     def fetch_checksums(self) -> list[str]:
         """Set `sums` to the checksums of the disks. Exit if the replica store cannot read them."""
         return [
-            'sums=$(ask -fsS "$COPY/SHA256SUMS-qcow2.txt")',
+            'sums=$(retry -sS "$COPY/SHA256SUMS-qcow2.txt")',
             f"""if echo "$sums" | grep '^{UNVERIFIED_PREFIX}' >&2; then exit 1; fi""",
         ]
 
@@ -212,12 +210,12 @@ class RemotePoint:
             *comment("Commit the failover, so that the source VM cannot replace any recovery points."),
             f"commit='{json.dumps(body)}'",
             f'url="$API{self.api_path}/takeover"',
-            """status=$(ask -fsS -o /dev/null -w '%{http_code} %{content_type}' -d "$commit" "$url") || {""",
+            'retry -sS -o /dev/null -d "$commit" "$url" || {',
             *(
                 f"  {line}"
                 for line in comment("A 4xx status is the region's refusal, unless a proxy sent it.")
             ),
-            '  case "$status" in 429* | *" text/"*) ;; 4*) exit 1 ;; esac',
+            '  case "$status" in 408* | 429* | *" text/"*) ;; 4*) exit 1 ;; esac',
             f'  echo "{_NOT_COMMITTED}" >&2',
             '  [ "${ALLOW_UNCOMMITTED-}" = yes ] || exit 1',
             "}",
