@@ -25,7 +25,7 @@ from dwcp_runtime.consensus_client.entries import (
     Put,
     Write,
 )
-from dwcp_runtime.consensus_client.errors import HistoryLostError
+from dwcp_runtime.consensus_client.errors import HistoryLostError, NotDoneError
 from dwcp_runtime.consensus_client.lease import Lease
 from dwcp_runtime.consensus_client.member_pool import (
     MAX_BACKOFF_SECONDS,
@@ -49,13 +49,13 @@ _log = logging.getLogger(__name__)
 class ConsensusClient:
     """Reads, writes and watches keys through the consensus API.
 
-    The client sends each request to one member and fails over to the next if that member cannot serve it. Use
+    The client sends each request to one member and fails over to another if that member cannot serve it. Use
     the client as an async context manager, or call `close`. It is bound to one event loop. Every request can
     raise a subclass of `ConsensusError`.
 
     Args:
         members: Base URLs of the members, such as
-            `https://novacron-consensus-0.novacron-consensus-headless:9090`.
+            `https://novacron-consensus-0.novacron-consensus-headless:9090`, or the one URL of their Service.
         tls: Directory with `tls.crt`, `tls.key` and `ca.crt`. The files are reloaded when they change.
         seconds: Timeout for each request, including retries.
         heard: Callback that receives the headers of each response.
@@ -212,7 +212,7 @@ class ConsensusClient:
     ) -> AsyncIterator[Changes]:
         """Stream every change to the keys that start with `prefix`.
 
-        If a member stops or loses its quorum, the watch resumes on the next member without missing or
+        If a member stops or loses its quorum, the watch resumes on another member without missing or
         repeating a change. It retries indefinitely while no member is available.
 
         Args:
@@ -238,12 +238,11 @@ class _WatchEndedError(Exception):
 
 
 async def _watch(members: MemberPool, prefix: str, after: int, report_stalls: bool) -> AsyncIterator[Changes]:
-    """Yield changes, moving to the next member whenever a watch ends."""
+    """Yield changes, moving to another member whenever a watch ends."""
     loop = asyncio.get_running_loop()
     backoff, last_contact, silent = 0.0, loop.time(), False
     target = f"{http_paths.CONSENSUS_WATCH}?prefix={wire.encode_key(prefix)}"
     while True:
-        reason = "the member closed the watch"
         try:
             async with members.stream(f"{target}&revision={after + 1}") as response:
                 async for changes in _read_changes(response):
@@ -252,7 +251,8 @@ async def _watch(members: MemberPool, prefix: str, after: int, report_stalls: bo
                     was_silent, silent = silent, False
                     if changes.put or changes.deleted or (was_silent and report_stalls):
                         yield changes
-        except (aiohttp.ClientError, OSError, msgspec.DecodeError, _WatchEndedError) as error:
+                raise _WatchEndedError("the member closed the watch")
+        except (aiohttp.ClientError, OSError, msgspec.DecodeError, NotDoneError, _WatchEndedError) as error:
             # The member is down, or a proxy responded. A partly received revision is requested again.
             reason = str(error) or type(error).__name__
         if not silent and loop.time() - last_contact >= WATCH_IDLE_TIMEOUT_SECONDS:

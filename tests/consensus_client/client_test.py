@@ -28,13 +28,18 @@ from tests.fakes.consensus_statuses import NO_QUORUM
 def scripted_member(*responses: bytes):
     """Return a fake member's connection handler, and the list of the requests that it receives.
 
-    The handler sends the next response and closes the connection. An empty response only closes it.
+    The handler sends the next response and closes the connection. An empty response only closes it. The
+    client's probes are answered, and are not listed.
     """
     remaining = list(responses)
     requests: list[bytes] = []
 
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         head = await reader.readuntil(b"\r\n\r\n")
+        if head.startswith(b"GET /status "):
+            writer.write(http_response("200 OK", "{}"))
+            writer.close()
+            return
         length = next(
             (int(line[15:]) for line in head.lower().split(b"\r\n") if line[:15] == b"content-length:"), 0
         )
@@ -221,7 +226,7 @@ async def test_watch_reports_stall_and_recovery_on_request(etcd, monkeypatch, ca
             await member.server.close()
         stalled = await anext(watch)
         assert (stalled.put, stalled.deleted, stalled.revision) == ((), (), start_revision)
-        assert "last error: Cannot connect" in stalled.silence
+        assert "Cannot connect" in stalled.silence
         assert stalled.silence in caplog.text
         async with serving(etcd.client_url) as restarted:
             client._members._urls = [restarted.base] * 2
