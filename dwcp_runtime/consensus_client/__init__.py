@@ -8,8 +8,8 @@ async with ConsensusClient(members, tls=Path("/etc/novacron-tls")) as client:
 """
 
 # Start reading at `client.py`. `entries.py` and `errors.py` define its results and errors, and `lease.py` its
-# leases. `member_pool.py` chooses a member for each request, and `wire.py` encodes requests and parses
-# responses. `status.py` defines the status document that the consensus agents serve.
+# leases. `claim.py` acquires a lock. `member_pool.py` chooses a member for each request, and `wire.py`
+# encodes requests and parses responses. `status.py` defines the status document that the agents serve.
 
 from dwcp_runtime.consensus_client.client import ConsensusClient
 from dwcp_runtime.consensus_client.entries import (

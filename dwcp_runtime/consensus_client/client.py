@@ -190,11 +190,7 @@ class ConsensusClient:
                 one; see `Lease.seconds`.
         """
         requested_at = leases.now()
-        # If the response is lost, the unused lease expires by itself.
-        response = await self._members.request(
-            "POST", http_paths.CONSENSUS_LEASES, msgspec.json.encode({"seconds": seconds}), repeatable=True
-        )
-        return Lease(self, self._members, response.fields(), requested_at)
+        return Lease(self, self._members, await leases.grant(self._members, seconds), requested_at)
 
     async def list(self, prefix: str) -> Listing:
         """Return all keys that start with `prefix`, with their values, as of a single revision."""

@@ -4,28 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Final, Protocol, Self
+from typing import Any, Final, Self
+
+import msgspec
 
 from charts_py.contract.access import http_paths
-from dwcp_runtime.consensus_client.entries import ABSENT, Changes, Committed, Delete, Entry, Write
+from dwcp_runtime.consensus_client.claim import RETRY_SECONDS, Claim, KeyValueStore
 from dwcp_runtime.consensus_client.errors import (
     ConflictError,
     ConsensusError,
     HistoryLostError,
     LeaseEndedError,
+    NotDoneError,
     UnknownOutcomeError,
 )
-from dwcp_runtime.consensus_client.member_pool import MemberPool
+from dwcp_runtime.consensus_client.member_pool import READ_STALL_SECONDS, MemberPool
 from dwcp_runtime.consensus_client.wire import decode_key
 
 RENEWALS_PER_TTL: Final = 3
 """Renewing this often allows one renewal to fail."""
-
-LOCK_RETRY_SECONDS: Final = 0.1
-"""The delay before retrying a lock request whose outcome is unknown."""
 
 _clock = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """This clock keeps running while the computer is suspended, as the cluster's clocks do."""
@@ -36,16 +36,11 @@ def now() -> float:
     return time.clock_gettime(_clock)
 
 
-class KeyValueStore(Protocol):
-    """The part of a `ConsensusClient` that a lock needs."""
-
-    async def get(self, key: str) -> Entry | None: ...
-
-    async def put(self, key: str, value: bytes, *, if_revision: int, lease: Lease) -> int: ...
-
-    async def commit(self, writes: Sequence[Write], if_revisions: Mapping[str, int]) -> Committed: ...
-
-    def watch(self, prefix: str, /, *, after: int) -> AsyncIterator[Changes]: ...
+async def grant(members: MemberPool, seconds: int) -> dict[str, Any]:
+    """Create a lease, and return the fields of the response."""
+    # If a response is lost, the unused lease expires by itself.
+    body = msgspec.json.encode({"seconds": seconds})
+    return (await members.request("POST", http_paths.CONSENSUS_LEASES, body, repeatable=True)).fields()
 
 
 class Lease:
@@ -75,27 +70,31 @@ class Lease:
         self._tokens: dict[str, int] = {}
         """The fencing tokens that were returned, by key."""
         self._key_locks: dict[str, asyncio.Lock] = {}
-        self._uncertain_keys: set[str] = set()
-        """Keys that this lease may have created without any caller receiving the fencing token.
-
-        A key becomes uncertain when a put ends without a definite response. It stays uncertain until a caller
-        acquires it: a later put that fails proves nothing about the earlier put.
-        """
+        self._claims: set[Claim] = set()
+        """The attempts to acquire a lock that are in progress or are being withdrawn."""
+        self._withdrawals: dict[str, asyncio.Task[None]] = {}
+        """The tasks that undo failed or cancelled attempts, by key."""
         self._renew_task = asyncio.get_running_loop().create_task(self._renew())
 
     @property
     def held(self) -> bool:
-        """True if the lease cannot have expired yet.
+        """True until the lease may have expired, or is known to be revoked.
 
-        Check it immediately before work that depends on the lease.
+        Stop work that depends on the lease when this is false. True does not prove that a lock is still
+        yours: if etcd revokes the lease early, the client learns of it only at the next renewal. Only the
+        fencing token excludes a second holder.
         """
         return not self.lost.is_set() and now() < self._expires_at
 
     async def take(self, key: str, value: bytes, *, wait: bool = False) -> int:
         """Acquire a lock, or win a leader election, by creating a key that is attached to this lease.
 
-        The lock is not reentrant: each call counts as a separate holder, even with the same lease. Delete the
-        key to release the lock.
+        The lock is not reentrant: each call counts as a separate holder, even with the same lease. To release
+        the lock, call `delete(key, if_revision=token)` or end the lease.
+
+        A delayed request cannot recreate a released lock. To ensure that, the key is written twice, and the
+        second revision is the token. If the call fails or is cancelled, a key that it has created is deleted
+        in the background.
 
         Args:
             key: The key that represents the lock.
@@ -108,11 +107,11 @@ class Lease:
         Raises:
             ConflictError: Another holder has the lock, and `wait` is false.
             LeaseEndedError: This lease was revoked or may have expired.
+            NotDoneError: The cluster is unavailable or full.
         """
         while True:
             try:
-                # Serialize the calls, so that an existing key with this lease can be attributed to the right
-                # one.
+                # Serialize the calls, so that each one finds the previous attempt withdrawn.
                 async with self._key_locks.setdefault(key, asyncio.Lock()):
                     self._tokens[key] = revision = await self._create_key(key, value)
                     return revision
@@ -123,57 +122,38 @@ class Lease:
 
     async def _create_key(self, key: str, value: bytes) -> int:
         """Create the key and return its revision. Raises ConflictError if another holder has it."""
-        if key in self._tokens:
-            # The key of an uncertain put looks like that of an earlier caller with this lease. So no put is
-            # sent until that caller is known to have released the lock.
-            await self._check_absent(key)
-            del self._tokens[key]
-
-        try:
-            revision = await self._put_if_absent(key, value)
-        except ConflictError:
-            unclaimed_revision = await self._unclaimed_revision(key)
-            if unclaimed_revision is None:
-                raise
-            revision = unclaimed_revision
-
-        self._uncertain_keys.discard(key)
-        return revision
-
-    async def _check_absent(self, key: str) -> None:
-        """Raise ConflictError if the key exists.
-
-        Deleting a key only if it is absent changes nothing. Unlike `get`, it reports the database's revision,
-        from which a waiting caller watches the key.
-        """
+        if (withdrawal := self._withdrawals.get(key)) is not None:
+            await asyncio.wait({withdrawal})
         while True:
-            self.check_held()
-            with suppress(UnknownOutcomeError):
-                await self._client.commit([Delete(key)], {key: ABSENT})
-                return
-            await asyncio.sleep(LOCK_RETRY_SECONDS)
-
-    async def _put_if_absent(self, key: str, value: bytes) -> int:
-        """Retry the put until it definitely succeeds or fails. Any other outcome makes the key uncertain."""
-        while True:
+            claim = await self._new_claim(key)
             try:
-                return await self._client.put(key, value, if_revision=ABSENT, lease=self)
-            except UnknownOutcomeError:
-                self._uncertain_keys.add(key)
-                # A retry creates the key at most once more, and only while this lease exists.
-                await asyncio.sleep(LOCK_RETRY_SECONDS)
-            except ConsensusError:
-                raise  # This put definitely created nothing.
+                token = await claim.acquire(value)
             except BaseException:
-                # The caller was interrupted, usually by cancellation, but the put may still take effect.
-                self._uncertain_keys.add(key)
+                # A cancelled caller cannot wait for this, and another one need not.
+                self._withdrawals[key] = asyncio.create_task(self._withdraw(key, claim))
                 raise
+            self._claims.discard(claim)
+            if token is not None:
+                return token
+            await asyncio.sleep(RETRY_SECONDS)
 
-    async def _unclaimed_revision(self, key: str) -> int | None:
-        """Return the key's revision if an uncertain put created it, or None."""
-        if key not in self._uncertain_keys:
-            return None
-        return await self._revision_of(key)
+    async def _new_claim(self, key: str) -> Claim:
+        self.check_held()
+        try:
+            # With the same TTL, a process that dies in an attempt blocks the lock no longer than a holder.
+            granted = await grant(self._members, self.seconds)
+        except UnknownOutcomeError as error:
+            raise NotDoneError(f"the lock {key!r} was not acquired: {error}") from error
+        claim = Claim(self._client, self._members, id=granted["lease"], key=key, holder=self)
+        self._claims.add(claim)
+        return claim
+
+    async def _withdraw(self, key: str, claim: Claim) -> None:
+        await claim.withdraw()
+        del self._withdrawals[key]
+        # A lost lease interrupts the withdrawal, which `end` then completes.
+        if self.held:
+            self._claims.discard(claim)
 
     async def end(self) -> None:
         """Revoke the lease and delete its keys immediately.
@@ -183,7 +163,11 @@ class Lease:
         """
         self._renew_task.cancel()
         self.lost.set()
+        for withdrawal in self._withdrawals.values():
+            withdrawal.cancel()
         await self._members.request("DELETE", self._target)
+        while self._claims:
+            await self._claims.pop().revoke()
 
     async def __aenter__(self) -> Self:
         return self
@@ -201,9 +185,12 @@ class Lease:
             raise LeaseEndedError(f"lease {self.id[:4]}... was revoked or may have expired")
 
     async def _renew(self) -> None:
+        interval = self.seconds / RENEWALS_PER_TTL
         try:
             while True:
-                await asyncio.sleep(min(self.seconds / RENEWALS_PER_TTL, max(0.0, self._expires_at - now())))
+                # The TTL counts from the request, so the next renewal is due sooner after a slow one.
+                due_at = self._expires_at - self.seconds + interval
+                await asyncio.sleep(max(0.0, due_at - now()))
                 requested_at = now()
                 if requested_at >= self._expires_at:
                     return
@@ -211,7 +198,7 @@ class Lease:
                     "PUT",
                     self._target,
                     timeout=self._expires_at - requested_at,
-                    member_timeout=self.seconds / RENEWALS_PER_TTL,
+                    member_timeout=min(interval, READ_STALL_SECONDS),
                 )
                 renewal = response.fields()
                 if renewal["group"] != self._cluster_id and not await self._still_holds_locks():

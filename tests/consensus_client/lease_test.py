@@ -9,7 +9,6 @@ from dwcp_runtime.consensus_client import (
     LeaseEndedError,
     NotDoneError,
     Put,
-    UnknownOutcomeError,
 )
 from dwcp_runtime.consensus_client import lease as leases
 from tests.fakes.consensus_api import connected_client
@@ -91,26 +90,6 @@ async def test_lock_is_exclusive_between_tasks_that_share_a_lease(etcd):
         assert len(tokens) == 5
 
 
-async def test_lock_created_for_a_cancelled_task_passes_to_the_next_caller(etcd, monkeypatch):
-    async with connected_client(etcd) as (client, _), await client.lease(60) as lease:
-        put, created = client.put, asyncio.Event()
-
-        async def put_then_hang(*args, **kwargs):
-            monkeypatch.setattr(client, "put", put)
-            await put(*args, **kwargs)
-            created.set()
-            await asyncio.Event().wait()
-
-        monkeypatch.setattr(client, "put", put_then_hang)
-        cancelled = asyncio.create_task(lease.take("lock", b"me"))
-        await created.wait()
-        cancelled.cancel()
-        token = await asyncio.wait_for(lease.take("lock", b"me"), 10)
-        assert (await client.get("lock")).revision == token
-        with pytest.raises(ConflictError):
-            await lease.take("lock", b"me")
-
-
 async def test_lease_is_lost_if_a_restored_cluster_lacks_its_lock(etcd, monkeypatch):
     async with (
         connected_client(etcd) as (client, served),
@@ -133,80 +112,35 @@ async def test_lease_is_lost_if_a_restored_cluster_lacks_its_lock(etcd, monkeypa
         assert intact.held
 
 
-async def test_lock_is_acquired_if_its_put_succeeded_with_an_unknown_outcome(etcd, monkeypatch):
-    async with (
-        connected_client(etcd) as (client, _),
-        await client.lease(5) as lease,
-        await client.lease(5) as other,
-    ):
-        put = client.put
-
-        async def put_with_unknown_outcome(*args, **kwargs):
-            monkeypatch.setattr(client, "put", put)
-            await put(*args, **kwargs)
-            raise UnknownOutcomeError("cut")
-
-        monkeypatch.setattr(client, "put", put_with_unknown_outcome)
-        token = await lease.take("lock", b"1")
-        assert (await client.get("lock")).revision == token
-        with pytest.raises(ConflictError):
-            await other.take("lock", b"1")
-
-
-async def test_lock_with_an_unknown_outcome_passes_to_the_next_caller_if_the_retry_fails(etcd, monkeypatch):
+async def test_lock_that_is_created_but_cannot_be_attached_is_released(etcd, monkeypatch):
     async with connected_client(etcd) as (client, _), await client.lease(60) as lease:
-        put = client.put
+        commit = client.commit
 
-        async def put_with_unknown_outcome(*args, **kwargs):
-            monkeypatch.setattr(client, "put", fail_once)
-            await put(*args, **kwargs)
-            raise UnknownOutcomeError("connection lost")
+        async def commit_then_fail_once(*args):
+            monkeypatch.setattr(client, "commit", fail_once)
+            return await commit(*args)
 
-        async def fail_once(*_args, **_kwargs):
-            monkeypatch.setattr(client, "put", put)
+        async def fail_once(*_args):
+            monkeypatch.setattr(client, "commit", commit)
             raise NotDoneError("no quorum")
 
-        monkeypatch.setattr(client, "put", put_with_unknown_outcome)
+        monkeypatch.setattr(client, "commit", commit_then_fail_once)
         with pytest.raises(NotDoneError):
-            await lease.take("lock", b"me")
-        token = await lease.take("lock", b"me")
-        assert (await client.get("lock")).revision == token
-
-
-@pytest.mark.parametrize("holder_shares_the_lease", [False, True])
-async def test_caller_does_not_wait_for_the_key_of_its_own_uncertain_put(
-    etcd, monkeypatch, holder_shares_the_lease
-):
-    async with (
-        connected_client(etcd) as (client, _),
-        await client.lease(60) as lease,
-        await client.lease(60) as other,
-    ):
-        await client.delete("lock", if_revision=await lease.take("lock", b"first"))
-        holder = lease if holder_shares_the_lease else other
-        unreleased = [await holder.take("lock", b"second")]
-        put, watch = client.put, client.watch
-
-        async def release():
-            if unreleased:
-                await client.delete("lock", if_revision=unreleased.pop())
-
-        async def release_and_put_with_unknown_outcome(*args, **kwargs):
-            monkeypatch.setattr(client, "put", put)
-            await release()
-            await put(*args, **kwargs)
-            raise UnknownOutcomeError("connection lost")
-
-        async def release_and_watch(*args, **kwargs):
-            await release()
-            async for changes in watch(*args, **kwargs):
-                yield changes
-
-        monkeypatch.setattr(client, "put", release_and_put_with_unknown_outcome)
-        monkeypatch.setattr(client, "watch", release_and_watch)
-        token = await asyncio.wait_for(lease.take("lock", b"third", wait=True), 10)
+            await lease.take("lock", b"first")
+        token = await lease.take("lock", b"second")
         entry = await client.get("lock")
-        assert (entry.value, entry.revision) == (b"third", token)
+        assert (entry.value, entry.revision) == (b"second", token)
+
+
+async def test_attempts_to_take_a_lock_leave_no_leases_behind(etcd):
+    async with connected_client(etcd) as (client, served), await client.lease(60) as lease:
+        token = await lease.take("lock", b"")
+        with pytest.raises(ConflictError):
+            await lease.take("lock", b"")
+        await client.delete("lock", if_revision=token)
+        await lease.take("lock", b"")
+        async with served[0].session.post(f"{etcd.client_url}/v3/lease/leases", json={}) as response:
+            assert (await response.json())["leases"] == [{"ID": str(int(lease.id, 16))}]
 
 
 async def test_ordinary_key_of_the_same_lease_is_not_acquired_as_a_lock(etcd):
