@@ -7,6 +7,8 @@ holder lose its keys.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Coroutine
+from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any, Final
 
@@ -14,16 +16,24 @@ from aiohttp import web
 from msgspec import Meta, Struct
 
 from dwcp_runtime.consensus.api import key_encoding, request_parsing
+from dwcp_runtime.consensus.api.leader_change import abandon_after_leader_change
 from dwcp_runtime.consensus.api.request_context import RequestContext
 from dwcp_runtime.consensus.api.responses import json_response
 from dwcp_runtime.consensus.etcd import lease_ids
 from dwcp_runtime.consensus.etcd.errors import LeaseEndedError
 from dwcp_runtime.consensus.etcd.formats.messages import LeaseEntry
+from dwcp_runtime.consensus_client.hedging import first_result
 
 MAX_TTL_SECONDS: Final = 86400
 """The longest time for which a lease can exist without a renewal."""
 
 MAX_BODY_BYTES: Final = 1024
+
+REPEAT_INTERVAL_SECONDS: Final = 0.5
+"""How long a request for the leader may go unanswered before it is also sent again."""
+
+MAX_ATTEMPTS: Final = 8
+"""These attempts span an election with one split vote, and bound the extra load on a slow leader."""
 
 
 class _GrantRequest(Struct, forbid_unknown_fields=True):
@@ -52,23 +62,24 @@ class LeaseHandlers:
             allowed=f'{{"seconds": 15}}, with a value from 1 to {MAX_TTL_SECONDS}',
         )
         with self._context.etcd_request(writes=True):
-            granted = await self._etcd.grant_lease(
-                body.seconds, lease=lease_ids.new_client_lease_id(caller.lease_owner)
-            )
+            async with abandon_after_leader_change(self._context.term):
+                granted = await self._etcd.grant_lease(
+                    body.seconds, lease=lease_ids.new_client_lease_id(caller.lease_owner)
+                )
         return json_response(_fields(granted, group=f"{granted.cluster_id:x}"), status=HTTPStatus.CREATED)
 
     async def renew(self, request: web.Request) -> web.Response:
         """Renews the lease for its full TTL."""
         lease = self._authorized_lease(request)
         with self._context.etcd_request():
-            renewed = await self._etcd.renew_lease(lease)
+            renewed = await _ask_leader(partial(self._etcd.renew_lease, lease))
         return json_response(_fields(renewed, group=f"{renewed.cluster_id:x}"))
 
     async def get(self, request: web.Request) -> web.Response:
         """Returns the remaining seconds of the lease and its keys."""
         lease = self._authorized_lease(request)
         with self._context.etcd_request():
-            entry = await self._etcd.lease_keys(lease)
+            entry = await _ask_leader(partial(self._etcd.lease_keys, lease))
         keys = sorted(key_encoding.from_etcd_key(key) for key in entry.keys)
         return json_response(_fields(entry, keys=[key_encoding.encode(key) for key in keys]))
 
@@ -77,7 +88,8 @@ class LeaseHandlers:
         lease, revoked = self._authorized_lease(request), True
         with self._context.etcd_request(writes=True):
             try:
-                await self._etcd.revoke_lease(lease)
+                async with abandon_after_leader_change(self._context.term):
+                    await self._etcd.revoke_lease(lease)
             except LeaseEndedError:
                 revoked = False
         return json_response({"ended": revoked})
@@ -87,6 +99,15 @@ class LeaseHandlers:
         lease = request_parsing.parse_lease(request.match_info["lease"])
         self._context.caller(request).require_lease_access(lease)
         return lease
+
+
+async def _ask_leader(request: Callable[[], Coroutine[Any, Any, LeaseEntry]]) -> LeaseEntry:
+    """Send a request that is safe to repeat, and repeat it while it is unanswered.
+
+    A follower forwards it to the leader over HTTP. If that leader is silent, etcd keeps waiting for it even
+    after the election. Only a new request reaches the new leader.
+    """
+    return await first_result([request] * MAX_ATTEMPTS, delay=REPEAT_INTERVAL_SECONDS)
 
 
 def _fields(lease: LeaseEntry, **extra: Any) -> dict[str, Any]:

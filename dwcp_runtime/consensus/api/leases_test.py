@@ -91,3 +91,19 @@ async def test_put_without_a_lease_detaches_the_key_from_its_lease(client):
     await client.request("DELETE", f"/v1/leases/{lease}")
     assert (await client.request("GET", "/v1/keys/a"))[2] == b"2"
     assert (await client.agent.etcd.range(key_encoding.to_etcd_key(b"a"))).kvs[0].lease == 0
+
+
+@pytest.mark.parametrize(("method", "call"), [("PUT", "renew_lease"), ("GET", "lease_keys")])
+async def test_request_that_a_silent_leader_swallowed_is_sent_again(client, monkeypatch, method, call):
+    lease = await grant_lease(client, 60)
+    send, swallowed = getattr(client.agent.etcd, call), asyncio.Event()
+
+    async def swallow_once(lease_id):
+        if not swallowed.is_set():
+            swallowed.set()
+            await asyncio.Event().wait()
+        return await send(lease_id)
+
+    monkeypatch.setattr(client.agent.etcd, call, swallow_once)
+    status, _, response = await asyncio.wait_for(client.request(method, f"/v1/leases/{lease}"), 10)
+    assert (status, response["lease"]) == (200, lease)
