@@ -24,6 +24,7 @@ from dwcp_runtime.consensus_client import (
     ConflictError,
     ConsensusClient,
     ConsensusError,
+    Delete,
     Entry,
     NotDoneError,
     Put,
@@ -44,6 +45,10 @@ _TARGETS_PREFIX: Final = f"{KEY_PREFIX}orders/targets/"
 _IDEMPOTENCY_PREFIX: Final = f"{KEY_PREFIX}orders/once/"
 """Maps an `Idempotency-Key` to the job that it created."""
 SCHEDULES_PREFIX: Final = f"{KEY_PREFIX}schedules/"
+_SCHEDULE_DELETIONS_KEY: Final = f"{KEY_PREFIX}schedule-deletions"
+"""Rewritten with every deletion of a schedule. A creation depends on its revision, so that a delayed request
+cannot bring a deleted schedule back.
+"""
 
 REQUEST_TIMEOUT_SECONDS: Final = 4.0
 """The timeout of one etcd request, including retries. The service mesh allows a client's request 10 s in
@@ -139,7 +144,7 @@ class JobStore:
             writes.append(Put(job.once, to_json(saved)))
         async with _translate_errors(may_have_succeeded=True):
             try:
-                await self._create_keys(writes, OPEN_PREFIX + job.id)
+                await self._create_keys(writes, job)
             except ConflictError as error:
                 if job.once is not None and error.revisions.get(job.once):
                     duplicate = await self.find_duplicate(job.once, request_digest(job.order, job.replaces))
@@ -184,38 +189,52 @@ class JobStore:
                     return job
         raise _unavailable("the job is being modified concurrently")
 
-    async def _create_keys(self, writes: list[Put], job_key: str) -> None:
-        """Create keys atomically, and retry if the outcome is unknown.
+    async def _create_keys(self, writes: list[Put], job: JobRecord) -> None:
+        """Create a job's keys atomically, and retry if the outcome is unknown.
 
-        A conflict on `job_key` shows that an earlier attempt succeeded.
+        A conflict on the open or the finished job shows that an earlier attempt succeeded.
         """
-        absent = {write.key: ABSENT for write in writes}
+        job_keys = {OPEN_PREFIX + job.id, ENDED_PREFIX + job.id}
+        # The written keys are absent again once the job has finished. Without the condition on the finished
+        # job, a delayed attempt would run it a second time.
+        absent = dict.fromkeys([*(write.key for write in writes), ENDED_PREFIX + job.id], ABSENT)
         for attempt in range(_MAX_WRITE_ATTEMPTS):
             try:
                 await self.client().commit(writes, absent)
             except UnknownOutcomeError:
                 if attempt == _MAX_WRITE_ATTEMPTS - 1:
                     raise
-            except ConflictError as error:
-                if error.revisions.get(job_key):
-                    return
-                raise
             except ConsensusError as error:
-                if attempt == 0:
+                conflicts = error.revisions.keys() if isinstance(error, ConflictError) else set[str]()
+                if conflicts & job_keys:
+                    return
+                if attempt == 0 or job.once in conflicts:
                     raise
+                # Even a busy destination may be free by the time that the earlier attempt arrives.
                 raise UnknownOutcomeError(f"an attempt was not confirmed, and then {error}") from error
             else:
                 return
 
     async def add_schedule(self, schedule: ScheduleRecord) -> None:
         """Store a new schedule, or raise HttpError if its destination already has one."""
+        key = SCHEDULES_PREFIX + schedule.id
         async with _translate_errors(may_have_succeeded=True):
-            try:
-                await self.client().put(SCHEDULES_PREFIX + schedule.id, to_json(schedule), if_revision=ABSENT)
-            except ConflictError:
-                path = f"{http_paths.API_SCHEDULES}/{schedule.id}"
-                message = "a schedule for this destination already exists"
-                raise conflict(message, f"another name, or DELETE {path} first") from None
+            for _ in range(_MAX_WRITE_ATTEMPTS):
+                deletions = await self.client().get(_SCHEDULE_DELETIONS_KEY)
+                revisions = {
+                    key: ABSENT,
+                    _SCHEDULE_DELETIONS_KEY: ABSENT if deletions is None else deletions.revision,
+                }
+                try:
+                    await self.client().commit([Put(key, to_json(schedule))], revisions)
+                except ConflictError as error:
+                    if key in error.revisions:
+                        path = f"{http_paths.API_SCHEDULES}/{schedule.id}"
+                        message = "a schedule for this destination already exists"
+                        raise conflict(message, f"another name, or DELETE {path} first") from None
+                else:
+                    return
+        raise _unavailable("other schedules are being deleted concurrently")
 
     async def list_schedules(self) -> list[ScheduleRecord]:
         """Return all schedules, sorted by the time of their next run."""
@@ -230,8 +249,18 @@ class JobStore:
 
     async def delete_schedule(self, id: str) -> bool:
         """Delete a schedule, and return True if it existed."""
+        key = SCHEDULES_PREFIX + id
         async with _translate_errors(may_have_succeeded=True):
-            return await self.client().delete(SCHEDULES_PREFIX + id)
+            for _ in range(_MAX_WRITE_ATTEMPTS):
+                entry = await self.client().get(key)
+                if entry is None:
+                    return False
+                # With the condition, a delayed request cannot delete a later schedule for this destination.
+                with suppress(ConflictError):
+                    writes = (Delete(key), Put(_SCHEDULE_DELETIONS_KEY, b""))
+                    await self.client().commit(writes, {key: entry.revision})
+                    return True
+        raise _unavailable("the schedule is being modified concurrently")
 
 
 def decode_entries(entries: Iterable[Entry], model: type[_T]) -> Iterator[tuple[_T, Entry]]:
