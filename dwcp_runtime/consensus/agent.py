@@ -39,6 +39,7 @@ from dwcp_runtime.consensus.member.snapshots import SnapshotError, SnapshotManag
 from dwcp_runtime.consensus.member.startup import NotReady, StartConfig, Startup
 from dwcp_runtime.consensus.member.stored_data import StoredDataMonitor
 from dwcp_runtime.consensus.observe import Observer
+from dwcp_runtime.consensus.pause_guard import killed_if_frozen
 from dwcp_runtime.consensus.reconcile import Reconciler
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 from dwcp_runtime.consensus.recovery.recover import Recovery
@@ -257,7 +258,8 @@ class Agent:
                 timings_running=cluster_status.timings_to_status(ready.timings),
                 ca_digest=self._ca_digest(),
             )
-            planned = await self._supervise(process)
+            async with killed_if_frozen(process.pid):
+                planned = await self._supervise(process)
             code = await self._stop_etcd(process)
             state.record_exit()
             await self._record_exit(ready)
