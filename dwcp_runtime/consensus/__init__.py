@@ -5,6 +5,7 @@ Each pod of the consensus StatefulSet runs one agent. Start reading at `agent.py
     Agent ─┬─ Startup         decides whether etcd bootstraps a cluster, joins one or restarts
            ├─ EtcdProcess     the etcd child process
            ├─ Reconciler      runs once a second while etcd is running
+           ├─ PeerMonitor     resets etcd's connections to a peer after a network partition
            └─ HttpApi         serves health, status, members and, to authorized clients, keys
 
 1. Before etcd starts, `Startup` determines which cluster this member belongs to. It checks the data

@@ -26,6 +26,7 @@ from dwcp_runtime.consensus.decisions.bootstrap import DiskState
 from dwcp_runtime.consensus.decisions.membership import voter_count_refusal
 from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
+from dwcp_runtime.consensus.etcd.peer_client import PeerClient
 from dwcp_runtime.consensus.etcd.process import EtcdProcess
 from dwcp_runtime.consensus.etcd.tools import ignored_variables
 from dwcp_runtime.consensus.execute import transfer_leadership
@@ -40,6 +41,7 @@ from dwcp_runtime.consensus.member.startup import NotReady, StartConfig, Startup
 from dwcp_runtime.consensus.member.stored_data import StoredDataMonitor
 from dwcp_runtime.consensus.observe import Observer
 from dwcp_runtime.consensus.pause_guard import killed_if_frozen
+from dwcp_runtime.consensus.peer_monitor import PeerMonitor
 from dwcp_runtime.consensus.reconcile import Reconciler
 from dwcp_runtime.consensus.recovery.pending_recovery import RecoveryError
 from dwcp_runtime.consensus.recovery.recover import Recovery
@@ -75,6 +77,9 @@ class Agent:
         self._recovery = Recovery(member)
         self._data_monitor = StoredDataMonitor(member.data, member.name, clock=clock)
         self._measurements = Measurements(options.peers, member.etcd)
+        self._peer_monitor = PeerMonitor(
+            PeerClient(member.client_context, member.tools.version), options.local_peer_url, clock=clock
+        )
         self.snapshots = SnapshotManager(
             member.data.snapshots, etcd=member.etcd, etcdutl=member.tools.etcdutl
         )
@@ -124,7 +129,10 @@ class Agent:
         private_files.restrict_to_owner(member.data.root)
         self.snapshots.read(self._disk_state().mark)
         fqdn.add_in_background(self._allowed_hosts)
-        measuring = asyncio.create_task(self._measurements.run(self._state))
+        background = (
+            asyncio.create_task(self._measurements.run(self._state)),
+            asyncio.create_task(self._peer_monitor.run(self._state)),
+        )
         try:
             host = None if options.listen == ALL_INTERFACES else options.me.host
             contexts = member.server_context if member.trust is not None else None
@@ -148,8 +156,9 @@ class Agent:
             logs.event(_log, "ended", outcome="stopped" if graceful else "dropped")
             return graceful
         finally:
-            measuring.cancel()
-            await asyncio.gather(measuring, return_exceptions=True)
+            for task in background:
+                task.cancel()
+            await asyncio.gather(*background, return_exceptions=True)
             await self._close()
 
     def stop(self) -> None:

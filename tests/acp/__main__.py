@@ -18,6 +18,7 @@ from tests.acp import (
     disk_scenario,
     loss_scenario,
     network,
+    partition_scenario,
     results_page,
     scale_scenario,
     serving_scenario,
@@ -34,6 +35,7 @@ SCENARIOS: dict[str, Any] = {
     **loss_scenario.SCENARIOS,
     **disk_scenario.SCENARIOS,
     **serving_scenario.SCENARIOS,
+    **partition_scenario.SCENARIOS,
     **scale_scenario.SCENARIOS,
     **loss_scenario.STORM,
     **timing_scenario.SCENARIOS,
@@ -43,6 +45,8 @@ LONG_SCENARIO_SECONDS = {
     "clock jump": 30,
     "full disk": 40,
     "hangs": 50,
+    "long partition": 150,
+    "long isolation": 150,
     "5 -> 7": 110,
     "killed at each step": 90,
     "storm": 150,
@@ -51,7 +55,8 @@ LONG_SCENARIO_SECONDS = {
 """Durations on two cores, by a substring of the scenario's name. Other scenarios take about 20 seconds."""
 
 SKIPPED_IF_SHORT = dict.fromkeys(
-    (*loss_scenario.STORM, *timing_scenario.SCENARIOS), "skipped: takes several minutes"
+    (*partition_scenario.SCENARIOS, *loss_scenario.STORM, *timing_scenario.SCENARIOS),
+    "skipped: takes several minutes",
 )
 """The scenarios that `--short` skips, with the reason."""
 

@@ -387,7 +387,7 @@ STANDALONE = [
     Suite(
         name="consensus",
         command="make e2e-acp",
-        seconds=900,
+        seconds=1200,
         covers=[*CONSENSUS],
         tests=["tests/acp"],
         tools=["consensus"],

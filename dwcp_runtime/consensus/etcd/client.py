@@ -157,7 +157,7 @@ class EtcdClient:
 
         The function takes the fields of a RangeRequest and returns the RangeResponse; see `grpc_call`.
         """
-        with _as_etcd_error(self.url):
+        with as_etcd_error(self.url):
             async with (
                 asyncio.timeout(self.timeout),
                 grpc_call.connect(self.url, self._grpc) as connection,
@@ -329,7 +329,7 @@ class EtcdClient:
         """Send one request to the gateway, and decode the response as `kind`."""
         seconds = self.timeout if timeout is None else timeout
         timeouts = aiohttp.ClientTimeout(total=seconds, connect=min(seconds, CONNECT_TIMEOUT_SECONDS))
-        with _as_etcd_error(self.url):
+        with as_etcd_error(self.url):
             async with self._post(path, body, timeouts) as response:
                 return _parse_response(response.status, await response.read(), kind, self.url)
 
@@ -337,7 +337,7 @@ class EtcdClient:
         self, path: str, body: Json, kind: type[ResponseT], *, stall: float | None
     ) -> AsyncIterator[ResponseT]:
         timeouts = aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_SECONDS, sock_read=stall)
-        with _as_etcd_error(self.url):
+        with as_etcd_error(self.url):
             async with self._open_stream(path, body, timeouts) as response:
                 if response.status != 200:
                     _parse_response(response.status, await response.read(), kind, self.url)
@@ -394,7 +394,7 @@ _GRPC_UNKNOWN: Final = 2
 
 
 @contextmanager
-def _as_etcd_error(url: str) -> Iterator[None]:
+def as_etcd_error(url: str) -> Iterator[None]:
     """Convert a network error into an EtcdError that shows whether the request was sent."""
     try:
         yield

@@ -68,9 +68,17 @@ class MemberOptions:
     @property
     def local_url(self) -> str:
         """The URL at which the agent reaches the local etcd without a DNS lookup."""
+        return self._local_url(self.me.client_port)
+
+    @property
+    def local_peer_url(self) -> str:
+        """The same as `local_url`, for etcd's peer port."""
+        return self._local_url(self.me.peer_port)
+
+    def _local_url(self, port: int) -> str:
         host = self.me.host if self.me.address is not None else "127.0.0.1"
         scheme = "http" if self.tls is None else "https"
-        return f"{scheme}://{peer_map.bracketed(host)}:{self.me.client_port}"
+        return f"{scheme}://{peer_map.bracketed(host)}:{port}"
 
 
 def resolve_member(
