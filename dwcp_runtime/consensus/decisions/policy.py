@@ -32,7 +32,8 @@ def decide(view: View, memory: Memory) -> Decision:
 def _follower_decisions(view: View, memory: Memory) -> Iterator[Decision]:
     leader = view.member(view.leader)
     if leader is None:
-        yield Decision(memory=memory, reasons=("no leader is known",))
+        reason = "no leader is known, so this member rejects reads and writes"
+        yield Decision(memory=memory, reasons=(reason,))
         return
     yield Decision(memory=memory, reasons=(f"the leader {leader.label} manages the cluster",))
     yield maintenance.snapshot(view, memory)

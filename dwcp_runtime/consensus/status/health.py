@@ -66,7 +66,13 @@ def quorum_condition(status: ClusterStatus) -> Condition:
         )
         return Condition(QUORUM, ConditionStatus.FALSE, "LeaderDoesNotAnswer", message)
     if quorum.healthy >= quorum.size:
-        reason, message = "NoLeader", f"{counts}, but no leader is known: an election is in progress"
+        # A voter counts as reachable if its client port responds, but votes use the peer port.
+        reason = "NoLeader"
+        message = (
+            f"there is no quorum: {quorum.healthy} of {quorum.voters} voters respond to status requests, but "
+            "they have not elected a leader. If this lasts longer than a few election timeouts, check that "
+            "they can reach each other's peer port (2380 by default)"
+        )
     else:
         reason, message = "MajorityLost", f"{counts}: {_unreachable_message(status)}"
     message += ". All writes are rejected, but the data is safe: do not delete volumes"

@@ -24,7 +24,7 @@ RETIRED = ClusterStatus(name="d", phase=Phase.RETIRED, waiting_for=("it was remo
     ("status", "healthy", "reason", "message"),
     [
         (NO_QUORUM, False, "MajorityLost", "b, c cannot be reached"),
-        (replace(NO_QUORUM, quorum=MAJORITY_NOT_HELD), False, "NoLeader", "an election is in progress"),
+        (replace(NO_QUORUM, quorum=MAJORITY_NOT_HELD), False, "NoLeader", "there is no quorum: 3 of 3"),
         (
             replace(HEALTHY, quorum=MAJORITY_NOT_HELD),
             False,
