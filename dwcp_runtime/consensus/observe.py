@@ -140,12 +140,13 @@ class Observer:
         outdated = status.leader and any(
             each is not None and each.leader != status.leader for each in self._statuses.values()
         )
-        if leading or outdated or now - self._members_polled_at >= PEER_POLL_INTERVAL_SECONDS:
-            self._members_polled_at = now
-            await self._poll_members(entries, status)
-        await self._poll_agents(
-            (each.name for each in entries if each.id != status.member_id), status.cluster_id
-        )
+        others = (each.name for each in entries if each.id != status.member_id)
+        # The polls run concurrently, so that a silent member delays the observation by only one timeout.
+        async with asyncio.TaskGroup() as polls:
+            polls.create_task(self._poll_agents(others, status.cluster_id))
+            if leading or outdated or now - self._members_polled_at >= PEER_POLL_INTERVAL_SECONDS:
+                self._members_polled_at = now
+                polls.create_task(self._poll_members(entries, status))
         self._statuses[status.member_id] = status
         alarms = (
             await etcd.alarms()

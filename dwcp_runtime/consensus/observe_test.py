@@ -111,6 +111,17 @@ async def test_quota_falls_back_to_the_configured_value_if_etcd_does_not_report_
     assert (await observer.observe(LOCAL_STATUS)).view.quota == DEFAULT_QUOTA_BYTES
 
 
+async def test_members_and_agents_are_polled_concurrently(observer, monkeypatch):
+    both_started = asyncio.Barrier(2)
+
+    async def poll(*_):
+        await asyncio.wait_for(both_started.wait(), 10)
+
+    monkeypatch.setattr(observer, "_poll_members", poll)
+    monkeypatch.setattr(observer, "_poll_agents", poll)
+    assert (await observer.observe(LOCAL_STATUS)).view.leading
+
+
 async def test_follower_immediately_sees_other_members_follow_a_new_leader(start_etcd):
     async def lead(etcd, other):
         """Make `etcd` the leader of both members."""

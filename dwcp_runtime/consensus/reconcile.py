@@ -7,7 +7,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from dwcp_runtime.consensus.agent_state import AgentState
 from dwcp_runtime.consensus.cluster_recorder import ClusterRecorder
@@ -26,7 +26,9 @@ from dwcp_runtime.consensus.status import cluster_status
 from dwcp_runtime.process import logs
 
 OBSERVE_INTERVAL_SECONDS: Final = 1.0
-"""The interval between observations while an action is running."""
+"""The interval between observations while an action or a check is running."""
+
+ResultT = TypeVar("ResultT")
 
 _log = logs.logger("consensus")
 
@@ -63,9 +65,7 @@ class Reconciler:
                     "voters can stay odd",
                 )
                 # A learner keeps reporting a leader that has died, so its report does not prove a quorum.
-                return await self._should_restart(observation) or await self.recorder.is_outdated(
-                    has_leader=False
-                )
+                return await self._should_restart(observation) or await self._is_outdated(has_leader=False)
             decision = self.decide(observation.view, state.memory)
             state.memory, state.waiting = decision.memory, (*decision.reasons, *write_errors)
             if write_errors and isinstance(decision.action, AddLearner):
@@ -75,7 +75,7 @@ class Reconciler:
                 decision.action, observation.view
             ):
                 return False
-            return await self._should_restart(observation) or await self.recorder.is_outdated(
+            return await self._should_restart(observation) or await self._is_outdated(
                 has_leader=bool(observation.status.leader)
             )
         except (EtcdError, DataDirError, OSError) as error:
@@ -124,6 +124,13 @@ class Reconciler:
         state.waiting = (f"restarting the local etcd because {reason}",)
         logs.event(_log, "etcd-hangs", level=logging.WARNING, why=reason)
         return True
+
+    async def _is_outdated(self, *, has_leader: bool) -> bool:
+        """Return whether the cluster was recovered without this member.
+
+        The check waits for silent peers and the Kubernetes API, and an election can end meanwhile.
+        """
+        return await self._run_while_observing(self.recorder.is_outdated(has_leader=has_leader))
 
     async def _outdated_without_etcd(self) -> bool:
         """Return whether the cluster was recovered without this member while its etcd is unresponsive.
@@ -174,7 +181,7 @@ class Reconciler:
         )
         return True
 
-    async def _run_while_observing(self, work: Coroutine[Any, Any, None]) -> None:
+    async def _run_while_observing(self, work: Coroutine[Any, Any, ResultT]) -> ResultT:
         """Run `work` while continuing to observe the cluster.
 
         An action can take two minutes, and the latest observation determines whether clients are served.
@@ -183,7 +190,7 @@ class Reconciler:
         try:
             while not (await asyncio.wait({task}, timeout=OBSERVE_INTERVAL_SECONDS))[0]:
                 await self._observe()
-            task.result()
+            return task.result()
         finally:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)

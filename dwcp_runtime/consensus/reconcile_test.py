@@ -9,6 +9,7 @@ from typing import ClassVar
 import pytest
 from yarl import URL
 
+from dwcp_runtime.consensus import reconcile
 from dwcp_runtime.consensus.agent_state import AgentState
 from dwcp_runtime.consensus.cluster_recorder import FENCE_CHECK_INTERVAL_SECONDS, ClusterRecorder
 from dwcp_runtime.consensus.conftest import TOOLS, add_voter
@@ -27,6 +28,7 @@ from tests import worker
 from tests.fakes.clock import Clock
 from tests.fakes.consensus_observer import LOCAL_STATUS
 from tests.fakes.local_member import open_member
+from tests.harness.wait import until
 
 PEERS = parse("lab-{i}=127.0.0.{i+1}")
 PORTS = ("peer_port", "http_port", "metrics_port")
@@ -121,6 +123,18 @@ async def test_quorum_loss_during_a_long_action_is_noticed_immediately(start_etc
             await asyncio.sleep(0.05)
         assert not reconciliation.done()
         reconciliation.cancel()
+
+
+async def test_observation_continues_while_the_epoch_check_waits(etcd, tmp_path, monkeypatch):
+    async def is_outdated(_recorder, *, has_leader):
+        before = reconciler.state.observation
+        await until(lambda: reconciler.state.observation is not before, "the cluster is observed again")
+        return True
+
+    monkeypatch.setattr(ClusterRecorder, "is_outdated", is_outdated)
+    monkeypatch.setattr(reconcile, "OBSERVE_INTERVAL_SECONDS", 0.01)
+    async with reconciling(etcd.client_url, tmp_path, decide=always_decide(None)) as (reconciler, _):
+        assert await reconciler.reconcile()
 
 
 async def test_different_etcd_at_the_local_address_is_neither_recorded_nor_acted_on(start_etcd, tmp_path):
