@@ -18,13 +18,11 @@ from dwcp_runtime.consensus.etcd.errors import EtcdError
 from dwcp_runtime.consensus.etcd.formats import cluster_keys
 
 RESPONSE_TIMEOUT_SECONDS: Final = 3.0
-"""How long a previously responsive leader may take to respond. An election usually finishes sooner, and the
-new leader then responds to the requests sent to the old one.
-"""
+"""How long a previously responsive leader may take to respond. An election usually finishes sooner."""
 
 FIRST_RESPONSE_TIMEOUT_SECONDS: Final = 1.0
-"""How long to wait for the first response. A member that has just found a leader is not ready until it
-arrives.
+"""How long to wait for a first or overdue response. A member that has just found a leader is not ready until
+the first one arrives.
 """
 
 
@@ -45,18 +43,18 @@ class LeaderProbe:
     async def is_responsive(self) -> bool:
         """Return whether the leader has responded recently, and start another probe.
 
-        This waits only for the first response. Call it about once a second.
+        This waits only for a first or overdue response. Call it about once a second.
         """
         now = self._clock()
         since = self._pending_since = now if self._pending_since is None else self._pending_since
         if self._request is None or self._request.done():
             self._request = asyncio.get_running_loop().create_task(self._probe())
+        if now - since >= RESPONSE_TIMEOUT_SECONDS:
+            # The earlier probe may have failed only because the leader changed, so wait for the latest one.
+            self._responded.clear()
         if not self._responded.is_set():
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._responded.wait(), FIRST_RESPONSE_TIMEOUT_SECONDS)
-            return self._responded.is_set()
-        if now - since >= RESPONSE_TIMEOUT_SECONDS:
-            self._responded.clear()
         return self._responded.is_set()
 
     async def _probe(self) -> None:

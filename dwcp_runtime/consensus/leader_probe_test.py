@@ -58,3 +58,16 @@ async def test_new_leader_is_not_responsive_until_its_first_response(follower):
     probe.reset()
     member.waiting[0].set_result(None)
     assert await probe.is_responsive()
+
+
+async def test_probe_that_failed_in_a_leader_change_does_not_count_against_the_new_leader(follower):
+    member, clock, probe = follower
+    assert await probe.is_responsive()
+    member.responsive = False
+    assert await probe.is_responsive()
+    await asyncio.sleep(0)
+    member.waiting[0].set_exception(NoResponseError("etcdserver: leader changed"))
+    await asyncio.sleep(0)
+    member.responsive = True
+    clock.now += RESPONSE_TIMEOUT_SECONDS
+    assert await probe.is_responsive()
