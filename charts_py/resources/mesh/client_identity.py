@@ -10,12 +10,23 @@ from typing import Final
 
 from charts_py.contract import labels, names
 from charts_py.contract.access import ports
+from charts_py.contract.accessors import mappings, texts
 from charts_py.contract.manifest import Manifest
+from charts_py.contract.processes import commands
 from charts_py.contract.region import Region
 from charts_py.resources.mesh.envoy_filter import http_settings
 from charts_py.resources.objects import add_on
 
 NAME: Final = f"{names.CONSENSUS}-client-identity"
+
+BUILT_IN_CLIENTS: Final = frozenset(
+    {
+        names.mesh_client(names.NAMESPACE, names.API),
+        names.mesh_client(names.NAMESPACE, names.CONSENSUS),
+        names.mesh_client(names.SYSTEM_NAMESPACE, names.OPERATOR),
+    }
+)
+"""The ServiceAccounts that need no entry in `consensus.rights`."""
 
 _REPLACE_HEADER: Final = {
     "forward_client_cert_details": "SANITIZE_SET",
@@ -34,6 +45,12 @@ def manifests(region: Region) -> list[Manifest]:
         http_settings(_REPLACE_HEADER, NAME, names.NAMESPACE, members, "SIDECAR_INBOUND"),
         _deny_tunnels(),
     ]
+
+
+def is_trusted_by(members: Manifest | None) -> bool:
+    """Return whether the pods of the consensus StatefulSet identify their clients by the header."""
+    containers = mappings(members, "spec", "template", "spec", "containers")
+    return any(commands.MESH_RIGHTS_OPTION in texts(container, "args") for container in containers)
 
 
 def _deny_tunnels() -> Manifest:

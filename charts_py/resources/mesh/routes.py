@@ -66,6 +66,11 @@ def service_host(service: str) -> str:
     return f"{service}.{names.NAMESPACE}.svc.cluster.local"
 
 
+def sidecar_routes_name(service: str) -> str:
+    """Return the name of the VirtualService that sidecars use for a NovaCron Service."""
+    return f"{service}-internal"
+
+
 def _for_gateway(region: Region, hosts: Mapping[str, str]) -> Manifest:
     destinations = [_destination(names.API)]
     if api_rollout.is_weighted(region):
@@ -81,7 +86,9 @@ def _for_sidecars(service: str, routes: list[_Route], port: int) -> Manifest:
     for route in routes:
         matches = [{**match, "port": port} for match in route.get("match", [{}])]
         http.append({**route, "match": matches})
-    return _virtual_service(f"{service}-internal", spec={"hosts": [service_host(service)], "http": http})
+    return _virtual_service(
+        sidecar_routes_name(service), spec={"hosts": [service_host(service)], "http": http}
+    )
 
 
 def _api_routes(destinations: list[dict[str, Any]]) -> list[_Route]:
@@ -106,7 +113,7 @@ def _api_routes(destinations: list[dict[str, Any]]) -> list[_Route]:
 
 
 def _consensus_routes() -> list[_Route]:
-    """Return routes without a total timeout. An attempt ends with the response's headers, so a watch lasts."""
+    """Return routes without a total timeout. An attempt ends with the response headers, so a watch lasts."""
     members = [_destination(names.CONSENSUS_CLIENT, ports.CONSENSUS_HTTP.number)]
     renewal = {
         "uri": {"regex": f"{re.escape(http_paths.CONSENSUS_LEASES)}/[^/]+"},

@@ -30,6 +30,7 @@ from charts_py.validation.checks.rules import (
     blocked_traffic,
     config,
     consensus,
+    consensus_clients,
     credentials,
     health,
     images,
@@ -44,6 +45,7 @@ from charts_py.validation.checks.rules import (
     rollouts,
     routes,
     scaling,
+    sidecar_routes,
     sizing,
     uniqueness,
     workloads,
@@ -83,6 +85,7 @@ RULES: Final = (
     *references.RULES,
     *_rules_in(rollouts, consensus, nodes, health, pod_security, credentials, images),
     *_rules_in(blocked_traffic, lifetimes, sizing, routes, backup_intervals, backup_volumes),
+    *_rules_in(consensus_clients, sidecar_routes),
     # This rule must run last, because the other rules record which external objects are referenced.
     external_unused,
 )

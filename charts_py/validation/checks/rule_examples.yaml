@@ -108,3 +108,13 @@ volume-not-backed-up:
   - [Schedule.velero.io velero/novacron-hourly-backup, {spec: {template: {includedNamespaces: [novacron]}}}]
   - [PersistentVolumeClaim shop/data, {}]
 workload-selectors-overlap: [*web, [Deployment.apps shop/other, *workload]]
+consensus-client-unlisted:
+  - - StatefulSet.apps novacron/novacron-consensus
+    - spec: {template: {metadata: {labels: {app: etcd}}, spec: {containers: [{args: [--mesh-rights]}]}}}
+  - - AuthorizationPolicy.security.istio.io novacron/web
+    - spec:
+        selector: {matchLabels: {app: etcd}}
+        rules: [{from: [{source: {principals: [cluster.local/ns/shop/sa/web]}}]}]
+virtual-service-host-shared:
+  - [VirtualService.networking.istio.io shop/a, &routes {spec: {hosts: [web], http: [{}]}}]
+  - [VirtualService.networking.istio.io shop/b, *routes]
