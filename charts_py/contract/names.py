@@ -239,6 +239,15 @@ def mesh_client(namespace: str, account: str) -> str:
     return f"{namespace}/{account}"
 
 
+def needs_certificate(client: str) -> bool:
+    """Return whether a client in a member's `--right` can never match a request from the member's sidecar.
+
+    A sidecar forwards no client certificate, but the API keeps the names from its certificate.
+    """
+    is_api = client.partition(".")[0] == API or client.endswith(f".api.{API_GROUP}")
+    return "/" not in client and not is_api
+
+
 def service_account_user(namespace: str, name: str) -> str:
     return f"system:serviceaccount:{namespace}:{name}"
 

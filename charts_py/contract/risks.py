@@ -321,7 +321,8 @@ class RiskRule(Enum):
     TRAFFIC_DENIED = (
         "traffic-denied",
         WARNING,
-        "A new policy denies a namespace's traffic, or an allow rule is deleted while its clients run.",
+        "A new policy denies a namespace's traffic, or an allow rule or a ServiceAccount's last entry in "
+        "`consensus.rights` is deleted while its clients run.",
     )
     UPGRADE_UNSUPPORTED = (
         "upgrade-unsupported",

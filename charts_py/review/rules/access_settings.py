@@ -15,9 +15,11 @@ from charts_py.contract.accessors import mapping, mappings, string_set, text, va
 from charts_py.contract.manifest import Manifest
 from charts_py.contract.processes import commands
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.entry_points import added_ranges, covers_every_address
 from charts_py.review.model import REGION, WORKLOADS, ObjectReview, Risk
+from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_apply
 
 _NETWORK_LISTS: Final = {
@@ -126,8 +128,11 @@ class _KeyGrant(NamedTuple):
         has_access = self.access in ("write", other.access)
         return self.client == other.client and has_access and other.prefix.startswith(self.prefix)
 
-    def __str__(self) -> str:
-        return f"{self.client} may {self.access} {self.prefix or 'all keys'}"
+    def describe(self, in_mesh: bool) -> str:
+        grant = f"{self.client} may {self.access} {self.prefix or 'all keys'}"
+        if in_mesh and names.needs_certificate(self.client):
+            return f"a certificate for {grant} on connections that bypass the sidecar"
+        return grant
 
 
 @on_apply
@@ -148,8 +153,9 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
         return
 
     if new is not None:
-        added = {str(grant) for grant in new if not any(held.covers(grant) for held in old)}
-        yield from _widened("etcd clients gain permissions", added)
+        in_mesh = client_identity.is_trusted_by(review.new)
+        added = [grant for grant in new if not any(held.covers(grant) for held in old)]
+        yield from _widened("etcd clients gain permissions", {grant.describe(in_mesh) for grant in added})
     elif _has_sidecar(review.new):
         yield _turned_off(
             "the members stop enforcing consensus.rights, so every client that an AuthorizationPolicy admits "
@@ -161,6 +167,35 @@ def etcd_access_weakened(review: ObjectReview) -> Iterator[Risk]:
             "every client certificate from the region's CA can read and change every etcd key",
             "keep consensus.rights; an empty list denies all of your clients",
         )
+
+
+@on_apply
+def mesh_client_locked_out(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
+    """Report the ServiceAccounts that lose their last entry, unless their workloads are deleted too."""
+    if not _updates_workload(review, names.CONSENSUS):
+        return
+    if not (client_identity.is_trusted_by(review.old) and client_identity.is_trusted_by(review.new)):
+        return
+
+    old, new = _key_grants(review.old), _key_grants(review.new)
+    if old is None or new is None:
+        return
+
+    lost = {grant.client for grant in old if "/" in grant.client} - {grant.client for grant in new}
+    for client in sorted(lost - client_identity.BUILT_IN_CLIENTS):
+        if _has_pods(client, cluster.index(remaining_pods)) or not _has_pods(
+            client, cluster.index(deleted_pods)
+        ):
+            yield Risk(
+                RiskRule.TRAFFIC_DENIED,
+                f"the ServiceAccount {client} loses access to every etcd key",
+                "if a client still uses it, keep an entry with its name and namespace in consensus.rights",
+            )
+
+
+def _has_pods(client: str, pods: PodIndex) -> bool:
+    namespace, _, account = client.partition("/")
+    return any(pod.service_account == account for pod in pods.by_namespace.get(namespace, ()))
 
 
 def _key_grants(members: Manifest | None) -> list[_KeyGrant] | None:

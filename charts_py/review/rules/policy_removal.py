@@ -12,10 +12,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from charts_py.contract import labels, selectors
+from charts_py.contract import labels, names, selectors
 from charts_py.contract.accessors import mapping, mappings, sequence, string_map, text, texts, value_at
 from charts_py.contract.manifest import Manifest, ObjectId
 from charts_py.contract.risks import RiskRule, Severity
+from charts_py.resources.mesh import client_identity
 from charts_py.review.cluster_change import ClusterChange
 from charts_py.review.connections.other_policies import unless_isolated_otherwise
 from charts_py.review.model import NETWORK_POLICY, ObjectReview, Risk
@@ -23,6 +24,7 @@ from charts_py.review.pod_index import PodIndex, deleted_pods, remaining_pods
 from charts_py.review.rule_registry import on_prune
 from charts_py.review.rules.network import AUTHORIZATION_POLICY, directions
 
+_MEMBERS: Final = ObjectId(group="apps", kind="StatefulSet", namespace=names.NAMESPACE, name=names.CONSENSUS)
 _REQUESTS: Final = "ALLOW"
 _PRINCIPAL: Final = re.compile(r"[^/]+/ns/([^/*]+)/sa/([^/*]+)")
 _OPENED: Final = {
@@ -53,6 +55,8 @@ class _Isolation:
 def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Risk]:
     if review.old is None or not review.is_a(NETWORK_POLICY, AUTHORIZATION_POLICY):
         return
+    if _is_unused_identity_policy(review, cluster):
+        return
     for removed in _isolations(review.old):
         if removed.scope == "AUDIT" or _pods_are_deleted(removed, cluster):
             continue
@@ -75,6 +79,14 @@ def policy_deleted(review: ObjectReview, cluster: ClusterChange) -> Iterator[Ris
 
 
 _KEEP: Final = "keep the policy unless its pods are removed too"
+
+
+def _is_unused_identity_policy(review: ObjectReview, cluster: ClusterChange) -> bool:
+    """The policy only guards a header. `etcd_access_weakened` reports members that stop using it."""
+    if (review.object.namespace, review.object.name) != (names.NAMESPACE, client_identity.NAME):
+        return False
+    members = cluster.get(_MEMBERS)
+    return members is not None and not client_identity.is_trusted_by(members)
 
 
 def _unless_isolated_by_operator(risk: Risk, removed: _Isolation, cluster: ClusterChange) -> Risk:
