@@ -1,9 +1,10 @@
 """Warnings about fleet files that are valid but risky.
 
 They cover versions that are not pinned to a build, agents that cannot authenticate each other, replica
-stores whose history a host can erase, a Prometheus without a volume or a second pod, `checks` for a chart
-that does not exist, and a GitLab URL that Argo CD cannot fetch. A warning about a single
-object is a validation rule instead, so that it also sees patches and the user's app.
+stores whose history a host can erase, a Prometheus without a volume or a second pod, monitoring pods that
+block drains, etcd permissions that no client in the mesh gets, `checks` for a chart that does not exist, and
+a GitLab URL that Argo CD cannot fetch. A warning about a single object is a validation rule instead, so
+that it also sees patches and the user's app.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 from typing import Any
 
+from charts_py.contract import names
 from charts_py.contract.accessors import mapping
 from charts_py.contract.argocd.application import IN_CLUSTER
 from charts_py.contract.clouds import LOAD_BALANCER_GUIDE
@@ -24,6 +26,7 @@ from charts_py.contract.third_party import known_kubernetes
 from charts_py.fleet.check import FleetSource
 from charts_py.fleet.merge import pinned_version, setting_path
 from charts_py.fleet.problem import Problem
+from charts_py.inputs.positions import KeyPath
 
 
 def unpinned_warnings(
@@ -198,12 +201,57 @@ def _has_default_monitoring_replicas(region: Region) -> bool:
     return False
 
 
+def monitoring_budget_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield a warning for each monitoring server whose PodDisruptionBudget protects its only pod."""
+    for file in sources:
+        for name in ("prometheus", "alertmanager"):
+            regions = [region for region in file.environment.regions if _blocks_drains(region, name)]
+            if regions:
+                message = (
+                    f"{name.capitalize()} in {_names(regions)} has one pod and a PodDisruptionBudget, which "
+                    "blocks every drain of that pod's node. Under "
+                    f"addOns.prometheus.values.kube-prometheus-stack, set {name}.podDisruptionBudget.enabled "
+                    f"to false, or {name}.{name}Spec.replicas to 2"
+                )
+                yield _at_setting(file, regions[0], ("monitoring", "prometheus"), message)
+
+
+def _blocks_drains(region: Region, name: str) -> bool:
+    server = mapping(_monitoring_values(region), name)
+    budget, spec = mapping(server, "podDisruptionBudget"), mapping(server, f"{name}Spec")
+    if server.get("enabled") is False or not budget.get("enabled") or budget.get("maxUnavailable"):
+        return False
+    # The chart's default for all three values is 1.
+    has_one_pod = spec.get("replicas", 1) == 1 and spec.get("shards", 1) == 1
+    return has_one_pod and budget.get("minAvailable", 1) not in (None, "", 0, "0%")
+
+
 def _monitoring_values(region: Region) -> Mapping[str, Any] | None:
     """Return the user's values for kube-prometheus-stack, or None if Argo CD does not install the chart."""
     if not (region.runtime and region.monitoring.prometheus) or region.add_ons is None:
         return None
     add_on = region.add_ons.prometheus
     return mapping(add_on.values, "kube-prometheus-stack") if add_on.managed else None
+
+
+def certificate_right_warnings(sources: Iterable[FleetSource]) -> Iterator[Problem]:
+    """Yield a warning for each `consensus.rights` entry that names a certificate where only meshes use it."""
+    for file in sources:
+        by_list: dict[KeyPath, list[Region]] = {}
+        for region in file.environment.regions:
+            path = setting_path(file.root, region.position, ("consensus", "rights"))
+            by_list.setdefault(path, []).append(region)
+        for path, regions in by_list.items():
+            if not all(region.has_mesh_rights for region in regions):
+                continue
+            for position, right in enumerate(regions[0].consensus.rights or ()):
+                if right.namespace is None and names.needs_certificate(right.name):
+                    message = (
+                        f"this entry has no namespace, so in {_names(regions)} it applies only to a client "
+                        "certificate on connections that bypass the sidecar, such as a port forward. For a "
+                        "client in the mesh, set name and namespace to those of its ServiceAccount"
+                    )
+                    yield file.problem((*path, position, "name"), message)
 
 
 def unknown_chart_warnings(

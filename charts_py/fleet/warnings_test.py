@@ -4,7 +4,9 @@ import pytest
 
 from charts_py.fleet.read import read_sources
 from charts_py.fleet.warnings import (
+    certificate_right_warnings,
     gitlab_url_warnings,
+    monitoring_budget_warnings,
     monitoring_replica_warnings,
     prometheus_volume_warnings,
     trust_warnings,
@@ -120,3 +122,47 @@ def test_gitlab_http_url_without_git_suffix_is_reported(tmp_path, url, lines):
         "regions: [{name: one}]\n"
     )
     assert [problem.line for problem in gitlab_url_warnings(read_sources(file))] == lines
+
+
+@pytest.mark.parametrize("name", ["prometheus", "alertmanager"])
+@pytest.mark.parametrize(
+    ("budget", "spec", "is_reported"),
+    [
+        ("enabled: true", "replicas: 1", True),
+        ("enabled: true", "", True),
+        ("enabled: true", "replicas: 2", False),
+        ("enabled: false", "replicas: 1", False),
+        ("enabled: true, minAvailable: 0", "replicas: 1", False),
+        ("enabled: true, minAvailable: '', maxUnavailable: 1", "replicas: 1", False),
+    ],
+)
+def test_budget_that_protects_a_single_monitoring_pod_is_reported(tmp_path, name, budget, spec, is_reported):
+    values = f"{name}: {{podDisruptionBudget: {{{budget}}}, {name}Spec: {{{spec}}}}}"
+    file = tmp_path / "lab.yaml"
+    file.write_text(
+        "environment: lab\nversion: 3.1.0\nargocd: {mode: hub, repoURL: 'https://git.example/fleet.git'}\n"
+        "regions:\n  - name: one\n    monitoring: {prometheus: true}\n"
+        f"    addOns: {{prometheus: {{values: {{kube-prometheus-stack: {{{values}}}}}}}}}\n"
+    )
+    messages = [problem.message for problem in monitoring_budget_warnings(read_sources(file))]
+    assert len(messages) == is_reported
+    assert all(f"set {name}.podDisruptionBudget.enabled to false" in message for message in messages)
+
+
+@pytest.mark.parametrize(
+    ("entry", "second_has_mesh", "lines"),
+    [
+        ("name: web", "true", [8]),
+        ("name: web", "false", []),
+        ("name: web, namespace: shop", "true", []),
+        ("name: novacron-api", "true", []),
+    ],
+)
+def test_certificate_entry_is_reported_if_only_meshes_use_it(tmp_path, entry, second_has_mesh, lines):
+    file = tmp_path / "lab.yaml"
+    file.write_text(
+        "environment: lab\nversion: 3.7.0\ndefaults:\n  serviceMesh: {enabled: true}\n"
+        f"  consensus:\n    rightsInMesh: true\n    rights:\n      - {{{entry}}}\n"
+        f"regions: [{{name: one}}, {{name: two, serviceMesh: {{enabled: {second_has_mesh}}}}}]\n"
+    )
+    assert [problem.line for problem in certificate_right_warnings(read_sources(file))] == lines

@@ -266,8 +266,10 @@ def _fleet_warnings(request: Request, sources: Sequence[FleetSource], tree: Tree
     problems = [
         # The summary shows only the first warnings, and without alerts other problems go unnoticed.
         *fleet_warnings.monitoring_replica_warnings(sources),
+        *fleet_warnings.monitoring_budget_warnings(sources),
         *empty_key_warnings(sources),
         *ignored_setting_warnings(sources),
+        *fleet_warnings.certificate_right_warnings(sources),
         *(() if (request.root / APP).exists() else unread_values_warnings(sources)),
         *fleet_warnings.private_balancer_warnings(sources),
         *fleet_warnings.kubernetes_warnings(sources, unsupported_charts),

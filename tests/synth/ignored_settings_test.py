@@ -96,7 +96,7 @@ def test_rights_in_a_mesh_get_a_warning_although_another_region_enforces_them(wa
     [
         ("true", "{name: web, namespace: shop}", []),
         ("true", "{name: novacron-api}", []),
-        ("true", "{name: web}", ["defaults.consensus.rights[0].name"]),
+        ("true", "{name: web}", []),
         ("false", "{name: web}", []),
         ("false", "{name: web, namespace: shop}", ["defaults.consensus.rights[0].namespace"]),
     ],

@@ -67,7 +67,6 @@ EXCEPTIONS = {
 SIDE_EFFECTS = {
     "argocd.soak": "With an Argo CD in each cluster, it changes an annotation, but no region waits.",
     "argocd.waveSizes": "With an Argo CD in each cluster, it changes a wave number, but no region waits.",
-    "consensus.rights.name": "The members receive every entry, even one that no client can match.",
     "consensus.rights.namespace": "The members receive every entry, even one that no client can match.",
     "pods.store.tolerations": "Velero's node agent copies them, even if there is no replica store.",
 }

@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from charts_py.contract import names
 from charts_py.contract.accessors import value_at
 from charts_py.contract.schema.setting import Condition, to_plain_data
 
@@ -144,20 +143,6 @@ RIGHTS_ENFORCED: Final = Condition(
     "ServiceAccount with name and namespace, and set consensus.rightsInMesh to true",
     is_met=lambda use: not MESH.is_met(use) or use.region.has_mesh_rights,
     in_every_region=True,
-)
-
-
-def _is_reachable_client(use: Use) -> bool:
-    """A sidecar forwards no client certificate, but the API keeps the names from its certificate."""
-    right = (use.region.consensus.rights or ())[int(use.path[2])]
-    is_api = right.name.partition(".")[0] == names.API or right.name.endswith(f".api.{names.API_GROUP}")
-    return not MESH.is_met(use) or right.namespace is not None or is_api
-
-
-REACHABLE_CLIENT: Final = Condition(
-    text="the region has no mesh, or the entry has a `namespace` or names the regional API",
-    fix="Set name and namespace to those of the client's ServiceAccount",
-    is_met=_is_reachable_client,
 )
 API_HOST: Final = _is_set("api.host", lambda use: use.region.api.host)
 

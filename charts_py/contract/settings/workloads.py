@@ -136,11 +136,11 @@ class KeyRight:
         "ServiceAccount.",
         pattern=DNS_NAME,
         max_length=253,
-        only_if=(conditions.REACHABLE_CLIENT,),
     )
     namespace: str | None = optional(
         "Namespace of the ServiceAccount that gets access through the service mesh.",
-        "none: `name` is a DNS name in a certificate",
+        "none: `name` is a DNS name in a certificate. In a mesh, the entry then applies only to connections "
+        "that bypass the sidecar, unless it names the regional API",
         pattern=DNS_LABEL,
         only_if=(conditions.MESH,),
     )
