@@ -35,6 +35,7 @@ from dwcp_runtime.consensus.etcd.formats import cluster_keys
 from dwcp_runtime.consensus.etcd.formats.messages import (
     EtcdStatus,
     MemberEntry,
+    compare_revision,
     compare_value,
     delete_op,
     put_op,
@@ -82,7 +83,9 @@ async def execute(
         case SetDesiredTimings(timings=timings, generation=generation):
             await local.put(cluster_keys.TIMINGS, cluster_keys.timings_value(timings, generation))
         case AllowRestart(name=name):
-            await local.txn([], [put_op(cluster_keys.RESTARTING, name.encode())])
+            # A former leader's delayed request must not take the turn of a member that is restarting.
+            is_free = [compare_revision(cluster_keys.RESTARTING, 0)]
+            await local.txn(is_free, [put_op(cluster_keys.RESTARTING, name.encode())])
         case ClearRestart(name=name):
             compare = [compare_value(cluster_keys.RESTARTING, name.encode())]
             await local.txn(compare, [delete_op(cluster_keys.RESTARTING)])

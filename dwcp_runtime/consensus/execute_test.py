@@ -44,6 +44,7 @@ async def test_actions_take_effect_in_the_cluster(client):
     shared = await do(SetDesiredTimings(timings=TIMINGS, generation=4))
     assert (shared.desired_timings, shared.timings_generation) == (TIMINGS, 4)
     assert (await do(AllowRestart(name="lab-0"))).restarting == "lab-0"
+    assert (await do(AllowRestart(name="lab-1"))).restarting == "lab-0"
     assert (await do(ClearRestart(name="lab-1"))).restarting == "lab-0"
     assert (await do(ClearRestart(name="lab-0"))).restarting is None
     await do(Defragment(id=1))
