@@ -96,6 +96,8 @@ def _format_status(status: dict[str, Any]) -> list[str]:
             f"quorum {quorum_state}: {quorum.get('healthy')} of {quorum.get('voters')} voters are healthy, "
             f"{quorum.get('size')} required"
         )
+        if not quorum.get("held") and quorum.get("healthy", 0) >= quorum.get("size", 1):
+            lines[-1] += ", but no leader responds"
     for member in status.get("members") or ():
         kind = "learner" if member.get("learner") else "voter"
         reachability = "reachable" if member.get("reachable") else "unreachable"

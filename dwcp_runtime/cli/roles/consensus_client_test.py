@@ -4,6 +4,7 @@ import pytest
 
 from dwcp_runtime.cli import runtime
 from dwcp_runtime.cli.roles import runtime_exit_codes
+from dwcp_runtime.cli.roles.consensus_client import _format_status
 from dwcp_runtime.consensus.api.request_context import RequestRejectedError
 from dwcp_runtime.consensus_client.status import ClusterStatus, Phase, Role
 from tests.fakes.consensus_agent import FakeAgent
@@ -54,3 +55,16 @@ async def test_snapshot_of_waiting_member_fails_with_the_reason(snapshot, capsys
 async def test_snapshot_refused_by_agent_fails(snapshot, phase, capsys):
     assert await snapshot(ClusterStatus(name="c-1", phase=phase)) == runtime_exit_codes.REFUSED
     assert "does not run; allowed: a running voter" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("held", "healthy", "line"),
+    [
+        (True, 3, "quorum held: 3 of 3 voters are healthy, 2 required"),
+        (False, 1, "quorum lost: 1 of 3 voters are healthy, 2 required"),
+        (False, 3, "quorum lost: 3 of 3 voters are healthy, 2 required, but no leader responds"),
+    ],
+)
+def test_status_explains_a_lost_quorum(held, healthy, line):
+    quorum = {"held": held, "healthy": healthy, "voters": 3, "size": 2}
+    assert _format_status({"quorum": quorum})[1] == line
