@@ -74,7 +74,7 @@ def test_missing_rollout_reference_is_reported(strategy, kind, name, field):
 
 def test_missing_rollout_route_is_reported():
     objects = region_objects("canary")
-    (routes,) = (each for each in objects if each["kind"] == "VirtualService")
+    (routes,) = (each for each in objects if each["kind"] == "VirtualService" and "gateways" in each["spec"])
     routes["spec"]["http"][1]["name"] = "other"
     assert rollout_findings(objects) == [("rollout-route-missing", f"{ROUTING}.routes[1]")]
 
