@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import yaml
 
+from charts_py.contract.labels import HOSTNAME
 from tests.harness.kubectl import Object
 from tests.platform import images
 
@@ -71,12 +72,11 @@ class Stack:
 
     def objects(self, pagerduty_url: str) -> list[Object]:
         """Return all objects. Alertmanager sends PagerDuty's events to `pagerduty_url`."""
-        return [
-            *self.prometheus_objects(),
-            *self._alertmanager(pagerduty_url),
-            *self._state_metrics(),
-            self._kubelet_monitor(),
-        ]
+        return [*self.alerting_objects(pagerduty_url), self._kubelet_monitor()]
+
+    def alerting_objects(self, pagerduty_url: str) -> list[Object]:
+        """Return all objects except the monitor of the kubelets, whose scrapes need the most CPU time."""
+        return [*self.prometheus_objects(), *self._alertmanager(pagerduty_url), *self._state_metrics()]
 
     def prometheus_objects(self) -> list[Object]:
         return [*self._operator(), *self._prometheus()]
@@ -117,6 +117,7 @@ class Stack:
         return [
             *self._account("prometheus", rules),
             self._server("Prometheus", _PROMETHEUS_IMAGE, settings),
+            *self._budgets("prometheus"),
             *self.values["extraManifests"],
         ]
 
@@ -135,6 +136,7 @@ class Stack:
             secret,
             self._service("alertmanager", "http-web", 9093),
             self._server("Alertmanager", _ALERTMANAGER_IMAGE, settings),
+            *self._budgets("alertmanager"),
         ]
 
     def _state_metrics(self) -> list[Object]:
@@ -142,7 +144,7 @@ class Stack:
         container = {
             "image": _STATE_METRICS_IMAGE,
             "ports": [{"name": "http", "containerPort": 8080}],
-            **self.values[name],
+            "resources": self.values[name]["resources"],
         }
         monitor = {
             "jobLabel": "app.kubernetes.io/name",
@@ -151,7 +153,7 @@ class Stack:
         }
         return [
             *self._account(name, [{"apiGroups": ["*"], "resources": ["*"], "verbs": _READ}]),
-            self._deployment(name, container),
+            self._deployment(name, container, tolerations=self.values[name]["tolerations"]),
             self._service(name, "http", 8080),
             self._object(_API_VERSION, "ServiceMonitor", name, spec=monitor),
         ]
@@ -183,13 +185,25 @@ class Stack:
             "serviceAccountName": f"{self.release}-{name}",
             "securityContext": _POD_SECURITY,
         }
-        return self._object(_API_VERSION, kind, name, spec=spec | settings)
+        spec |= settings
+        if spec.pop("podAntiAffinity", "") == "hard":
+            topology = spec.pop("podAntiAffinityTopologyKey", HOSTNAME)
+            term = {"labelSelector": {"matchLabels": _labels(name)}, "topologyKey": topology}
+            spec["affinity"] = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+        return self._object(_API_VERSION, kind, name, spec=spec)
 
-    def _deployment(self, name: str, container: Object) -> Object:
+    def _budgets(self, name: str) -> list[Object]:
+        if not self.values[name].get("podDisruptionBudget", {}).get("enabled"):
+            return []
+        spec = {"minAvailable": 1, "selector": {"matchLabels": _labels(name)}}
+        return [self._object("policy/v1", "PodDisruptionBudget", name, spec=spec)]
+
+    def _deployment(self, name: str, container: Object, **pod_fields: Any) -> Object:
         pod = {
             "serviceAccountName": f"{self.release}-{name}",
             "securityContext": _POD_SECURITY,
             "containers": [{"name": name, **container}],
+            **pod_fields,
         }
         template = {"metadata": {"labels": _labels(name)}, "spec": pod}
         spec = {"selector": {"matchLabels": _labels(name)}, "template": template}

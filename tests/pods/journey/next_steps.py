@@ -29,7 +29,7 @@ _PROMETHEUS: Final = Prometheus(f"http://{names.PROMETHEUS_SERVICE}.{names.MONIT
 def enable_monitoring(journey: Journey) -> None:
     cluster = journey.lab.cluster
     with images.loading(cluster.nodes, chart_mirror.write_images(journey.lab.directory)):
-        provider.add_prometheus_volume(cluster)
+        provider.add_prometheus_volumes(cluster)
     journey.configure({"argocd": {"soak": "1s"}, "defaults": {"addOns": journey.mirror.fleet_settings()}})
 
     journey.follow(SECOND_PAGE, "dashboards: {}")

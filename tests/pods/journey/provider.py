@@ -34,16 +34,21 @@ def add_volumes(cluster: Cluster, count: int, size: str) -> None:
     cluster.kubectl.apply([host_path_volume(directory, number, size) for number in range(count)])
 
 
-def add_prometheus_volume(cluster: Cluster) -> None:
-    volume = local_volume(_volume_directory(cluster), cluster.nodes[-1], storage_class="gp3")
-    volume["spec"]["capacity"]["storage"] = "100Gi"
+def add_prometheus_volumes(cluster: Cluster) -> None:
+    class_name = "gp3"
+    volumes = [
+        local_volume(_volume_directory(cluster), node, storage_class=class_name)
+        for node in cluster.nodes[-2:]
+    ]
+    for volume in volumes:
+        volume["spec"]["capacity"]["storage"] = "100Gi"
     storage_class = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
-        "metadata": {"name": volume["spec"]["storageClassName"]},
+        "metadata": {"name": class_name},
         "provisioner": "kubernetes.io/no-provisioner",
     }
-    cluster.kubectl.apply([storage_class, volume])
+    cluster.kubectl.apply([storage_class, *volumes])
 
 
 def _volume_directory(cluster: Cluster) -> Path:
