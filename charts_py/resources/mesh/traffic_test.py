@@ -15,6 +15,8 @@ from tests.lab import lab
 
 INTERNAL = lab(service_mesh=ServiceMesh(enabled=True))
 PUBLIC = replace(INTERNAL, api=Api(host="api.lab.example"))
+REPEATS = {"5xx", "502", "503", "504", "gateway-error", "reset"}
+"""The retry conditions under which a server can receive a request twice."""
 
 
 def specs(region: Region) -> dict[tuple[str, str], dict[str, Any]]:
@@ -44,8 +46,8 @@ def test_write_is_retried_only_if_it_never_reached_a_server() -> None:
     download, read, write = specs(PUBLIC)[("VirtualService", names.API)]["http"]
     assert "match" not in write
     for rule in (download, write):
-        assert set(rule["retries"]["retryOn"].split(",")).isdisjoint({"5xx", "gateway-error", "reset"})
-    assert "gateway-error" in read["retries"]["retryOn"].split(",")
+        assert set(rule["retries"]["retryOn"].split(",")).isdisjoint(REPEATS)
+    assert REPEATS & set(read["retries"]["retryOn"].split(",")) == {"503", "reset"}
 
 
 def test_only_disk_and_image_downloads_have_no_timeout() -> None:
@@ -98,7 +100,7 @@ def test_sidecar_repeats_only_reads_and_renewals_after_a_timeout(
 ) -> None:
     retries = consensus_retries(method, path)
     assert retries["perTryTimeout"] == timeout
-    assert bool({"5xx", "gateway-error", "reset"} & set(retries["retryOn"].split(","))) == repeated
+    assert bool(REPEATS & set(retries["retryOn"].split(","))) == repeated
 
 
 @pytest.mark.parametrize("nodes", CONSENSUS_SIZES)

@@ -53,7 +53,7 @@ spec:
     timeout: 30s
     retries:
       attempts: 2
-      retryOn: connect-failure,refused-stream,reset-before-request,gateway-error,reset
+      retryOn: connect-failure,refused-stream,reset-before-request,503,reset
       retryRemoteLocalities: true
       backoff: 250ms
       perTryTimeout: 10s

@@ -34,7 +34,7 @@ spec:
           number: 9090
     retries:
       attempts: 2
-      retryOn: connect-failure,refused-stream,reset-before-request,gateway-error,reset
+      retryOn: connect-failure,refused-stream,reset-before-request,503,reset
       retryRemoteLocalities: true
       backoff: 250ms
       perTryTimeout: 3s
