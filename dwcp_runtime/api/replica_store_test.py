@@ -165,13 +165,14 @@ async def test_store_away_metric_counts_only_unavailability():
     unavailable = [
         web.json_response(draining, status=503),
         web.Response(status=503, text="no healthy upstream"),
+        web.Response(status=507, text="exceeded request buffer limit while retrying upstream"),
     ]
     responses = iter([*unavailable, web.Response(status=500), web.Response(text="hello")])
     async with (
         serve_app(catch_all_app(lambda: next(responses))) as store_port,
         running_api(store_port) as api,
     ):
-        for counted in (1, 2, 2, 2):
+        for counted in (1, 2, 3, 3, 3):
             assert (await api.request("/v1/images"))[0] in (502, 503)
             assert scrape(api.board)["novacron_api_store_away_total"] == counted
     async with running_api(port()) as api:

@@ -93,7 +93,8 @@ def from_store_response(
     except (msgspec.DecodeError, UnicodeDecodeError):
         problem = None
     error_type = StoreUnavailableError if status in _UNAVAILABLE_STATUSES else HttpError
-    if problem is None and status in _UNAVAILABLE_STATUSES:
+    # Envoy responds with 507 if it cannot connect, and the upload is too large to buffer for a retry.
+    if problem is None and status in {*_UNAVAILABLE_STATUSES, HTTPStatus.INSUFFICIENT_STORAGE}:
         # A sidecar also responds for a replica store that has already carried out the request.
         return StoreUnreachableError(
             f"is unavailable: the request ended with HTTP {status}",
