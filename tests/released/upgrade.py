@@ -30,6 +30,9 @@ OPTIONAL = {
 FOR_VOLUME_BACKUPS = ("novacron-backup-claims", "novacron-backup-coverage", "novacron-volume-policy")
 """The names of the objects that 3.7 adds to a region with backups."""
 
+FOR_SIDECARS = ("novacron-api-internal", "novacron-consensus-internal")
+"""The names of the VirtualServices that 3.7 adds to a region with a mesh."""
+
 LISTED_BY_COVERAGE_CHECK = {
     *("namespaces", "persistentvolumeclaims", "persistentvolumes", "volumesnapshotclasses"),
     *("backups", "datauploads", "podvolumebackups", "schedules", "clusters"),
@@ -47,12 +50,12 @@ class Upgrade:
 
     @property
     def effects(self):
-        """The effects on all objects, except those that are added for Argo CD or for volume backups."""
+        """The effects on all objects, except those that are added for Argo CD, volume backups or sidecars."""
         effects = set()
         for verdict in self.verdicts:
             is_policy = re.search(r"AdmissionPolicy.*-argocd(\.\d+)?$", verdict["object"])
             is_for_argocd = is_policy or verdict["object"] in OPTIONAL
-            is_expected = is_for_argocd or verdict["object"].endswith(FOR_VOLUME_BACKUPS)
+            is_expected = is_for_argocd or verdict["object"].endswith(FOR_VOLUME_BACKUPS + FOR_SIDECARS)
             if not (is_expected and verdict["effect"] == "created"):
                 effects.add(verdict["effect"])
         return effects
@@ -112,12 +115,13 @@ def is_for_coverage_check(old, new):
     return bool(gained)
 
 
-def without_backup_grants(project):
-    """Remove the entries that let the core project sync `FOR_VOLUME_BACKUPS`, as the upgrade notes say."""
+def without_announced_grants(project):
+    """Remove the entries that let the core project sync the new objects, as the upgrade notes say."""
     spec = dict(project["spec"])
     cluster, namespaced = "clusterResourceWhitelist", "namespaceResourceWhitelist"
     spec[cluster] = [each for each in spec[cluster] if each.get("name") not in FOR_VOLUME_BACKUPS]
-    spec[namespaced] = [each for each in spec[namespaced] if each != {"group": "", "kind": "ConfigMap"}]
+    kinds = [{"group": "", "kind": "ConfigMap"}, {"group": "networking.istio.io", "kind": "VirtualService"}]
+    spec[namespaced] = [each for each in spec[namespaced] if each not in kinds]
     return project | {"spec": spec}
 
 
@@ -125,7 +129,7 @@ def assert_no_unreported_access(upgrade):
     before, after = objects(upgrade.before), objects(upgrade.after)
     assert {identity.kind for _, identity in before} >= ACCESS_KINDS
     (core,) = (key for key in before if (key[1].kind, key[1].name) == ("AppProject", "novacron-core"))
-    before[core], after[core] = without_backup_grants(before[core]), without_backup_grants(after[core])
+    before[core], after[core] = without_announced_grants(before[core]), without_announced_grants(after[core])
 
     for (path, identity), manifest in after.items():
         old = before.get((path, identity), {})

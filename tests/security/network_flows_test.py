@@ -29,6 +29,7 @@ from charts_py.contract.access.flows import (
 from dwcp_runtime.api.region.status_collector import ComponentAddresses, StatusCollector
 from dwcp_runtime.consensus.decisions.peer_map import PeerAddress
 from dwcp_runtime.consensus.observe import fetch_agent_status
+from dwcp_runtime.consensus_client import ConsensusClient
 from dwcp_runtime.operator.pod_client import PodClient
 from dwcp_runtime.process.options import Address
 from tests import worker
@@ -105,7 +106,7 @@ def test_api_requests_to_agents_and_consensus_match_the_contract(etcd: Etcd) -> 
     async def scenario() -> None:
         async with (
             serving(etcd.client_url) as real,
-            # A client that loses the response to its transaction then reads the keys of its lease.
+            # A client that loses the response to its transaction then checks whether it took effect.
             RequestRecorder(real.base, drop_path=http_paths.CONSENSUS_TRANSACTIONS).listening() as member,
             RequestRecorder().listening() as agent,
             RequestRecorder().listening() as store,
@@ -128,6 +129,12 @@ def test_api_requests_to_agents_and_consensus_match_the_contract(etcd: Etcd) -> 
                     await asyncio.sleep(0.1)
                 job = {"image": "disk.img", "region": "lab-2"}
                 await api.request("/v1/replications", "POST", ADMIN.token, job)
+            # The client reads a lease only after a recovery has changed the cluster's ID.
+            async with (
+                ConsensusClient([f"http://{HOST}:{member.port}"]) as client,
+                await client.lease() as lease,
+            ):
+                assert await lease._revision_of("api/lock") is None
         assert_matches_contract(member, declared_requests(API, CONSENSUS))
         assert_matches_contract(agent, declared_requests(API, DWCP))
 
