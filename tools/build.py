@@ -232,7 +232,7 @@ GROUPS = {
     "production": (
         *("kube-router", "helm", "cert-manager", "pilot-discovery", "pilot-agent", "istio-cni", "porcupine"),
         *("prometheus-kubernetes", "prometheus-operator", "prometheus-config-reloader"),
-        *("rollouts-controller", "metrics-server", "external-secrets"),
+        *("kube-state-metrics", "rollouts-controller", "metrics-server", "external-secrets"),
     ),
     "pods": (
         # Build it first, because it is the only one that can fail for lack of a C library.

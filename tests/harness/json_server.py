@@ -22,6 +22,7 @@ class JsonServer:
         certificate: Certificate and key files. If given, the server uses TLS.
         check: Receives the method, path, headers and body. It can return a status code to reject the request.
         host: The address to listen on.
+        port: The port to listen on, if its clients cannot be told a free one.
     """
 
     def __init__(
@@ -30,6 +31,7 @@ class JsonServer:
         certificate: tuple[Path, Path] | None = None,
         check: Callable[[str, str, Message, bytes], int | None] = lambda *_: None,
         host: str = "127.0.0.1",
+        port: int = 0,
     ) -> None:
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -63,7 +65,7 @@ class JsonServer:
             def log_message(self, *_: object) -> None:
                 return
 
-        self._server = ThreadingHTTPServer((host, 0), Handler)
+        self._server = ThreadingHTTPServer((host, port), Handler)
         self.port: int = self._server.server_address[1]
         if certificate:
             tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

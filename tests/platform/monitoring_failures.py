@@ -49,9 +49,9 @@ class Webhook:
 
 
 @contextmanager
-def serving_webhook() -> Iterator[Webhook]:
+def serving_webhook(port: int = 0) -> Iterator[Webhook]:
     webhook = Webhook()
-    with JsonServer(webhook.record, host=BRIDGE_ADDRESS) as server:
+    with JsonServer(webhook.record, host=BRIDGE_ADDRESS, port=port) as server:
         webhook.url = f"http://{BRIDGE_ADDRESS}:{server.port}"
         yield webhook
 

@@ -223,7 +223,7 @@ def _check_warning(platform: Platform, webhook: Webhook) -> None:
     text = _wait_for_notification(webhook, partial(webhook.slack_text, "NovaCronOutOfMemory"))
     check_contains(f"{names.NAMESPACE}/{OUT_OF_MEMORY_POD} exceeded its memory limit", text)
     check_contains(f"{names.RUNBOOKS}/novacron-out-of-memory.md", text)
-    check_contains("OOMKilled", _run_triage_command(platform, text))
+    check_contains("OOMKilled", run_triage_command(platform, text))
 
 
 def _check_page(platform: Platform, webhook: Webhook) -> None:
@@ -232,7 +232,7 @@ def _check_page(platform: Platform, webhook: Webhook) -> None:
     check_contains(f"{QUORUM_LOST} {ENVIRONMENT} {REGION}", event["payload"]["summary"])
     details = event["payload"]["custom_details"]["firing"]
     check_contains(f"{names.RUNBOOKS}/novacron-consensus-quorum-lost.md", details)
-    check_contains(f"pod/{names.CONSENSUS}-2", _run_triage_command(platform, details))
+    check_contains(f"pod/{names.CONSENSUS}-2", run_triage_command(platform, details))
     check_equal("the Slack message for a critical alert", None, webhook.slack_text(QUORUM_LOST))
 
 
@@ -247,7 +247,7 @@ def _check_resolved() -> None:
     _wait_for_no_problems(lambda: [str(series) for series in PROMETHEUS.query(active)])
 
 
-def _run_triage_command(platform: Platform, notification: str) -> str:
+def run_triage_command(platform: Platform, notification: str) -> str:
     """Paste the command of a notification into a shell whose kubeconfig has a context for the region."""
     kubeconfig = platform.supervisor.directory / "on-call.kubeconfig"
     config = json.loads(platform.kubectl("config", "view", "--raw", "--minify", "-o", "json"))

@@ -6,8 +6,8 @@ import json
 import os
 import signal
 import subprocess
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -147,9 +147,27 @@ def power_off(supervisor: Supervisor, node: Node, run_name: str) -> None:
     # containerd's shims leave their process group, and the containers have their own namespaces.
     for process in Path("/proc").glob("[0-9]*"):
         with suppress(FileNotFoundError, ProcessLookupError):
-            is_container = f"/{run_name}/{node.name}/" in (process / "cgroup").read_text()
-            if is_container or (process / "ns/net").readlink() == namespace:
+            if _is_container(process, node, run_name) or (process / "ns/net").readlink() == namespace:
                 os.kill(int(process.name), signal.SIGKILL)
+
+
+@contextmanager
+def powered_off(node: Node, run_name: str) -> Iterator[None]:
+    """Kill a disconnected node's containers, and keep its kubelet from restarting them during the block."""
+    kubelet = int(run(["pgrep", "--full", f"kubelet .*--hostname-override={node.name} "]))
+    os.kill(kubelet, signal.SIGSTOP)
+    try:
+        for process in Path("/proc").glob("[0-9]*"):
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if _is_container(process, node, run_name):
+                    os.kill(int(process.name), signal.SIGKILL)
+        yield
+    finally:
+        os.kill(kubelet, signal.SIGCONT)
+
+
+def _is_container(process: Path, node: Node, run_name: str) -> bool:
+    return f"/{run_name}/{node.name}/" in (process / "cgroup").read_text()
 
 
 def _containerd_responds(node: Node) -> bool:

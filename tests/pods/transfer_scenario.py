@@ -174,10 +174,10 @@ class RemoteAgent:
         directory = supervisor.directory / manifests.name
         self.data = directory / "data"
         self._config = directory / names.DWCP_CONFIG_FILE
-        self._tls = directory / "tls"
+        self.tls = directory / "tls"
         self._process: Process | None = None
         self.data.mkdir(parents=True)
-        self._tls.mkdir()
+        self.tls.mkdir()
         (config_map,) = manifests.rglob(f"ConfigMap*{names.DWCP_CONFIG}.yaml")
         self._config.write_text(yaml.safe_load(config_map.read_text())["data"][names.DWCP_CONFIG_FILE])
         certificate = certificate_issuer.issue_certificate(
@@ -185,7 +185,7 @@ class RemoteAgent:
         )
         files = {"tls.crt": certificate.certificate, "tls.key": certificate.key, "ca.crt": ca.certificate}
         for file, content in files.items():
-            (self._tls / file).write_bytes(content)
+            (self.tls / file).write_bytes(content)
 
     @property
     def admin(self) -> str:
@@ -195,7 +195,7 @@ class RemoteAgent:
         """Start the agent and wait until it is ready."""
         self._process = self._supervisor.start_runtime(
             "remote-agent",
-            *(*commands.role_arguments("network"), "--config", self._config, "--tls", self._tls),
+            *(*commands.role_arguments("network"), "--config", self._config, "--tls", self.tls),
             *("--data", self.data, "--listen", f"{BRIDGE_ADDRESS}:{ports.DWCP_TRANSPORT.number}"),
             *("--admin", self.admin.removeprefix("http://")),
         )

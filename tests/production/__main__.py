@@ -21,7 +21,7 @@ from tests.platform.platform import Platform
 from tests.pods import prerequisites
 from tests.pods.images import find_archives
 from tests.pods.sandbox import run_sandboxed
-from tests.production import add_ons, cluster, deployment, downloads, fleet, releases
+from tests.production import add_ons, cluster, deployment, downloads, fleet, releases, zone_clients
 from tests.production.events import EVENTS, run_events
 from tests.production.redis_users import check_last_user_is_revoked
 
@@ -37,7 +37,7 @@ SETUP: Final = [
     Stage("cert-manager is installed", add_ons.install_cert_manager),
     Stage("metrics-server is installed", add_ons.install_metrics_server),
     Stage("Istio is installed", add_ons.install_istio),
-    Stage("Prometheus is installed", add_ons.install_prometheus),
+    Stage("Prometheus, Alertmanager and kube-state-metrics are installed", add_ons.install_monitoring),
     Stage("Argo Rollouts is installed", add_ons.install_argo_rollouts),
     Stage("External Secrets is installed", add_ons.install_external_secrets),
     Stage("the region is Synced and Healthy, and all pods are Ready", deployment.deploy),
@@ -94,7 +94,7 @@ def _run(
     options: argparse.Namespace, crds: CrdSet, name: str, supervisor: Supervisor, report: Report
 ) -> None:
     report.real["Vault"] = downloads.VAULT_VERSION
-    for module in (cluster, add_ons, deployment, releases):
+    for module in (cluster, add_ons, deployment, releases, zone_clients):
         report.simulated.update(module.SIMULATED)
     report.simulated.update(fleet.differences())
     start = partial(cluster.start, supervisor, name, crds)

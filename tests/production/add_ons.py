@@ -20,7 +20,11 @@ from tests.platform import add_ons as platform_add_ons
 from tests.platform import images, monitoring_stack
 from tests.platform.deployment import create_cluster_issuer
 from tests.platform.fleet import ENVIRONMENT, REGION
+from tests.platform.monitoring_failures import Webhook
+from tests.platform.monitoring_scenario import WATCHDOG, create_receivers_secret
 from tests.platform.platform import TIMEOUT_SECONDS, Platform
+from tests.pods.network import BRIDGE_ADDRESS
+from tests.production.fleet import WEBHOOK_PORT
 
 CRD_GROUPS: Final = frozenset({"cert-manager.io", "monitoring.coreos.com", "externaldns.k8s.io"})
 
@@ -31,7 +35,8 @@ SIMULATED: Final = {
     "Issuer letsencrypt": "a CA issuer",
     "External Secrets": "the controller of 0.16 instead of 2.9, without its webhook",
     "Argo Rollouts": "the manifests of its release instead of the chart, with one pod",
-    monitoring_stack.CHART: "the operator and Prometheus, built from NovaCron's values",
+    monitoring_stack.CHART: "its main objects, built from NovaCron's values",
+    "Slack, PagerDuty and the heartbeat service": "a webhook that records their requests",
     "external-dns": "only its CRD; the clients connect to the gateway's Service",
 }
 
@@ -100,12 +105,15 @@ def install_argo_rollouts(platform: Platform) -> None:
     _apply(platform.kubectl, name, objects)
 
 
-def install_prometheus(platform: Platform) -> None:
-    platform.load_images(monitoring_stack.write_prometheus_images(platform.supervisor.directory))
+def install_monitoring(platform: Platform) -> None:
+    kubectl = platform.kubectl
+    platform.load_images(monitoring_stack.write_images(platform.supervisor.directory))
     stack = monitoring_stack.Stack(
         monitoring_stack.find_application(platform.fleet.root, ENVIRONMENT, REGION)
     )
-    _apply(platform.kubectl, stack.namespace, stack.prometheus_objects())
+    webhook = Webhook(url=f"http://{BRIDGE_ADDRESS}:{WEBHOOK_PORT}")
+    _apply(kubectl, stack.namespace, [*stack.alerting_objects(f"{webhook.url}/pagerduty"), WATCHDOG])
+    create_receivers_secret(kubectl, webhook)
 
 
 def wait_for_rollout(kubectl: Kubectl, deployment: str, namespace: str) -> None:

@@ -15,15 +15,16 @@ from dwcp_runtime.operator.certificate_issuer import KeyPair
 from tests.harness.background import background
 from tests.harness.wait import responds_ok, wait_until
 from tests.platform.fleet import ENVIRONMENT, TEAM_NAMESPACE
+from tests.platform.monitoring_failures import serving_webhook
 from tests.platform.platform import Platform
 from tests.pods.transfer_scenario import RemoteAgent
 from tests.production.api_clients import DOWNLOAD_ROUTE, IMAGES_ROUTE, STATUS_ROUTE, ApiClients
 from tests.production.deployment import api_clients
-from tests.production.fleet import SECOND_REGION
+from tests.production.fleet import SECOND_REGION, WEBHOOK_PORT
 from tests.production.key_clients import KeyClients
 from tests.production.pods import find_container
 from tests.production.transfer_client import TransferClient
-from tests.production.verdicts import Period, Request, longest_pause
+from tests.production.verdicts import Period, Request, Timing, longest_pause
 
 _STORE_READY: Final = f"http://{names.DWCP_STORE}:{ports.DWCP_ADMIN.number}/ready"
 
@@ -36,6 +37,7 @@ class Observation:
     requests: list[Request]
     store_down: list[float]
     write_pause: float
+    timings: list[Timing]
 
     def pause(self, route: str) -> float:
         answered = [each.period.end for each in self.requests if each.route == route and not each.failure]
@@ -49,7 +51,11 @@ class Clients:
         self.api.upload_image()
         (team_pod,) = platform.kubectl.items("pods", "-n", TEAM_NAMESPACE)
         self.keys = KeyClients(find_container(platform, team_pod).process())
-        self._transfers = TransferClient(self.api, _start_second_region(platform).data)
+        self.second_region = _start_second_region(platform)
+        self.webhook = stack.enter_context(serving_webhook(WEBHOOK_PORT))
+        self.timings: list[Timing] = []
+        """The times that the current event has measured."""
+        self._transfers = TransferClient(self.api, self.second_region.data)
         self._store_down: list[float] = []
         self._observed_until = time.monotonic()
         for task in (
@@ -69,11 +75,13 @@ class Clients:
         wait_until("every client succeeds", lambda: not stalled(), details=stalled, interval=1)
         period = Period(start=self._observed_until, end=time.monotonic())
         self._observed_until = period.end
+        timings, self.timings = self.timings, []
         return Observation(
             period=period,
             requests=[each for each in self.api.requests if period.contains(each.period.end)],
             store_down=list(filter(period.contains, self._store_down)),
             write_pause=self.keys.longest_pause(period),
+            timings=timings,
         )
 
     def _stalled_clients(self, since: float) -> list[str]:

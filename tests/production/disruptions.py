@@ -12,23 +12,23 @@ from tests.harness.report import check_contains, check_equal
 from tests.platform import guides
 from tests.platform.fleet import ENVIRONMENT, REGION
 from tests.platform.platform import TIMEOUT_SECONDS, Platform, wait_for, wait_for_pods
-from tests.production import releases
+from tests.production import placement, releases
 from tests.production.add_ons import wait_for_rollout
-from tests.production.api_clients import STATUS_ROUTE
 from tests.production.clients import Clients
-from tests.production.fleet import CLIENT_NODE
-from tests.production.pods import find_container, pod_uids, pods_of
+from tests.production.fleet import LEADER_NODE
+from tests.production.pods import find_container, node_of, pod_uids, pods_of
 
 _IN_NAMESPACE: Final = ("-n", names.NAMESPACE)
 
 
-def drain(platform: Platform, clients: Clients) -> None:
-    """Drain a node that has an etcd member, preferably the leader."""
-    leader = _leader(clients)
-    members = [pod for pod in pods_of(platform, names.CONSENSUS) if _node(pod) != CLIENT_NODE]
-    node = _node(max(members, key=lambda pod: pod["metadata"]["name"] == leader))
+def prepare_drain(platform: Platform, clients: Clients) -> None:
+    placement.move_leader(platform, clients.api, LEADER_NODE)
+
+
+def drain(platform: Platform, _: Clients) -> None:
     for command in ("drain $NODE", "uncordon $NODE"):
-        platform.kubectl.shell(f"NODE={node}\n{guides.command('nodes', command)}", seconds=TIMEOUT_SECONDS)
+        script = f"NODE={LEADER_NODE}\n{guides.command('nodes', command)}"
+        platform.kubectl.shell(script, seconds=TIMEOUT_SECONDS)
     wait_for_pods(platform.kubectl)
 
 
@@ -39,7 +39,7 @@ def release_with_a_member_down(platform: Platform, _: Clients) -> None:
     down, *running = pods_of(platform, names.CONSENSUS)
     name = down["metadata"]["name"]
     # The member's volume is on this node, so its next pod stays Pending.
-    kubectl("cordon", _node(down))
+    kubectl("cordon", node_of(down))
     try:
         kubectl("delete", "pod", name, *_IN_NAMESPACE)
         version = releases.merge_release(platform)
@@ -53,7 +53,7 @@ def release_with_a_member_down(platform: Platform, _: Clients) -> None:
         core = platform.argo.application(f"novacron-{ENVIRONMENT}-{REGION}-core")
         check_equal("Argo CD lets later regions start", False, is_settled(core))
     finally:
-        kubectl("uncordon", _node(down))
+        kubectl("uncordon", node_of(down))
     releases.wait_for_release(platform, version)
 
 
@@ -72,14 +72,6 @@ def restart_all_members(platform: Platform, _: Clients) -> None:
     platform.kubectl("delete", "pods", "-l", f"app={names.CONSENSUS}", *_IN_NAMESPACE)
     wait_for_pods(platform.kubectl)
     platform.wait_until_synced(platform.fleet.head())
-
-
-def _node(pod: Object) -> str:
-    return str(pod["spec"]["nodeName"])
-
-
-def _leader(clients: Clients) -> str:
-    return str(clients.api.call(STATUS_ROUTE)["consensus"]["leader"])
 
 
 def _why_update_waits(platform: Platform) -> str | None:

@@ -13,6 +13,7 @@ from typing import Final
 from tests.harness.toolchain import CHECKOUT, MissingToolError, tool_source
 from tests.istio import envoy
 from tests.platform import images
+from tests.production.failover import QEMU
 
 VAULT_VERSION: Final = "2.0.1"
 _VAULT_PREFIX: Final = CHECKOUT / ".novacron" / f"vault-{VAULT_VERSION}"
@@ -20,6 +21,11 @@ VAULT: Final = _VAULT_PREFIX / "bin" / "vault"
 
 
 def check() -> None:
+    if missing := [program for program in ("curl", "qemu-img", QEMU) if not shutil.which(program)]:
+        raise MissingToolError(
+            f"{', '.join(missing)} not found; on Debian and Ubuntu, run "
+            "`apt-get install curl qemu-system-x86 qemu-utils`"
+        )
     if not (VAULT.exists() and envoy.is_downloaded() and images.is_downloaded()):
         raise MissingToolError("Envoy, Vault or the base image is not downloaded; run `make e2e-production`")
 

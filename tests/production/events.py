@@ -9,11 +9,17 @@ from functools import partial
 from typing import Final
 
 from charts_py.resources.api.rollout import CANARY_PERCENT
-from tests.acp.history import History, find_violation
-from tests.harness.report import CheckError, Report, check_equal
-from tests.harness.wait import wait_until
+from tests.harness.report import CheckError, Report
 from tests.platform.platform import Platform
-from tests.production import disruptions, maintenance, on_call, releases, verdicts
+from tests.production import (
+    disruptions,
+    maintenance,
+    on_call,
+    releases,
+    silent_failures,
+    store_outage,
+    verdicts,
+)
 from tests.production.api_clients import IMAGES_ROUTE, STATUS_ROUTE
 from tests.production.clients import Clients, Observation
 
@@ -44,11 +50,15 @@ def writes_continue(seen: Observation) -> None:
 
 @dataclass(frozen=True)
 class Event:
-    """After every event, all clients must work again, and the history of the writes must be correct."""
+    """After every event, all clients must work again, and the history of the writes must be correct.
+
+    What the clients see during `prepare` is not part of the event.
+    """
 
     title: str
     run: Callable[[Platform, Clients], None]
     checks: Sequence[Callable[[Observation], None]] = ()
+    prepare: Callable[[Platform, Clients], None] | None = None
 
 
 EVENTS: Final = {
@@ -64,24 +74,47 @@ EVENTS: Final = {
     "abort": Event("An operator aborts a canary", on_call.abort_canary, [no_request_fails]),
     "blue-green": Event("A blue-green switch and its revert", releases.blue_green, [no_request_fails]),
     "rolling": Event("A rolling release of all images", releases.rolling, [only_the_store_pauses]),
-    "drain": Event("A node drain", disruptions.drain, [writes_continue]),
+    "drain": Event(
+        "A drain of the etcd leader's node", disruptions.drain, [writes_continue], disruptions.prepare_drain
+    ),
     "member-down": Event(
         "A release while an etcd member is down", disruptions.release_with_a_member_down, [writes_continue]
     ),
     "member-kill": Event("Each etcd member is killed", disruptions.kill_members),
     "all-members": Event("All etcd members restart at once", disruptions.restart_all_members),
+    "silent-leader": Event(
+        "The etcd leader's node goes silent",
+        silent_failures.silence_leader_node,
+        prepare=silent_failures.prepare_leader_node,
+    ),
+    "frozen-member": Event(
+        "The etcd leader freezes", silent_failures.freeze_leader, prepare=silent_failures.prepare_leader_node
+    ),
+    "frozen-api": Event(
+        "An API pod freezes", silent_failures.freeze_api_pod, prepare=silent_failures.prepare_leader_node
+    ),
+    "partition": Event("A partition without a majority", silent_failures.partition),
+    "silent-store": Event(
+        "The replica store's node goes silent",
+        silent_failures.silence_store_node,
+        prepare=store_outage.prepare,
+    ),
 }
 
 _TABLE_HEAD: Final = (
-    "| Event | Duration | Requests | Failed | Failed while the store was down | Pause of the status route "
+    "| Event | Duration | Requests | Failed | Of those, for the absent store | Pause of the status route "
     "| Pause of the store's routes | Pause of writes |\n|---|--:|--:|--:|--:|--:|--:|--:|"
 )
+_TIMINGS_HEAD: Final = "| Event | Measurement | Time | Goal |\n|---|---|--:|---|"
 
 
 def run_events(platform: Platform, report: Report, selected: Sequence[str]) -> None:
-    table = [_TABLE_HEAD]
+    table, timings = [_TABLE_HEAD], [_TIMINGS_HEAD]
 
     def run(event: Event, clients: Clients) -> None:
+        if event.prepare:
+            event.prepare(platform, clients)
+            clients.observe()
         try:
             event.run(platform, clients)
         finally:
@@ -90,8 +123,13 @@ def run_events(platform: Platform, report: Report, selected: Sequence[str]) -> N
             failures = verdicts.describe_failures(
                 [each for each in seen.requests if each.failure], seen.period
             )
-            report.log(f"{table[-1]}\n{failures}".strip())
-        _check_history(platform, clients)
+            rows = [
+                f"| {event.title} | {t.name} | {t.seconds:.1f} s | {t.describe_goal()} |"
+                for t in seen.timings
+            ]
+            timings.extend(rows)
+            report.log("\n".join([table[-1], *rows, failures]).strip())
+        clients.keys.check_history(platform.supervisor.directory)
         for check in event.checks:
             check(seen)
 
@@ -102,7 +140,7 @@ def run_events(platform: Platform, report: Report, selected: Sequence[str]) -> N
         for name in selected:
             report.step(f"{name}: the clients see no more than allowed", partial(run, EVENTS[name], clients))
         report.step("all clients ran to the end", stack.close)
-    report.log("\n".join(table))
+    report.log("\n".join([*table, "", *timings]))
 
 
 def _start_clients(platform: Platform, stack: ExitStack) -> Clients:
@@ -118,23 +156,10 @@ def _check_no_failure(seen: Observation, *, store_down: Sequence[float]) -> None
         )
 
 
-def _check_history(platform: Platform, clients: Clients) -> None:
-    keys = clients.keys
-    history = History(operations=keys.operations_so_far())
-    newest = max(operation.revision for operation in history.operations)
-    wait_until("the watch has caught up", lambda: keys.watched_revision >= newest)
-    check_equal(
-        "wrong outcomes of writes", [], verdicts.write_problems(history.operations, keys.watched_values)
-    )
-    file = platform.supervisor.directory / "history.jsonl"
-    history.write(file)
-    check_equal("Porcupine's objection", "", find_violation(file))
-
-
 def _table_row(event: Event, seen: Observation) -> str:
     failed = sum(bool(request.failure) for request in seen.requests)
     unexcused = len(verdicts.unexcused_failures(seen.requests, seen.store_down))
     pauses = (seen.pause(STATUS_ROUTE), seen.pause(IMAGES_ROUTE), seen.write_pause)
     cells = [event.title, f"{seen.period.end - seen.period.start:.0f} s", f"{len(seen.requests):,}"]
-    cells += [str(unexcused), str(failed - unexcused), *(f"{pause:.1f} s" for pause in pauses)]
+    cells += [str(failed), str(failed - unexcused), *(f"{pause:.1f} s" for pause in pauses)]
     return f"| {' | '.join(cells)} |"

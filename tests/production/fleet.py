@@ -10,6 +10,7 @@ import yaml
 
 from charts_py.contract.access import ports
 from charts_py.fleet.merge import deep_merge
+from tests.platform import guides
 from tests.platform.fleet import ENVIRONMENT, REGION, TEAM_NAMESPACE, Fleet
 from tests.pods.network import BRIDGE_ADDRESS
 from tests.pods.node import PAUSE
@@ -18,8 +19,17 @@ from tests.repository import ROOT, git
 SECOND_REGION: Final = "eu-west-1"
 API_HOST: Final = "api.us-east-1.novacron.example"
 
+WEBHOOK_PORT: Final = 9095
+"""It is fixed, because `--hold` configures Alertmanager before `--attach` starts the webhook."""
+
 CLIENT_NODE: Final = "node-1"
 """The node of the team's pod. No event drains it, because the clients must keep running."""
+
+LEADER_NODE: Final = "node-2"
+"""The events that lose the etcd leader first move it to this node."""
+
+STORE_NODE: Final = "node-3"
+"""The node with the replica store's volume."""
 
 _DIFFERENCES: Final = yaml.safe_load(Path(__file__).with_name("differences.yaml").read_text())
 
@@ -60,7 +70,8 @@ def _settings(repository_url: str) -> dict[str, Any]:
     settings = yaml.safe_load((ROOT / "fleet" / f"{ENVIRONMENT}.yaml").read_text())
     (original,) = (region for region in settings["regions"] if region["name"] == REGION)
     region = deep_merge(settings.pop("defaults"), original)
-    for difference in _DIFFERENCES.values():
+    receivers = guides.settings("monitoring", "pagerduty_configs")["defaults"]
+    for difference in (receivers, *_DIFFERENCES.values()):
         region = deep_merge(region, difference)
     second_region = {
         "name": SECOND_REGION,
@@ -78,6 +89,7 @@ def differences() -> dict[str, str]:
     """Describe every difference from the production region, for the summary."""
     described = {
         "Other regions": f"only {SECOND_REGION}, whose agent is a local process; it is in `lostRegions`",
+        "Alert receivers": "those of the monitoring guide",
         "Team": f"the fleet also has an app with one pod in the namespace {TEAM_NAMESPACE}",
     }
     for reason, difference in _DIFFERENCES.items():

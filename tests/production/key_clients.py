@@ -6,7 +6,9 @@ import asyncio
 import itertools
 import threading
 import uuid
+from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from charts_py.contract import names
@@ -18,13 +20,16 @@ from dwcp_runtime.consensus_client import (
     NotDoneError,
     UnknownOutcomeError,
 )
-from tests.acp.history import Operation, now
+from tests.acp.history import History, Operation, find_violation, now
 from tests.acp.store import Op
+from tests.harness.report import check_equal
+from tests.harness.wait import wait_until
 from tests.istio.proxies import network_namespace
-from tests.production.verdicts import Period, is_acknowledged_write, longest_pause
+from tests.production.verdicts import Period, is_acknowledged_write, longest_pause, write_problems
 
 _URL: Final = f"http://{names.CONSENSUS_CLIENT}.{names.NAMESPACE}.svc:{ports.CONSENSUS_HTTP.number}"
 _WRITERS: Final = 2
+_LEASE_SECONDS: Final = 30
 _KEY_LIFETIME_NANOSECONDS: Final = 5 * 10**9
 """Porcupine's work grows quickly with the length of a key's history."""
 
@@ -49,12 +54,33 @@ class KeyClients:
         """Return all operations. Those that are still in progress have an unknown outcome."""
         return list(self._operations)
 
+    def succeeded_since(self, since: float) -> bool:
+        """Return whether each writer has had a write acknowledged that started after `since`."""
+        writes = filter(is_acknowledged_write, self.operations_so_far())
+        return len({write.client for write in writes if write.call > since * 1e9}) == _WRITERS
+
     def longest_pause(self, period: Period) -> float:
         """Return the longest time in which one of the writers had no write acknowledged."""
-        writes = list(filter(is_acknowledged_write, self.operations_so_far()))
+        return self._longest_pause(is_acknowledged_write, period)
+
+    def longest_read_pause(self, period: Period) -> float:
+        return self._longest_pause(lambda each: each.op == "get" and each.outcome == "ok", period)
+
+    def check_history(self, directory: Path) -> None:
+        """Check that no write is lost or applied twice, and that Porcupine accepts the history."""
+        history = History(operations=self.operations_so_far())
+        newest = max(operation.revision for operation in history.operations)
+        wait_until("the watch has caught up", lambda: self.watched_revision >= newest)
+        check_equal("wrong outcomes of writes", [], write_problems(history.operations, self.watched_values))
+        file = directory / "history.jsonl"
+        history.write(file)
+        check_equal("Porcupine's objection", "", find_violation(file))
+
+    def _longest_pause(self, is_success: Callable[[Operation], bool], period: Period) -> float:
+        successes = list(filter(is_success, self.operations_so_far()))
         pauses = []
         for writer in range(_WRITERS):
-            times = [write.answered / 1e9 for write in writes if write.client == writer]
+            times = [each.answered / 1e9 for each in successes if each.client == writer]
             pauses.append(longest_pause(times, period))
         return max(pauses)
 
@@ -99,6 +125,27 @@ class KeyClients:
             operation = replace(operation, outcome="unknown")
         self._operations[index] = replace(operation, answered=now())
         return operation
+
+
+class LockHolder:
+    """Holds one lock. `run` fails if the client or etcd does not have it anymore at the end."""
+
+    def __init__(self, pod_process: int) -> None:
+        self.token = 0
+        self._pod_process = pod_process
+
+    def run(self, stop: threading.Event) -> None:
+        with network_namespace(self._pod_process):
+            asyncio.run(self._run(stop))
+
+    async def _run(self, stop: threading.Event) -> None:
+        async with ConsensusClient([_URL]) as client, await client.lease(_LEASE_SECONDS) as lease:
+            key = f"shop/locks/{uuid.uuid4().hex}"
+            self.token = await lease.take(key, b"held")
+            await asyncio.to_thread(stop.wait)
+            check_equal("the lease is still held", True, lease.held)
+            entry = await client.get(key)
+            check_equal("the lock's fencing token in etcd", self.token, entry and entry.revision)
 
 
 async def _execute(client: ConsensusClient, operation: Operation) -> Operation:

@@ -33,6 +33,20 @@ class Request:
     failure: str = ""
 
 
+@dataclass(frozen=True, kw_only=True)
+class Timing:
+    """A time that is reported but not asserted, because it depends on the load of the computer."""
+
+    name: str
+    seconds: float
+    goal: int | None = None
+
+    def describe_goal(self) -> str:
+        if self.goal is None:
+            return "None"
+        return f"{self.goal} s, {'met' if self.seconds <= self.goal else 'missed'}"
+
+
 def longest_pause(successes: Iterable[float], period: Period) -> float:
     """Return the longest time within the period that has no success."""
     moments = [period.start, *sorted(filter(period.contains, successes)), period.end]

@@ -462,7 +462,7 @@ STANDALONE = [
     Suite(
         name="production",
         command="make e2e-production",
-        seconds=3960,
+        seconds=5700,
         covers=[
             *WORKLOADS,
             *OPERATOR,
@@ -472,7 +472,12 @@ STANDALONE = [
             "charts_py/resources/network",
             "charts_py/resources/prerequisites",
             "dwcp_runtime/api",
+            "dwcp_runtime/consensus_client",
+            "dwcp_runtime/vms/start",
+            "charts_py/resources/monitoring",
             "docs/guides/canary-releases.md",
+            "docs/guides/monitoring.md",
+            "docs/runbooks/novacron-dwcp-store-away.md",
             "fleet/production.yaml",
         ],
         tests=["tests/production"],
