@@ -44,8 +44,8 @@ RETRY_IF_REPEATABLE: Final = f"{RETRY_IF_UNSENT},503,reset"
 """Adds the failures after which the server may have received the request, including a timeout. Only a request
 that does no harm when it arrives twice can be retried after them.
 
-The API responds with 502 if the replica store is unreachable. Another pod would do the same, and a retry could
-reach a dead pod and replace that clear error with the proxy's.
+The API responds with 502 if the replica store is unreachable. Another pod would do the same, and a retry
+could reach a dead pod and replace that clear error with the proxy's.
 """
 
 _READ_METHODS: Final = {"method": {"regex": "GET|HEAD|OPTIONS"}}
