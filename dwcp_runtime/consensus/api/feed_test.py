@@ -35,12 +35,11 @@ async def test_watchers_of_many_keys_and_revisions_share_feeds_and_miss_nothing(
         names = [b"vm/%02d" % number for number in range(20)]
         old = {name: await client.put(key_encoding.to_etcd_key(name), b"old") for name in names}
         first = old[names[0]]
-        watchers = [
-            asyncio.ensure_future(read_lines(open_watch(client, name, start, feeds), 2, changes=True))
-            for name in names
-            for start in (first, old[name])
-        ]
-        await asyncio.sleep(0.5)
+        watches = [open_watch(client, name, start, feeds) for name in names for start in (first, old[name])]
+        for watch in watches:
+            # A feed serves no earlier revision than its first client's, so the order of joining matters.
+            assert json.loads(await anext(watch))["events"] == []
+        watchers = [asyncio.ensure_future(read_lines(watch, 2, changes=True)) for watch in watches]
         new = {name: await client.put(key_encoding.to_etcd_key(name), b"new") for name in names}
         received = await asyncio.gather(*watchers)
         assert [[line["revision"] for line in each] for each in received] == [
