@@ -45,7 +45,7 @@ def check_routes(clients: Clients) -> None:
             check_contains("replica store", str(error))
         else:
             raise CheckError(f"{route} succeeded without the replica store")
-    check_contains("is unavailable", str(clients.api.call(STATUS_ROUTE)["problems"]))
+    check_contains("the replica store at", str(clients.api.call(STATUS_ROUTE)["problems"]))
 
 
 def wait_for_page(platform: Platform, clients: Clients, lost_at: float) -> None:

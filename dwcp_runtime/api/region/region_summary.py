@@ -39,6 +39,8 @@ class QueryFailure:
     """The reason why a component's status could not be obtained."""
 
     reason: str
+    is_store: bool = False
+    """Whether the component is the replica store, which is listed among the agents."""
 
 
 class AgentStatus(Struct, frozen=True, kw_only=True):
@@ -63,11 +65,10 @@ def summarize(
     """Return the region status, with a runbook link for each problem."""
     agent_results = statuses.agents if isinstance(statuses.agents, Mapping) else {}
     by_agent = {address: each for address, each in agent_results.items() if isinstance(each, AgentStatus)}
-    agents = _agents(statuses.agents)
     problems = {
         **dict.fromkeys(_quorum_problems(statuses.consensus), "consensus-quorum-lost"),
         **dict.fromkeys(_member_problems(statuses.consensus), "consensus-member-away"),
-        **dict.fromkeys(_agent_problems(agents), "dwcp-down"),
+        **_agent_problems(statuses.agents),
         **dict.fromkeys(
             _connection_problems(each for agent in by_agent.values() for each in agent.transfers),
             "dwcp-connections-degraded",
@@ -80,7 +81,7 @@ def summarize(
         problems=tuple(problems),
         runbooks={problem: runbook_url(runbook_name) for problem, runbook_name in problems.items()},
         consensus=_consensus(statuses.consensus),
-        agents=agents,
+        agents=_agents(statuses.agents),
         links=_links(link for each in by_agent.values() for link in each.links),
         transfers=_transfers(by_agent),
     )
@@ -110,12 +111,17 @@ def _member_problems(cluster: ClusterStatus | QueryFailure) -> Iterator[str]:
             yield f"{name} is unreachable from the other members"
 
 
-def _agent_problems(agents: Agents | None) -> Iterator[str]:
-    if agents is not None and agents.error is not None:
-        yield f"cannot discover the agents: {agents.error}"
-    elif agents is not None:
-        unavailable = (each for each in agents.each if each.error is not None)
-        yield from (f"agent {each.address} is unavailable: {each.error}" for each in unavailable)
+def _agent_problems(agents: Mapping[str, AgentStatus | QueryFailure] | QueryFailure | None) -> dict[str, str]:
+    """Return each problem with the name of its runbook."""
+    if isinstance(agents, QueryFailure):
+        return {f"cannot discover the agents: {agents.reason}": "dwcp-down"}
+    problems = {}
+    for address, result in (agents or {}).items():
+        if isinstance(result, QueryFailure) and result.is_store:
+            problems[f"the replica store at {address} is unavailable: {result.reason}"] = "dwcp-store-away"
+        elif isinstance(result, QueryFailure):
+            problems[f"agent {address} is unavailable: {result.reason}"] = "dwcp-down"
+    return problems
 
 
 def _connection_problems(transfers: Iterable[AgentTransfer]) -> Iterator[str]:

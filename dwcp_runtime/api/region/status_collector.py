@@ -7,7 +7,7 @@ import ipaddress
 import socket
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final, TypeVar
 
@@ -128,7 +128,7 @@ class StatusCollector:
         unresolved: dict[str, QueryFailure] = {}
         for service, addresses in zip(services, resolved, strict=True):
             if isinstance(addresses, QueryFailure):
-                unresolved[_display_name(service)] = addresses
+                unresolved[_display_name(service)] = self._attribute(addresses, service)
             else:
                 service_by_address |= dict.fromkeys(addresses, service)
         if not service_by_address:
@@ -145,10 +145,13 @@ class StatusCollector:
                 self._get(address, service, http_paths.DWCP_TRANSFERS, partial(from_json, model=_Transfers)),
             )
         if isinstance(links, QueryFailure):
-            return links
+            return self._attribute(links, service)
         if isinstance(transfers, QueryFailure):
-            return transfers
+            return self._attribute(transfers, service)
         return AgentStatus(links=links.links, transfers=transfers.transfers)
+
+    def _attribute(self, failure: QueryFailure, service: Address) -> QueryFailure:
+        return replace(failure, is_store=service == self._components.store)
 
     async def _resolve(self, service: Address) -> list[Address] | QueryFailure:
         try:

@@ -1,13 +1,14 @@
 import asyncio
 import socket
 from contextlib import AsyncExitStack, asynccontextmanager, closing
+from datetime import UTC, datetime
 from itertools import chain
 
 import pytest
 from aiohttp import web
 
 from dwcp_runtime.api.region import status_collector
-from dwcp_runtime.api.region.region_summary import AgentStatus, QueryFailure
+from dwcp_runtime.api.region.region_summary import AgentStatus, QueryFailure, summarize
 from dwcp_runtime.api.region.status_collector import ComponentAddresses, StatusCollector
 from dwcp_runtime.consensus_client.status import ClusterStatus
 from dwcp_runtime.process.options import Address
@@ -102,8 +103,18 @@ async def test_replica_store_is_queried_once_and_its_dns_failure_does_not_hide_a
     statuses = await collect(
         ComponentAddresses(consensus=address(port()), members=None, agents=(agent,), store=missing)
     )
-    assert statuses.agents["store"] == QueryFailure(reason="store: name or service not known")
+    assert statuses.agents["store"] == QueryFailure(reason="store: name or service not known", is_store=True)
     assert len(statuses.agents) == 2
+
+
+async def test_unreachable_replica_store_is_named_with_its_own_runbook():
+    agent, store = address(port()), address(port())
+    statuses = await collect(
+        ComponentAddresses(consensus=address(port()), members=None, agents=(agent,), store=store)
+    )
+    runbooks = summarize(statuses, region="a", environment="b", seen_at=datetime.now(UTC)).runbooks
+    assert "dwcp-down" in runbooks[f"agent {agent} is unavailable: connection refused"]
+    assert "store-away" in runbooks[f"the replica store at {store} is unavailable: connection refused"]
 
 
 async def test_members_are_queried_directly_when_none_is_ready(stack):
