@@ -162,7 +162,8 @@ class LiveApi:
 
     def weights(self) -> list[int]:
         """Return the percentages of traffic for the old and the new version."""
-        (service,) = self.read("virtualservices", "networking.istio.io/v1")
+        services = self.read("virtualservices", "networking.istio.io/v1")
+        (service,) = (each for each in services if each["metadata"]["name"] == names.API)
         splits = {
             tuple(each.get("weight", 0) for each in route["route"]) for route in service["spec"]["http"]
         }
