@@ -3,6 +3,8 @@
 import http.client
 import socket
 import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 
@@ -17,6 +19,7 @@ from dwcp_runtime.operator.pod_client import pod_address
 from tests.acp.network import unsupported_reason
 from tests.harness.processes import Supervisor
 from tests.istio import envoy
+from tests.istio.echo_server import PAUSES_HEADER
 from tests.istio.mesh import GATEWAY, Mesh, find, generated_objects, regions, start_mesh
 from tests.istio.proxies import BRIDGE_ADDRESS, UPSTREAM_ENVOY, RunningPod, private_network, start_pod
 
@@ -54,12 +57,13 @@ class RunningRegion:
         with self.pods[client].network():
             return exchange(socket.create_connection((address, port), timeout=30), method, path, host)
 
-    def call_gateway(self, server_name, host):
+    def connect_to_gateway(self, server_name, seconds=30):
         context = ssl.create_default_context(cadata=self.mesh.gateway_certificate)
-        connection = socket.create_connection((self.pods[GATEWAY].address, GATEWAY_HTTPS), timeout=30)
-        return exchange(
-            context.wrap_socket(connection, server_hostname=server_name), "GET", "/v1/region", host
-        )
+        connection = socket.create_connection((self.pods[GATEWAY].address, GATEWAY_HTTPS), timeout=seconds)
+        return context.wrap_socket(connection, server_hostname=server_name)
+
+    def call_gateway(self, server_name, host):
+        return exchange(self.connect_to_gateway(server_name), "GET", "/v1/region", host)
 
 
 def exchange(connected, method, path, host):
@@ -71,6 +75,20 @@ def exchange(connected, method, path, host):
         except ConnectionError:
             return RESET
         return response.status, response.read().decode()
+
+
+def download(connected, host, pauses):
+    """Return the bytes of a disk image that arrive before the response ends or is cut off."""
+    with closing(http.client.HTTPConnection(host)) as connection:
+        connection.sock = connected
+        headers = {"Host": host, PAUSES_HEADER: " ".join(map(str, pauses))}
+        connection.request("GET", f"{http_paths.API_IMAGES}/disk.raw/content", headers=headers)
+        response = connection.getresponse()
+        assert response.status == 200
+        try:
+            return response.read()
+        except http.client.IncompleteRead as error:
+            return error.partial
 
 
 @contextmanager
@@ -145,3 +163,21 @@ def test_wrong_principal_and_permissive_mtls_change_the_responses():
         assert region.call(names.API, names.CONSENSUS_CLIENT, port) == DENIED
         # Without STRICT, the connection is accepted and only the authorization policy stops the request.
         assert region.call_pod(names.DWCP_STORE, names.CONSENSUS, port) == DENIED
+
+
+@pytest.mark.long(seconds=190)
+def test_gateway_ends_a_stalled_download_and_lets_a_slow_one_finish():
+    objects = generated_objects(REGION)
+    # The sidecar has the same limit, but cannot apply it when its node is silent.
+    objects.remove(find(objects, "EnvoyFilter", names.API))
+    host = max(api_hosts(REGION).values())
+    with running(objects) as region, ThreadPoolExecutor() as pool:
+        start = time.monotonic()
+        # Envoy ends the request after 90 seconds, and closes an HTTP/1.1 connection 60 seconds later.
+        stalled, slow = (
+            pool.submit(download, region.connect_to_gateway(host, seconds=170), host, pauses)
+            for pauses in ([0, 3600], [0, 50, 50])
+        )
+        assert stalled.result() == b"."
+        assert time.monotonic() - start > 2 * http_paths.STALL_SECONDS
+        assert slow.result() == b"..."

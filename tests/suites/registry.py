@@ -263,7 +263,7 @@ LONG_TESTS = [
     long_tests(
         "long-istio",
         "tests/istio",
-        seconds=220,
+        seconds=500,
         covers=["charts_py/resources/mesh", "charts_py/resources/network", "charts_py/contract/access"],
     ),
     long_tests(
