@@ -2,7 +2,6 @@
 # with labels means that the metric exists, but not with those labels. An entry that no longer applies fails the run.
 - reason: Velero does not run on this cluster.
   absent:
-    - novacron_backup_check_timestamp_seconds
     - novacron_backup_volume_missing
     - podVolume_data_upload_cancel_total
     - podVolume_data_upload_failure_total
