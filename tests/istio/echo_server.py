@@ -6,7 +6,7 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 PAUSES_HEADER = "X-Pauses"
-"""A request with this header gets one byte after each of the listed pauses, in seconds, instead."""
+"""Lists pauses in seconds. The response body then has one byte after each pause, and no identity."""
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -128,7 +128,7 @@ class StatusCollector:
         unresolved: dict[str, QueryFailure] = {}
         for service, addresses in zip(services, resolved, strict=True):
             if isinstance(addresses, QueryFailure):
-                unresolved[_display_name(service)] = self._attribute(addresses, service)
+                unresolved[_display_name(service)] = self._mark_if_store(addresses, service)
             else:
                 service_by_address |= dict.fromkeys(addresses, service)
         if not service_by_address:
@@ -145,12 +145,12 @@ class StatusCollector:
                 self._get(address, service, http_paths.DWCP_TRANSFERS, partial(from_json, model=_Transfers)),
             )
         if isinstance(links, QueryFailure):
-            return self._attribute(links, service)
+            return self._mark_if_store(links, service)
         if isinstance(transfers, QueryFailure):
-            return self._attribute(transfers, service)
+            return self._mark_if_store(transfers, service)
         return AgentStatus(links=links.links, transfers=transfers.transfers)
 
-    def _attribute(self, failure: QueryFailure, service: Address) -> QueryFailure:
+    def _mark_if_store(self, failure: QueryFailure, service: Address) -> QueryFailure:
         return replace(failure, is_store=service == self._components.store)
 
     async def _resolve(self, service: Address) -> list[Address] | QueryFailure:
